@@ -32,6 +32,14 @@ struct Repository {
 }
 
 impl Repository {
+    /// Commits a difference.
+    fn apply(&self, diff: &str) {
+        let patch = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&patch, diff).unwrap();
+        self.git(&["apply", patch.path().to_str().unwrap()]);
+        self.commit();
+    }
+
     fn new() -> Self {
         Self::copy("platform", "openbao")
     }
@@ -395,6 +403,7 @@ fn single_member_needs_no_ports_and_gets_others_later() {
                 namespace: namespace.to_owned(),
                 replicas,
                 max_entry_size: None,
+                version: None,
                 cluster: None,
                 context: String::new(),
             };
@@ -407,11 +416,7 @@ fn single_member_needs_no_ports_and_gets_others_later() {
             single.diff.contains("+      disruptionBudget")
                 || single.diff.contains("disruptionBudget:")
         );
-        let patch = repository.directory.path().with_extension("diff");
-        std::fs::write(&patch, &single.diff).unwrap();
-        repository.git(&["apply", patch.to_str().unwrap()]);
-        std::fs::remove_file(patch).unwrap();
-        repository.commit();
+        repository.apply(&single.diff);
         assert!(prepare(1).is_empty());
 
         let three = prepare(3);
@@ -452,12 +457,32 @@ fn change_keeps_to_the_branch_of_the_run_and_its_removal_tells_of_a_push() {
     assert!(error.to_string().contains("git switch main"), "{error}");
 }
 
+#[test]
+fn version_that_a_rescue_has_set_is_written_once() {
+    let repository = Repository::new();
+    // The values have no image at first, and then one of another version.
+    for version in ["2.7.2", "2.6.2"] {
+        let release = Release {
+            version: Some(version.to_owned()),
+            ..release_in("clusters/prod")
+        };
+        let prepare = || prepare(&repository.root(), &release, false).unwrap();
+        repository.apply(&prepare().diff);
+        let again = prepare();
+        assert!(again.is_empty(), "{}", again.diff);
+        let server = &again.maker().unwrap()["values"]["server"];
+        assert_eq!(server["image"]["tag"], version);
+        assert_eq!(server["ha"]["raft"]["enabled"], true);
+    }
+}
+
 fn release_in(cluster: &str) -> Release {
     Release {
         name: "openbao".to_owned(),
         namespace: "openbao".to_owned(),
         replicas: 3,
         max_entry_size: None,
+        version: None,
         cluster: Some(cluster.into()),
         context: String::new(),
     }

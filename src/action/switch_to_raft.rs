@@ -115,10 +115,12 @@ impl Action for PreviewSwitch {
 
 #[async_trait]
 impl Action for SwitchToRaft {
-    fn title(&self, _: &Context) -> String {
+    fn title(&self, ctx: &Context) -> String {
         let replicas = self.replicas;
         let plural = if replicas == 1 { "" } else { "s" };
-        format!("switch the release to Raft with {replicas} replica{plural}")
+        let version = raft_switch(ctx, replicas).version;
+        let version = version.map_or_else(String::new, |it| format!(" of OpenBao {it}"));
+        format!("switch the release to Raft with {replicas} replica{plural}{version}")
     }
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {

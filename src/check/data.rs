@@ -6,7 +6,6 @@ use indicatif::HumanBytes;
 
 use super::Findings;
 use super::origin::{OLD_SEAL, Origin};
-use super::stopped_server::RETURN_TO_2_6;
 use crate::bao::SealStatus;
 use crate::context::{
     ChildNamespaces, Context, Keys, Result, Source, migration_lock, read_namespaces,
@@ -22,8 +21,8 @@ pub const NAMESPACE_RUNBOOK: &str = "migrate-raft-fast";
 /// The hint where only another runbook can move the child namespaces.
 pub const NOT_MOVED: &str = "this runbook does not move child namespaces, and OpenBao would panic at its second unseal: use the runbook \
                              migrate-raft-fast";
-/// The versions on which moved child namespaces were whole after each voter had restarted.
-const TESTED: [&str; 1] = ["2.6.2"];
+/// The version on which moved child namespaces were whole after each voter had restarted.
+pub(super) const TESTED_VERSION: &str = "2.6.2";
 
 /// Checks the source's entries. The returned [`Source`] has only their numbers and sizes.
 pub(super) async fn check(
@@ -220,9 +219,6 @@ async fn check_namespaces(
             "some have their own seal, and these keys cannot read their entries: move or remove them first"
                 .to_owned(),
         ),
-        Some(server) if server.sealed => Some(format!(
-            "moving their tables needs a server that serves them: {RETURN_TO_2_6}"
-        )),
         Some(server) => find_namespace_obstacle(ctx, server).await?,
         // An earlier check has reported why the server cannot be asked.
         None => None,
@@ -258,7 +254,7 @@ async fn find_namespace_obstacle(ctx: &Context, server: &SealStatus) -> Result<O
     if ctx.children == ChildNamespaces::LeftBehind {
         return Ok(unreadable().await);
     }
-    if !TESTED.contains(&server.version.as_str()) {
+    if server.version != TESTED_VERSION {
         return Ok(Some(
             "baoctl cannot move child namespaces on this version of OpenBao: see docs/compatibility.md for the tested versions. \
              Unmoved, they make the server panic at its second unseal"
@@ -270,6 +266,11 @@ async fn find_namespace_obstacle(ctx: &Context, server: &SealStatus) -> Result<O
             "moving them needs a server that clients cannot reach, which this platform cannot provide: {why}"
         )));
     }
+    let not_moved = || (ctx.children == ChildNamespaces::Broken).then(|| NOT_MOVED.to_owned());
+    if server.sealed {
+        // The checks of the keys have read token and namespaces from the data directory.
+        return Ok(not_moved());
+    }
     let granted = node.capabilities(&token, &["sys/raw/core"]).await?;
     if !granted.values().flatten().any(|name| name == "root") {
         return Ok(Some(
@@ -278,6 +279,5 @@ async fn find_namespace_obstacle(ctx: &Context, server: &SealStatus) -> Result<O
                 .to_owned(),
         ));
     }
-    let not_moved = || (ctx.children == ChildNamespaces::Broken).then(|| NOT_MOVED.to_owned());
     Ok(unreadable().await.or_else(not_moved))
 }

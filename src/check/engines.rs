@@ -71,7 +71,12 @@ const AUTH_METHODS: Kind = Kind {
 
 impl Kind {
     /// Describes each mount whose plugin is not built in.
-    fn find_missing(&self, mounts: &BTreeMap<String, Mount>, has_removed: bool) -> Vec<String> {
+    fn find_missing(
+        &self,
+        namespace: &str,
+        mounts: &BTreeMap<String, Mount>,
+        has_removed: bool,
+    ) -> Vec<String> {
         let is_missing = |mount: &Mount| {
             let kind = mount.kind.as_str();
             !(self.built_in.contains(&kind) || has_removed && self.removed.contains(&kind))
@@ -88,30 +93,33 @@ impl Kind {
                 } else {
                     "no plugin of OpenBao".to_owned()
                 };
-                format!("{} {path} ({}: {plugin})", self.name, mount.kind)
+                format!("{} {namespace}{path} ({}: {plugin})", self.name, mount.kind)
             })
             .collect()
     }
 }
 
+/// Describes each mount of any namespace whose plugin is not built in.
+fn find_missing(configuration: &Configuration, has_removed: bool) -> Vec<String> {
+    let mut missing = Vec::new();
+    for scope in configuration.scopes() {
+        missing.extend(ENGINES.find_missing(scope.path, scope.mounts, has_removed));
+        missing.extend(AUTH_METHODS.find_missing(scope.path, scope.auth, has_removed));
+    }
+    missing
+}
+
+/// Describes each mount whose plugin is built into OpenBao 2.6, and not into later versions.
+pub(super) fn find_removed(configuration: &Configuration) -> Vec<String> {
+    let [mut removed, never_had] = [false, true].map(|it| find_missing(configuration, it));
+    removed.retain(|it| !never_had.contains(it));
+    removed
+}
+
 /// Warns of mounts that this version of OpenBao keeps, but cannot serve by itself.
-///
-/// `way_out` says how an older version serves them. With it, a plugin that 2.7 has removed is a failure:
-/// a write to such a mount can end every standby.
-pub(super) fn check_engines(
-    findings: &mut Findings,
-    version: &str,
-    configuration: &Configuration,
-    way_out: Option<&str>,
-) {
+pub(super) fn check_engines(findings: &mut Findings, version: &str, configuration: &Configuration) {
     let id = "server-engines";
-    let find = |has_removed| {
-        let mut missing = ENGINES.find_missing(&configuration.mounts, has_removed);
-        missing.extend(AUTH_METHODS.find_missing(&configuration.auth, has_removed));
-        missing
-    };
-    let has_removed = way_out.is_none() && StorageKind::File.is_served_by(version);
-    let missing = find(has_removed);
+    let missing = find_missing(configuration, StorageKind::File.is_served_by(version));
     if missing.is_empty() {
         findings.pass(
             id,
@@ -119,16 +127,12 @@ pub(super) fn check_engines(
         );
         return;
     }
-    let found = format!("not built into OpenBao {version}: {}", missing.join(", "));
-    match way_out {
-        Some(way_out) if find(true).len() < missing.len() => findings.fail(id, found, way_out),
-        _ => findings.warn(
-            id,
-            found,
-            "their data moves too, but their clients get a 404 until each member has the plugin and it is registered: \
-             github.com/openbao/openbao-plugins",
-        ),
-    }
+    findings.warn(
+        id,
+        format!("not built into OpenBao {version}: {}", missing.join(", ")),
+        "their data moves too, but their clients get a 404 until each member has the plugin and it is registered: \
+         github.com/openbao/openbao-plugins",
+    );
 }
 
 #[cfg(test)]
@@ -146,17 +150,17 @@ mod tests {
         };
         let engines = mounts(&["kv", "aws", "openldap", "alicloud"]);
         assert_eq!(
-            ENGINES.find_missing(&engines, true),
+            ENGINES.find_missing("", &engines, true),
             [
                 "secrets engine alicloud/ (alicloud: no plugin of OpenBao)",
                 "secrets engine aws/ (aws: openbao-plugin-secrets-aws)",
             ]
         );
-        assert_eq!(ENGINES.find_missing(&engines, false).len(), 3);
+        assert_eq!(ENGINES.find_missing("", &engines, false).len(), 3);
         let auth = mounts(&["token", "github", "ldap"]);
         assert_eq!(
-            AUTH_METHODS.find_missing(&auth, true),
-            ["auth method github/ (github: openbao-plugin-auth-github)"]
+            AUTH_METHODS.find_missing("sales/", &auth, true),
+            ["auth method sales/github/ (github: openbao-plugin-auth-github)"]
         );
     }
 }

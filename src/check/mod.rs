@@ -145,18 +145,24 @@ async fn check_source(ctx: &Context, findings: &mut Findings) -> Result<Option<S
     if !server.sealed {
         server::check_upload_speed(ctx, data.bytes, findings).await?;
     }
-    let switch = RaftSwitch::new(ctx.replicas, data.max_entry_size);
+    let release = ctx.platform.release().await?;
+    let is_downgraded = server.sealed && server.version != release.version;
+    let switch = RaftSwitch {
+        version: (is_downgraded && ctx.platform.can_set_version()).then(|| server.version.clone()),
+        ..RaftSwitch::new(ctx.replicas, data.max_entry_size)
+    };
     release::check_switch(ctx, &switch, findings).await?;
     Ok(Some(Source {
         version: server.version,
         storage: match other_cluster {
             Some(_) => StorageKind::File,
-            None => ctx.platform.release().await?.storage,
+            None => release.storage,
         },
         shares: server.n,
         threshold: server.t,
         cluster_id: server.cluster_id.unwrap_or_default(),
         was_down: server.sealed,
+        downgrade: switch.version,
         other_cluster,
         ..data
     }))

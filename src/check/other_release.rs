@@ -48,7 +48,7 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Opti
     let Some(configuration) = check_keys(source, findings, &member, status.t).await? else {
         return Ok(None);
     };
-    check_engines(findings, &release.version, &configuration, None);
+    check_engines(findings, &release.version, &configuration);
     // During an election a standby does not know its cluster.
     let status = source.node(&member)?.seal_status().await?;
     let cluster_id = status.cluster_id.clone().unwrap_or_default();

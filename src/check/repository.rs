@@ -14,6 +14,7 @@ pub fn wanted_release(ctx: &Context, source: Option<&Source>) -> Release {
         namespace: target.namespace,
         replicas: ctx.replicas,
         max_entry_size: source.and_then(|it| it.max_entry_size),
+        version: source.and_then(|it| it.downgrade.clone()),
         cluster: repository.and_then(|it| it.cluster.clone()),
         context: target.context,
     }

@@ -55,7 +55,7 @@ pub(super) async fn check(
     };
     check_audit(ctx, &configuration.audit, findings).await?;
     let configured = ctx.platform.release().await?.version;
-    check_engines(findings, &configured, &configuration, None);
+    check_engines(findings, &configured, &configuration);
     Ok(Some(status))
 }
 

@@ -295,7 +295,8 @@ fn check_cluster(
     let check = "snapshot-cluster";
     let info = barrier.decrypt_entry(CLUSTER, snapshot.entry(CLUSTER));
     let identity = info.and_then(|info| {
-        serde_json::from_slice::<Identity>(&info).map_err(|_| BarrierError::UnknownFormat(CLUSTER))
+        serde_json::from_slice::<Identity>(&info)
+            .map_err(|_| BarrierError::UnknownFormat(CLUSTER.into()))
     });
     let id = match identity {
         Ok(identity) => identity.id,
@@ -396,7 +397,9 @@ fn read_tables<T: DeserializeOwned>(
     for name in names {
         if let Some(value) = snapshot.entries.get(name) {
             let table = barrier.decrypt_entry(name, value)?;
-            rows.extend(decode_table(&table).ok_or(BarrierError::UnknownFormat(name))?);
+            rows.extend(
+                decode_table(&table).ok_or_else(|| BarrierError::UnknownFormat(name.into()))?,
+            );
         }
     }
     Ok(rows)
@@ -420,7 +423,7 @@ fn check_mounts(
             auth,
             ..Configuration::default()
         };
-        check_engines(findings, &release.version, &found, None);
+        check_engines(findings, &release.version, &found);
     }
 }
 

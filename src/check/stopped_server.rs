@@ -1,19 +1,20 @@
 //! Checks of a source whose server does not serve: its data directory answers in its place.
 
 use super::Findings;
-use super::engines::check_engines;
+use super::data::TESTED_VERSION;
+use super::engines::{check_engines, find_removed};
 use super::server::{check_audit, check_seal, check_shares, check_unseal_secret};
 use crate::bao::SealStatus;
-use crate::context::sealed_data::{SealConfig, SealedData};
+use crate::context::sealed_data::{SealConfig, SealedData, StoredToken};
 use crate::context::{
-    ChildNamespaces, Context, Error, Keys, NO_FILE_STORAGE, Result, SourceServer,
+    ChildNamespaces, Configuration, Context, Error, Keys, NO_FILE_STORAGE, Result, SourceServer,
     lacks_file_storage, token,
 };
 use crate::model::StorageKind;
 use crate::platform;
 
 /// How clients are served again by the old version.
-pub(super) const RETURN_TO_2_6: &str = "run OpenBao 2.6 again (docs/guide/rescue.md), which serves this data as it is, and migrate then";
+const RETURN_TO_2_6: &str = "run OpenBao 2.6 again (docs/guide/rescue.md), which serves this data as it is, and migrate then";
 
 /// Returns what the server would say of itself, if its data can be moved without it.
 pub(super) async fn check(
@@ -41,7 +42,7 @@ pub(super) async fn check(
                 "{problem}: OpenBao {} has no file storage (`{NO_FILE_STORAGE}`)",
                 release.version
             ),
-            "`baoctl migrate-raft`, with the same flags, moves its data to Raft, and this version serves it again",
+            "`baoctl migrate-raft`, with the same flags, moves its data to Raft, and clients are served again",
         );
     } else {
         findings.warn(
@@ -57,7 +58,7 @@ pub(super) async fn check(
 /// Checks a data directory that no server serves. Returns what its server would say of itself.
 ///
 /// `is_replaced` is true if another cluster has taken its place. With `removed_hint`, the configured
-/// version lacks engines that 2.6 has.
+/// version is 2.7 or later. The returned version is the one that has to serve the data.
 pub(super) async fn check_data(
     ctx: &Context,
     is_replaced: bool,
@@ -126,22 +127,70 @@ pub(super) async fn check_data(
     };
     status.cluster_id = Some(data.cluster_id().await?);
     findings.pass("keys-data", "the unseal shares open the data directory");
-    check_token(&data, &keys, findings).await?;
     let configuration = data.read_configuration().await?;
+    check_token(&data, &keys, &configuration, findings).await?;
     check_audit(ctx, &configuration.audit, findings).await?;
-    check_engines(findings, &status.version, &configuration, removed_hint);
+    if let Some(hint) = removed_hint
+        && check_downgrade(ctx, &status.version, &configuration, hint, findings)
+    {
+        TESTED_VERSION.clone_into(&mut status.version);
+    }
+    check_engines(findings, &status.version, &configuration);
     Ok(Some(status))
 }
 
-async fn check_token(data: &SealedData<'_>, keys: &Keys, findings: &mut Findings) -> Result<()> {
-    match data.has_token(&keys.token).await? {
+/// Checks whether the data needs OpenBao 2.6 instead of the configured version. Returns true if so.
+///
+/// `hint` says what to do where baoctl cannot change the version.
+fn check_downgrade(
+    ctx: &Context,
+    configured: &str,
+    configuration: &Configuration,
+    hint: &str,
+    findings: &mut Findings,
+) -> bool {
+    let removed = find_removed(configuration).join(", ");
+    let (why, upgrade) = if !removed.is_empty() {
+        // A write to such a mount can end every standby.
+        let why = format!("not built into OpenBao {configured}: {removed}");
+        (why, "Install these plugins before you upgrade again")
+    } else if !configuration.namespaces.is_empty() {
+        let why = format!("baoctl cannot move child namespaces with OpenBao {configured}");
+        (why, "You can upgrade again after the migration")
+    } else {
+        return false;
+    };
+    if ctx.platform.can_set_version() {
+        let hint = format!("the run changes the release to OpenBao {TESTED_VERSION}. {upgrade}");
+        findings.warn("server-version", why, hint);
+    } else {
+        findings.fail("server-version", why, hint);
+    }
+    true
+}
+
+async fn check_token(
+    data: &SealedData<'_>,
+    keys: &Keys,
+    configuration: &Configuration,
+    findings: &mut Findings,
+) -> Result<()> {
+    let found = data.find_token(&keys.token).await?;
+    let is_root = found == StoredToken::Found { is_root: true };
+    match found {
+        _ if !is_root && !configuration.namespaces.is_empty() => findings.fail(
+            "keys-token",
+            "moving child namespaces needs a root token of this data",
+            "name a file with one with --keys-file. If you have none, serve the old data first (docs/guide/rescue.md) and run \
+             `bao operator generate-root`",
+        ),
         _ if !keys.has_token() => findings.warn(
             "keys-token",
             "there is no token: clients will be served, and then the run stops before it compares the data",
             "then create a token, and resume with the keys and the token in --keys-file FILE",
         ),
-        Some(true) => findings.pass("keys-token", "the data directory has the token"),
-        Some(false) => findings.fail(
+        StoredToken::Found { .. } => findings.pass("keys-token", "the data directory has the token"),
+        StoredToken::Missing => findings.fail(
             "keys-token",
             "the data directory does not have the token: the new cluster would refuse it",
             format!(
@@ -149,7 +198,7 @@ async fn check_token(data: &SealedData<'_>, keys: &Keys, findings: &mut Findings
                 token::POLICY
             ),
         ),
-        None => findings.warn(
+        StoredToken::Unknown => findings.warn(
             "keys-token",
             "baoctl cannot check this kind of token without a server",
             "if it has expired, the run stops at the comparison: then resume with another one",

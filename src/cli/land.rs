@@ -102,6 +102,7 @@ async fn land_in_git(args: &Args) -> Result<bool> {
         return Err(why).or_exit(Exit::Preflight, &next);
     }
     let (name, namespace) = args.run.target().release_and_namespace()?;
+    let source: Source = state.as_ref().and_then(fact).unwrap_or_default();
     let release = Release {
         name,
         namespace,
@@ -109,10 +110,8 @@ async fn land_in_git(args: &Args) -> Result<bool> {
             .as_ref()
             .and_then(recorded_voters)
             .unwrap_or(DEFAULT_VOTERS),
-        max_entry_size: state
-            .as_ref()
-            .and_then(fact::<Source>)
-            .and_then(|it| it.max_entry_size),
+        max_entry_size: source.max_entry_size,
+        version: source.downgrade,
         cluster: args.cluster_dir.clone(),
         context: args.run.target().context.clone().unwrap_or_default(),
     };

@@ -31,21 +31,12 @@ pub async fn read_namespaces(
         for name in node.list(token, &format!("{parent}sys/namespaces")).await? {
             let row = format!("{parent}sys/namespaces/{}", name.trim_end_matches('/'));
             let path = format!("{parent}{name}");
-            let named: Row = data(node, token, &row).await?;
-            if named.tainted {
-                return Err(Error::refused(format!(
-                    "the namespace {path} is being deleted: wait until it is gone"
-                )));
-            }
-            let mut policies = node.list(token, &format!("{path}sys/policies/acl")).await?;
-            policies.sort_unstable();
-            let namespace = Namespace {
-                uuid: named.uuid,
-                id: named.id,
-                mounts: data(node, token, &format!("{path}sys/mounts")).await?,
-                auth: data(node, token, &format!("{path}sys/auth")).await?,
-                policies,
-            };
+            let row: NamespaceRow = data(node, token, &row).await?;
+            let mut namespace = row.to_namespace()?;
+            namespace.policies = node.list(token, &format!("{path}sys/policies/acl")).await?;
+            namespace.policies.sort_unstable();
+            namespace.mounts = data(node, token, &format!("{path}sys/mounts")).await?;
+            namespace.auth = data(node, token, &format!("{path}sys/auth")).await?;
             found.insert(path.clone(), namespace);
             ahead.push(path);
         }
@@ -53,13 +44,34 @@ pub async fn read_namespaces(
     Ok(found)
 }
 
-/// A row of `sys/namespaces`.
+/// A row of `sys/namespaces`. The storage has the same fields.
 #[derive(Deserialize)]
-struct Row {
+pub(super) struct NamespaceRow {
     id: String,
     uuid: String,
+    /// Its path from the root, for example `a/b/`.
+    pub(super) path: String,
     #[serde(default)]
     tainted: bool,
+}
+
+impl NamespaceRow {
+    /// Returns the namespace without its contents. Refuses one that is being deleted.
+    pub(super) fn to_namespace(&self) -> Result<Namespace> {
+        if self.tainted {
+            return Err(Error::refused(format!(
+                "the namespace {} is being deleted: let the server run, unsealed, until it is gone",
+                self.path
+            )));
+        }
+        Ok(Namespace {
+            uuid: self.uuid.clone(),
+            id: self.id.clone(),
+            mounts: BTreeMap::new(),
+            auth: BTreeMap::new(),
+            policies: Vec::new(),
+        })
+    }
 }
 
 /// Returns the `data` of a response, which must exist.

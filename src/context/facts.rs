@@ -88,6 +88,9 @@ pub struct Source {
     /// True if no server served the data when the run started.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub was_down: bool,
+    /// The version that the release gets, if the configured one cannot serve the data.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub downgrade: Option<String>,
     /// True if its audit devices are left out, because the release declares none.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub without_audit: bool,

@@ -12,7 +12,8 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use zeroize::Zeroizing;
 
-use super::{Configuration, Context, Error, Keys, Result};
+use super::configuration::NamespaceRow;
+use super::{Configuration, Context, Error, Keys, Namespace, Result};
 use crate::storage::barrier::{Barrier, BarrierError, KEYRING, UNSEAL_KEYS};
 use crate::storage::{AUDIT_TABLES, DigestSource, SourceState, StorageError, data_dir};
 
@@ -29,6 +30,8 @@ pub const MOUNT_TABLES: [&str; 2] = ["core/mounts", "core/local-mounts"];
 /// The tables of auth methods on file storage.
 pub const AUTH_TABLES: [&str; 2] = ["core/auth", "core/local-auth"];
 const POLICIES: &str = "sys/policy/";
+/// The rows of a namespace's children, below its prefix.
+const CHILDREN: &str = "core/namespaces/";
 /// Policies that the server does not list.
 const UNLISTED_POLICIES: [&str; 2] = ["control-group", "response-wrapping"];
 
@@ -65,6 +68,25 @@ pub struct Identity {
     pub id: String,
 }
 
+/// A token, as a data directory has it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum StoredToken {
+    /// The data has it.
+    Found {
+        /// True for a root token.
+        is_root: bool,
+    },
+    /// The data does not have it.
+    Missing,
+    /// This kind of token is stored elsewhere, or not at all.
+    Unknown,
+}
+
+#[derive(Deserialize)]
+struct TokenEntry {
+    policies: Option<Vec<String>>,
+}
+
 /// The source's data directory, opened with the unseal shares.
 pub struct SealedData<'ctx> {
     ctx: &'ctx Context,
@@ -77,7 +99,8 @@ impl<'ctx> SealedData<'ctx> {
         let unseal_keys = read_value(ctx, UNSEAL_KEYS).await?.unwrap_or_default();
         let keyring = read_value(ctx, KEYRING).await?.unwrap_or_default();
         let (shares, threshold) = (keys.decode_shares(), threshold as usize);
-        let barrier = Barrier::open(&shares, threshold, &unseal_keys, &keyring).map_err(refuse)?;
+        let barrier =
+            Barrier::open(&shares, threshold, &unseal_keys, &keyring).map_err(|it| refuse(&it))?;
         Ok(Self { ctx, barrier })
     }
 
@@ -88,66 +111,104 @@ impl<'ctx> SealedData<'ctx> {
         Ok(identity.id)
     }
 
-    /// True if the data has this token; `None` for a kind of token that is stored elsewhere.
-    pub async fn has_token(&self, token: &SecretString) -> Result<Option<bool>> {
+    /// Returns what the data has of this token.
+    pub async fn find_token(&self, token: &SecretString) -> Result<StoredToken> {
         let salt = self.read(SALT).await?.unwrap_or_default();
         let Some(id) = salt_token(&salt, token) else {
-            return Ok(None);
+            return Ok(StoredToken::Unknown);
         };
-        let found = read_value(self.ctx, &format!("{TOKENS}{id}")).await?;
-        Ok(Some(found.is_some()))
+        let Some(text) = self.read(&format!("{TOKENS}{id}")).await? else {
+            return Ok(StoredToken::Missing);
+        };
+        let entry: TokenEntry = serde_json::from_slice(&text).map_err(|_| unknown(TOKENS))?;
+        let is_root = entry.policies.iter().flatten().any(|it| it == "root");
+        Ok(StoredToken::Found { is_root })
     }
 
-    /// Returns what the server would answer in its root namespace.
+    /// Returns what the server would answer in each of its namespaces.
     pub async fn read_configuration(&self) -> Result<Configuration> {
         let (platform, first) = (&self.ctx.platform, self.ctx.first()?);
         let (state, meter) = (SourceState::Live, self.ctx.meter.as_ref());
         let manifest = platform.data_manifest(&first, state, meter).await?;
-        let (mut keys, mut key, mut policies) = (manifest.digests(), String::new(), Vec::new());
-        while keys.next_digest(&mut key)?.is_some() {
-            let policy = key.strip_prefix(POLICIES);
-            policies.extend(
-                policy
-                    .filter(|it| !UNLISTED_POLICIES.contains(it))
-                    .map(str::to_owned),
-            );
+        let (mut digests, mut key, mut keys) = (manifest.digests(), String::new(), Vec::new());
+        while digests.next_digest(&mut key)?.is_some() {
+            if key.contains(POLICIES) || key.contains(CHILDREN) {
+                keys.push(key.clone());
+            }
         }
         Ok(Configuration {
-            mounts: self.read_tables(MOUNT_TABLES).await?,
-            auth: self.read_tables(AUTH_TABLES).await?,
-            policies,
-            audit: self.read_tables(AUDIT_TABLES).await?,
-            namespaces: BTreeMap::new(),
+            mounts: self.read_tables("", MOUNT_TABLES).await?,
+            auth: self.read_tables("", AUTH_TABLES).await?,
+            policies: list_policies(&keys, ""),
+            audit: self.read_tables("", AUDIT_TABLES).await?,
+            namespaces: self.read_namespaces(&keys).await?,
         })
+    }
+
+    /// Reads the child namespaces that these keys name, except those with a seal of their own.
+    async fn read_namespaces(&self, keys: &[String]) -> Result<BTreeMap<String, Namespace>> {
+        let (mut found, mut ahead) = (BTreeMap::new(), vec![CHILDREN.to_owned()]);
+        while let Some(rows) = ahead.pop() {
+            for key in keys.iter().filter(|it| it.starts_with(&rows)) {
+                let text = self.read(key).await?.unwrap_or_default();
+                let row: NamespaceRow = serde_json::from_slice(&text).map_err(|_| unknown(key))?;
+                let mut namespace = row.to_namespace()?;
+                let prefix = namespace.prefix();
+                let own_seal = read_value(self.ctx, &format!("{prefix}{SEAL}")).await?;
+                if own_seal.is_some() {
+                    continue;
+                }
+                namespace.mounts = self.read_tables(&prefix, MOUNT_TABLES).await?;
+                namespace.auth = self.read_tables(&prefix, AUTH_TABLES).await?;
+                namespace.policies = list_policies(keys, &prefix);
+                found.insert(row.path, namespace);
+                ahead.push(format!("{prefix}{CHILDREN}"));
+            }
+        }
+        Ok(found)
     }
 
     async fn read_tables<T: DeserializeOwned>(
         &self,
-        names: [&'static str; 2],
+        prefix: &str,
+        names: [&str; 2],
     ) -> Result<BTreeMap<String, T>> {
         let mut rows = BTreeMap::new();
         for name in names {
-            if let Some(table) = self.read(name).await? {
-                rows.extend(decode_table(&table).ok_or_else(|| unknown(name))?);
+            let key = format!("{prefix}{name}");
+            if let Some(table) = self.read(&key).await? {
+                rows.extend(decode_table(&table).ok_or_else(|| unknown(&key))?);
             }
         }
         Ok(rows)
     }
 
     /// Reads and decrypts an entry.
-    async fn read(&self, key: &'static str) -> Result<Option<Zeroizing<Vec<u8>>>> {
+    async fn read(&self, key: &str) -> Result<Option<Zeroizing<Vec<u8>>>> {
         let value = read_value(self.ctx, key).await?;
-        let decrypt = |value: Vec<u8>| self.barrier.decrypt_entry(key, &value).map_err(refuse);
+        let decrypt = |value: Vec<u8>| {
+            self.barrier
+                .decrypt_entry(key, &value)
+                .map_err(|it| refuse(&it))
+        };
         value.map(decrypt).transpose()
     }
 }
 
-fn refuse(error: BarrierError) -> Error {
+/// Lists the policies of the namespace with this prefix.
+fn list_policies(keys: &[String], prefix: &str) -> Vec<String> {
+    let names = keys.iter();
+    let names = names.filter_map(|key| key.strip_prefix(prefix)?.strip_prefix(POLICIES));
+    let listed = names.filter(|it| !UNLISTED_POLICIES.contains(it));
+    listed.map(str::to_owned).collect()
+}
+
+fn refuse(error: &BarrierError) -> Error {
     Error::refused(error.to_string())
 }
 
-fn unknown(name: &'static str) -> Error {
-    refuse(BarrierError::UnknownFormat(name))
+fn unknown(name: &str) -> Error {
+    refuse(&BarrierError::UnknownFormat(name.into()))
 }
 
 /// Reads the value of an entry as it is stored; `None` if there is no such entry.

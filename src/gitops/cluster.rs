@@ -122,6 +122,7 @@ mod tests {
             namespace: "vault".to_owned(),
             replicas: 3,
             max_entry_size: None,
+            version: None,
             cluster: cluster.map(PathBuf::from),
             context: context.to_owned(),
         };

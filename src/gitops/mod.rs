@@ -98,6 +98,8 @@ pub struct Release {
     pub replicas: u32,
     /// `max_entry_size` in bytes, if its data has values over the default.
     pub max_entry_size: Option<u64>,
+    /// The tag of its image, if the run has changed that.
+    pub version: Option<String>,
     /// The directory of its cluster, relative to the checkout, if the repository has several.
     pub cluster: Option<PathBuf>,
     /// The context of its cluster. It says which directory that is, if they share a name.

@@ -302,7 +302,16 @@ pub fn change(checkout: &Checkout, found: &Values<'_>, release: &Release) -> Res
     };
     let adds_members = is_raft && !changes.is_empty();
     changes.extend(found.location.retry_unseal()?.0);
-    let title = if adds_members {
+    let version = release.version.as_ref();
+    let version = version.filter(|it| found.server()["image"]["tag"] != **it);
+    if let Some(version) = version {
+        let image = Node::Map(vec![("tag", Node::Plain(version.clone()))]);
+        let merged = yaml.merge(&server, &Node::Map(vec![("image", image)]));
+        changes.extend(merged.map_err(document.obstacle())?);
+    }
+    let title = if let Some(version) = version {
+        format!("run {} on Raft with OpenBao {version}", release.name)
+    } else if adds_members {
         format!("give {} {} members", release.name, release.replicas)
     } else if is_raft {
         "let the unseal hook retry".to_owned()

@@ -86,6 +86,9 @@ pub struct RaftSwitch {
     /// Keeps clients out, and opens `sys/raw` (`raw_storage_endpoint`).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub isolated: bool,
+    /// The version of the servers afterwards; `None` keeps it. See [`ReleaseControl::can_set_version`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub version: Option<String>,
 }
 
 impl RaftSwitch {
@@ -98,6 +101,7 @@ impl RaftSwitch {
             // some five times faster.
             performance_multiplier: 1,
             isolated: false,
+            version: None,
         }
     }
 }
@@ -213,6 +217,10 @@ pub trait ReleaseControl: Send + Sync {
         Ok(())
     }
 
+    /// True if the platform can apply [`RaftSwitch::version`].
+    fn can_set_version(&self) -> bool {
+        false
+    }
     /// Returns why [`RaftSwitch::isolated`] is not possible; `None` if it is.
     async fn isolation_obstacle(&self) -> Result<Option<String>> {
         Ok(None)

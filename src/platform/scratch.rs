@@ -14,8 +14,8 @@ pub trait ScratchServer: Send + Sync {
     /// Starts an empty Raft server beside the release, out of reach of its clients.
     ///
     /// It has `raw_storage_endpoint` and the unauthenticated `sys/generate-root`. A leftover one is
-    /// discarded first.
-    async fn start_scratch(&self, armed: &Armed) -> Result<Arc<dyn Node>>;
+    /// discarded first. `version` is that of [`super::RaftSwitch::version`].
+    async fn start_scratch(&self, version: Option<&str>, armed: &Armed) -> Result<Arc<dyn Node>>;
     /// Removes the scratch server with its data.
     async fn discard_scratch(&self, armed: &Armed) -> Result<()>;
     /// Estimates two delays in seconds, from how long the scratch server took to start.

@@ -30,14 +30,14 @@ const HEADER: usize = 5;
 const BOUND: u8 = 2;
 
 /// A failed decryption.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum BarrierError {
     /// The shares are too few or belong to another seal.
     #[error("the shares do not open {0}")]
-    WrongShares(&'static str),
+    WrongShares(String),
     /// The entry has an unknown format.
     #[error("{0} has an unknown format")]
-    UnknownFormat(&'static str),
+    UnknownFormat(String),
 }
 
 #[derive(Deserialize)]
@@ -76,10 +76,10 @@ impl Barrier {
                     .ok()
             })
             .map(Zeroizing::new)
-            .ok_or(BarrierError::UnknownFormat(UNSEAL_KEYS))?;
+            .ok_or_else(|| BarrierError::UnknownFormat(UNSEAL_KEYS.into()))?;
         let keyring = decrypt_bound(&root, keyring, KEYRING)?;
-        let keyring: Keyring =
-            serde_json::from_slice(&keyring).map_err(|_| BarrierError::UnknownFormat(KEYRING))?;
+        let keyring: Keyring = serde_json::from_slice(&keyring)
+            .map_err(|_| BarrierError::UnknownFormat(KEYRING.into()))?;
         let keys = keyring.keys.into_iter();
         Ok(Self(
             keys.map(|key| (key.term, Zeroizing::new(key.value.as_bytes().to_vec())))
@@ -100,13 +100,13 @@ impl Barrier {
     }
 
     /// Decrypts the value of the entry `name`.
-    pub fn decrypt_entry(&self, name: &'static str, value: &[u8]) -> Result<Secret, BarrierError> {
+    pub fn decrypt_entry(&self, name: &str, value: &[u8]) -> Result<Secret, BarrierError> {
         let key = value
             .first_chunk()
             .and_then(|term| self.0.get(&u32::from_be_bytes(*term)))
             .and_then(|key| base64_simd::STANDARD.decode_to_vec(key).ok())
             .map(Zeroizing::new)
-            .ok_or(BarrierError::UnknownFormat(name))?;
+            .ok_or_else(|| BarrierError::UnknownFormat(name.into()))?;
         decrypt_bound(&key, value, name)
     }
 }
@@ -117,20 +117,20 @@ pub fn decrypt_sealed(
     shares: &[Secret],
     threshold: usize,
     sealed: &[u8],
-    name: &'static str,
+    name: &str,
 ) -> Result<Secret, BarrierError> {
     let shares = shares
         .get(..threshold)
-        .ok_or(BarrierError::WrongShares(name))?;
-    let sealed = read_blob(sealed).ok_or(BarrierError::UnknownFormat(name))?;
-    let key = combine_shares(shares).ok_or(BarrierError::WrongShares(name))?;
+        .ok_or_else(|| BarrierError::WrongShares(name.into()))?;
+    let sealed = read_blob(sealed).ok_or_else(|| BarrierError::UnknownFormat(name.into()))?;
+    let key = combine_shares(shares).ok_or_else(|| BarrierError::WrongShares(name.into()))?;
     decrypt(&key, sealed, &[], name)
 }
 
 /// Decrypts an entry whose ciphertext is authenticated with its name.
-fn decrypt_bound(key: &[u8], value: &[u8], name: &'static str) -> Result<Secret, BarrierError> {
+fn decrypt_bound(key: &[u8], value: &[u8], name: &str) -> Result<Secret, BarrierError> {
     if value.get(HEADER - 1) != Some(&BOUND) {
-        return Err(BarrierError::UnknownFormat(name));
+        return Err(BarrierError::UnknownFormat(name.into()));
     }
     decrypt(key, &value[HEADER..], name.as_bytes(), name)
 }
@@ -154,12 +154,13 @@ fn decrypt(
     key: &[u8],
     sealed: &[u8],
     bound_to: &[u8],
-    entry: &'static str,
+    entry: &str,
 ) -> Result<Secret, BarrierError> {
-    let key = UnboundKey::new(&AES_256_GCM, key).map_err(|_| BarrierError::WrongShares(entry))?;
+    let key =
+        UnboundKey::new(&AES_256_GCM, key).map_err(|_| BarrierError::WrongShares(entry.into()))?;
     let (nonce, sealed) = sealed
         .split_first_chunk::<NONCE_LEN>()
-        .ok_or(BarrierError::UnknownFormat(entry))?;
+        .ok_or_else(|| BarrierError::UnknownFormat(entry.into()))?;
     let mut opened = Zeroizing::new(sealed.to_vec());
     let length = LessSafeKey::new(key)
         .open_in_place(
@@ -167,7 +168,7 @@ fn decrypt(
             Aad::from(bound_to),
             &mut opened,
         )
-        .map_err(|_| BarrierError::WrongShares(entry))?
+        .map_err(|_| BarrierError::WrongShares(entry.into()))?
         .len();
     opened.truncate(length);
     Ok(opened)
@@ -248,10 +249,10 @@ mod tests {
         assert_eq!(own.as_slice(), sums.as_bytes());
         let other = [Zeroizing::new(root.to_vec())];
         let no = decrypt_sealed(&other, 1, &message(&sums), "sums").unwrap_err();
-        assert_eq!(no, BarrierError::WrongShares("sums"));
+        assert_eq!(no, BarrierError::WrongShares("sums".into()));
         assert_eq!(
             decrypt_sealed(&only, 1, &[], "sums"),
-            Err(BarrierError::UnknownFormat("sums"))
+            Err(BarrierError::UnknownFormat("sums".into()))
         );
 
         let bound = |key: &[u8], term: u8, name: &str, text: &str| {
@@ -271,13 +272,13 @@ mod tests {
         let moved = barrier.decrypt_entry("core/y", &value).unwrap_err();
         assert_eq!(
             moved,
-            BarrierError::WrongShares("core/y"),
+            BarrierError::WrongShares("core/y".into()),
             "bound to its name"
         );
         let unknown = barrier.decrypt_entry("core/x", &bound(&data, 8, "core/x", "text"));
         assert_eq!(
             unknown,
-            Err(BarrierError::UnknownFormat("core/x")),
+            Err(BarrierError::UnknownFormat("core/x".into())),
             "no such term"
         );
         assert!(
@@ -295,7 +296,7 @@ mod tests {
         let no = |shares: &[Secret], threshold, blob: &[u8], keyring: &[u8]| {
             data_keys(shares, threshold, blob, keyring, b"").unwrap_err()
         };
-        let shut = BarrierError::WrongShares(UNSEAL_KEYS);
+        let shut = BarrierError::WrongShares(UNSEAL_KEYS.into());
         assert_eq!(no(shares, 2, &blob, &keyring), shut, "two of three");
         assert_eq!(no(shares, 3, &blob, &keyring), shut, "too few");
         let twice = [shares[0].clone(), shares[0].clone()];
@@ -303,7 +304,7 @@ mod tests {
         let (_, foreign) = entries(&kek, &[3; 32], 1);
         assert_eq!(
             no(&only, 1, &blob, &foreign),
-            BarrierError::WrongShares(KEYRING)
+            BarrierError::WrongShares(KEYRING.into())
         );
         for cut in 0..blob.len().min(keyring.len()) {
             assert!(data_keys(&only, 1, &blob[..cut], &keyring, b"").is_err() || cut >= 78);

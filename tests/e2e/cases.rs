@@ -217,6 +217,14 @@ pub const FULL: &[Case] = &[
         namespaces::full_child_namespaces_survive_the_migration,
     ),
     (
+        "full_data_that_needs_2_6_is_rescued_with_that_version",
+        rescue::full_data_that_needs_2_6_is_rescued_with_that_version,
+    ),
+    (
+        "full_release_on_raft_and_2_7_gets_back_data_that_needs_2_6",
+        rescue::full_release_on_raft_and_2_7_gets_back_data_that_needs_2_6,
+    ),
+    (
         "full_server_scaled_to_zero_is_rescued",
         rescue::full_server_scaled_to_zero_is_rescued,
     ),

@@ -13,7 +13,7 @@ use crate::table::Figures;
 const PATHS: [&str; 3] = ["sales/", "sales/emea/", "research/"];
 
 /// Contents of a namespace, without what every namespace has.
-struct Namespace {
+pub struct Namespace {
     path: &'static str,
     mounts: Value,
     auth: Value,
@@ -21,7 +21,7 @@ struct Namespace {
     login: Value,
 }
 
-fn seed(release: &Release) -> Vec<Namespace> {
+pub fn seed(release: &Release) -> Vec<Namespace> {
     let api = release.api(&release.member(0));
     PATHS.map(|path| make(release, &api, path)).into()
 }
@@ -58,7 +58,7 @@ fn get(release: &Release, member: u32, path: &str) -> Value {
     answer["data"].clone()
 }
 
-fn verify(release: &Release, namespaces: &[Namespace]) {
+pub fn verify(release: &Release, namespaces: &[Namespace]) {
     for it in namespaces {
         let path = it.path;
         for member in 0..3 {

@@ -1,16 +1,20 @@
 //! A server on file storage that an upgrade has stopped or replaced.
 
+use std::time::Duration;
+
 use baoctl::storage::SnapshotReader;
 use serde_json::json;
 
-use crate::cases::{FAST, MIGRATE};
+use crate::cases::{FAST, MIGRATE, RESUME};
 use crate::cluster::{cluster, wait_for};
+use crate::namespaces;
+use crate::operator::in_action;
 use crate::release::{PLAIN, Release};
 use crate::restore_snapshot::restored;
 use crate::table::Figures;
 
-pub fn upgrade_to_2_7_that_stopped_the_server_is_rescued() -> Figures {
-    let release = Release::install("upgraded", PLAIN);
+/// Upgrades the release to a version without file storage, and waits until its server crashes.
+fn upgrade(release: &Release) {
     let chart = cluster().chart.display().to_string();
     let newer = "server.image.tag=2.7.2";
     let upgrade = ["upgrade", release.kind.name, &chart, "--reuse-values"];
@@ -26,7 +30,11 @@ pub fn upgrade_to_2_7_that_stopped_the_server_is_rescued() -> Figures {
     wait_for("the server to crash", || {
         release.kubectl(&["get", "pod", &first, "-o", waiting]) == "CrashLoopBackOff"
     });
+}
 
+pub fn upgrade_to_2_7_that_stopped_the_server_is_rescued() -> Figures {
+    let release = Release::install("upgraded", PLAIN);
+    upgrade(&release);
     for command in ["status", "check"] {
         let output = release.run(&[command]).expect(0);
         for words in ["unknown storage type file", "baoctl migrate-raft"] {
@@ -37,6 +45,50 @@ pub fn upgrade_to_2_7_that_stopped_the_server_is_rescued() -> Figures {
     restored(&release, &output);
     release.expect_hook_unseals();
     release.verify();
+    Figures::default()
+}
+
+/// Adds what OpenBao 2.7 cannot take over: LDAP, and child namespaces. Returns their check.
+fn add_data_for_2_6(release: &Release) -> impl Fn() {
+    let children = namespaces::seed(release);
+    let api = release.api(&release.member(0));
+    api.put("sys/auth/ldap", &json!({"type": "ldap"}));
+    api.put("auth/ldap/groups/ops", &json!({"policies": "app"}));
+    move || {
+        namespaces::verify(release, &children);
+        for member in release.members() {
+            let api = release.api(&member);
+            assert_eq!(api.seal_status()["version"], "2.6.2");
+            let group = api.get("auth/ldap/groups/ops").1;
+            assert_eq!(group["data"]["policies"], json!(["app"]), "{group}");
+        }
+    }
+}
+
+/// Traps 18, 38 and 39. The first run is rolled back, and the second one killed in the switch.
+pub fn full_data_that_needs_2_6_is_rescued_with_that_version() -> Figures {
+    let release = Release::install("downgraded", PLAIN);
+    let verify = add_data_for_2_6(&release);
+    upgrade(&release);
+    let path = "jsonpath={.spec.template.spec.containers[0].image}";
+    let image = || release.kubectl(&["get", "statefulset", release.kind.fullname, "-o", path]);
+    let before = image();
+
+    let until = [&FAST[..], &["--until", "init"]].concat();
+    let output = release.run(&release.with_consent(&until)).expect(0);
+    let warning = "the run changes the release to OpenBao 2.6.2";
+    assert!(output.text.contains(warning), "{}", output.text);
+    assert_eq!(image(), before.replace("2.7.2", "2.6.2"));
+    release.run(&release.with_consent(&["rollback"])).expect(0);
+    assert_eq!(image(), before);
+
+    let at = in_action("switch-to-raft", Duration::from_secs(1));
+    let killed = release.run_and_kill(&release.with_consent(&FAST), at);
+    assert_eq!(killed.code, -1, "{}", killed.text);
+    let output = release.run(&release.with_consent(&RESUME)).expect(0);
+    restored(&release, &output);
+    release.expect_hook_unseals();
+    verify();
     Figures::default()
 }
 
@@ -63,10 +115,22 @@ pub fn full_server_scaled_to_zero_is_rescued() -> Figures {
     Figures::default()
 }
 
+pub fn full_release_on_raft_without_its_data_is_rescued() -> Figures {
+    rescue_left_behind(&Release::install("left-behind", PLAIN), "2.6.2", &MIGRATE);
+    Figures::default()
+}
+
+pub fn full_release_on_raft_and_2_7_gets_back_data_that_needs_2_6() -> Figures {
+    let release = Release::install("left-behind-newer", PLAIN);
+    let verify = add_data_for_2_6(&release);
+    rescue_left_behind(&release, "2.7.2", &FAST);
+    verify();
+    Figures::default()
+}
+
 /// The release is upgraded to Raft without its data. A Job would initialise the empty server, write
 /// its key over the old one and unseal it; then a client uses it.
-pub fn full_release_on_raft_without_its_data_is_rescued() -> Figures {
-    let release = Release::install("left-behind", PLAIN);
+fn rescue_left_behind(release: &Release, version: &str, command: &[&str]) {
     let secret = release.kind.unseal_secret;
     let read = ["get", "secret", secret, "-o", "jsonpath={.data.unseal-key}"];
     let old = base64_simd::STANDARD.decode_to_vec(release.kubectl(&read));
@@ -89,7 +153,8 @@ pub fn full_release_on_raft_without_its_data_is_rescued() -> Figures {
     std::fs::write(&values, kept).unwrap();
     let [chart, values] = [&cluster().chart, &values].map(|path| path.display().to_string());
     let upgrade = ["upgrade", release.kind.name, &chart, "--reuse-values"];
-    let namespace = ["-n", &release.namespace, "-f", &values];
+    let tag = format!("server.image.tag={version}");
+    let namespace = ["-n", &release.namespace, "-f", &values, "--set", &tag];
     cluster().helm(&[&upgrade[..], &namespace].concat());
     let first = release.member(0);
     release.kubectl(&["delete", "pod", &first]);
@@ -116,7 +181,7 @@ pub fn full_release_on_raft_without_its_data_is_rescued() -> Figures {
         "{}",
         refused.text
     );
-    let migrate = [&MIGRATE[..], &["--keys-file", keys.to_str().unwrap()]].concat();
+    let migrate = [command, &["--keys-file", keys.to_str().unwrap()]].concat();
     let output = release.run(&release.with_consent(&migrate)).expect(0);
     output.expect_parity();
     release.expect_hook_unseals();
@@ -134,5 +199,4 @@ pub fn full_release_on_raft_without_its_data_is_rescued() -> Figures {
         })
         .unwrap();
     assert!(found, "the new secret was not saved");
-    Figures::default()
 }

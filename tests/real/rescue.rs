@@ -99,7 +99,28 @@ fn rescue_without_a_token_serves_clients_and_asks_for_one() {
     target.assert_data("openbao-0");
 }
 
-/// Traps 18, 38 and 39.
+#[test]
+fn child_namespaces_of_a_stopped_server_are_moved_with_a_root_token() {
+    let target = TestTarget::with_source(&["--entries", "50", "--namespaces"]);
+    let (path, body) = ("auth/token/create", json!({"policies": ["default"]}));
+    let (_, other) = target.ask("POST", "openbao-0", path, &target.token(), &body);
+    let other = target.keys_file(other["auth"]["client_token"].as_str().unwrap());
+    signal(target.pid("openbao-0"), SIGKILL);
+
+    let fast = [&MIGRATE[..], &["--json", "--runbook", "migrate-raft-fast"]].concat();
+    let refused = target.run(&[&fast[..], &["--keys-file", &other]].concat());
+    refused.expect_code(5).expect_words(&["needs a root token"]);
+    let output = target.run(&fast);
+    output
+        .expect_code(0)
+        .expect_words(&["the same in 4 child namespaces"]);
+    assert_compared(&output.summary());
+    for member in target.platform().members() {
+        target.assert_data(&member);
+    }
+}
+
+/// Traps 18, 38 and 39, where baoctl cannot change the version.
 #[test]
 fn data_that_2_7_cannot_serve_is_refused_before_any_change() {
     let target = TestTarget::with_source(&["--entries", "50", "--namespaces"]);
@@ -108,8 +129,7 @@ fn data_that_2_7_cannot_serve_is_refused_before_any_change() {
     assert_eq!(target.send("POST", "openbao-0", path, &token, &ldap), 204);
     upgrade(&target);
     let words = [
-        "server-engines: fail: not built into OpenBao 2.7.2: auth method ldap/",
-        "data-namespaces: fail",
+        "server-version: fail: not built into OpenBao 2.7.2: auth method ldap/",
         "run OpenBao 2.6 again",
     ];
     target.run(&MIGRATE).expect_code(5).expect_words(&words);

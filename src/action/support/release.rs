@@ -5,18 +5,17 @@ use crate::platform::{Automation, ClientService, PreviousRelease, RaftSwitch, Re
 
 /// Returns the change that switches the release to Raft.
 pub fn raft_switch(ctx: &Context, replicas: u32) -> RaftSwitch {
-    let source = ctx.find::<Source>();
-    let max_entry_size = source.as_ref().and_then(|source| source.max_entry_size);
-    let has_children = source.is_some_and(|source| source.namespaces > 0);
+    let source = ctx.find::<Source>().unwrap_or_default();
     RaftSwitch {
         // Clients are kept out until the tables of child namespaces are moved, which happens on the
         // only member. In a snapshot they are already where Raft has them.
         isolated: replicas == 1
-            && has_children
+            && source.namespaces > 0
             && ctx.children == ChildNamespaces::Moved
             && !ctx.state.has_moved_namespaces()
             && !ctx.is_source_apart(),
-        ..RaftSwitch::new(replicas, max_entry_size)
+        version: source.downgrade,
+        ..RaftSwitch::new(replicas, source.max_entry_size)
     }
 }
 

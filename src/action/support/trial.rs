@@ -101,7 +101,8 @@ async fn restore_on_scratch_node(
     let (seal_material, entries) = convert_inert_copy(ctx, data, inert.clone()).await?;
 
     let mut watch = Stopwatch::start();
-    let node = ctx.platform.start_scratch(armed).await?;
+    let version = source.downgrade.as_deref();
+    let node = ctx.platform.start_scratch(version, armed).await?;
     let node = node.as_ref();
     timings.start = watch.lap();
     (timings.end, timings.migrator) = ctx.platform.estimate_overhead(timings.start);

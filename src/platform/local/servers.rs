@@ -68,7 +68,7 @@ impl<T: Machine> Servers for T {
 
 #[async_trait]
 impl<T: Machine> ScratchServer for T {
-    async fn start_scratch(&self, armed: &Armed) -> Result<Arc<dyn Node>> {
+    async fn start_scratch(&self, _: Option<&str>, armed: &Armed) -> Result<Arc<dyn Node>> {
         self.discard_scratch(armed).await?;
         let files = NodeFiles::new(self.directory(), SCRATCH);
         let member = self.scratch()?;

@@ -548,7 +548,7 @@ impl ReleaseControl for ScriptedPlatform {
 
 #[async_trait]
 impl ScratchServer for ScriptedPlatform {
-    async fn start_scratch(&self, armed: &Armed) -> Result<Arc<dyn Node>> {
+    async fn start_scratch(&self, _: Option<&str>, armed: &Armed) -> Result<Arc<dyn Node>> {
         self.discard_scratch(armed).await?;
         self.act("start scratch", |world| {
             world.members.insert(SCRATCH.to_owned(), Member::default());

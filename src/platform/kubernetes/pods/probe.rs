@@ -106,6 +106,18 @@ fn version_of_image(image: &str) -> Option<String> {
     (tag.starts_with(|it: char| it.is_ascii_digit()) && dots >= 2).then(|| tag.to_owned())
 }
 
+/// Returns the image with a version in place of its tag and digest; unchanged for `None`.
+pub(crate) fn image_of_version(image: &str, version: Option<&str>) -> String {
+    let Some(version) = version else {
+        return image.to_owned();
+    };
+    // The registry may have a port.
+    let start = image.rfind('/').unwrap_or_default();
+    let end = image[start..].find([':', '@']);
+    let name = end.map_or(image, |it| &image[..start + it]);
+    format!("{name}:{version}")
+}
+
 impl KubernetesPlatform {
     /// Returns the version of the template's image.
     ///
@@ -235,6 +247,18 @@ mod tests {
             ("/v1/sys/seal-status", None),
         ] {
             assert_eq!(accept_every_state(path), expected, "{path}");
+        }
+    }
+
+    #[test]
+    fn version_replaces_tag_and_digest_of_an_image() {
+        for end in ["", ":latest", ":2.7.2@sha256:ab", "@sha256:ab"] {
+            let image = format!("reg:5000/bao{end}");
+            assert_eq!(
+                image_of_version(&image, Some("2.6.2")),
+                "reg:5000/bao:2.6.2"
+            );
+            assert_eq!(image_of_version(&image, None), image);
         }
     }
 

@@ -13,7 +13,7 @@ use k8s_openapi::api::core::v1::{ConfigMap, Pod};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use super::probe::server_of;
+use super::probe::{image_of_version, server_of, template_image};
 use super::status::{self, instance_of};
 use crate::bao::{HttpNode, Node};
 use crate::journal::Armed;
@@ -54,7 +54,7 @@ storage "raft" {
 
 #[async_trait]
 impl ScratchServer for KubernetesPlatform {
-    async fn start_scratch(&self, armed: &Armed) -> Result<Arc<dyn Node>> {
+    async fn start_scratch(&self, version: Option<&str>, armed: &Armed) -> Result<Arc<dyn Node>> {
         self.discard_scratch(armed).await?;
         let set = self.stateful_set().await?;
         let release = &self.options.release;
@@ -62,7 +62,10 @@ impl ScratchServer for KubernetesPlatform {
             "metadata": {"name": NAME, "labels": labels(release)},
             "data": {"config.hcl": CONFIG}
         }))?;
-        let pod = server_pod(&set, NAME, NAME, &labels(release))?;
+        let mut pod = server_pod(&set, NAME, NAME, &labels(release))?;
+        for server in pod.spec.iter_mut().flat_map(|it| &mut it.containers) {
+            server.image = Some(image_of_version(template_image(&set), version));
+        }
         self.cluster.create(&map, armed).await?;
         self.cluster.create(&pod, armed).await?;
         Ok(Arc::new(self.await_server(NAME, PORT).await?))

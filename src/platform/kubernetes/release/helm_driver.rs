@@ -83,6 +83,9 @@ impl KubernetesPlatform {
         if let Some(enabled) = switch_budget(self.options.members, &values["server"]["ha"]) {
             overlay["server"]["ha"]["disruptionBudget"] = json!({"enabled": enabled});
         }
+        if let Some(version) = &switch.version {
+            overlay["server"]["image"] = json!({"tag": version});
+        }
         let set = self.stateful_set().await?;
         if let Some(path) = liveness_path(&set).and_then(accept_every_state) {
             overlay["server"]["livenessProbe"] = json!({"path": path});

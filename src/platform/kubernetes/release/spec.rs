@@ -12,6 +12,7 @@ use super::layout::{CLUSTER_ADDRESS, NODE_ID, first_env, has_env, server_in};
 use crate::model::StorageKind;
 use crate::platform::config::ServerConfig;
 use crate::platform::kubernetes::pods::members::wanted_replicas;
+use crate::platform::kubernetes::pods::probe::image_of_version;
 use crate::platform::{Error, PreviousRelease, RaftSwitch, ReleaseChange, Result};
 
 /// A release as it was, as it is, or as a change would make it.
@@ -78,7 +79,7 @@ impl ReleaseSpec {
 
     /// Lists why `after` is not this release with only this change; empty if it is.
     pub(crate) fn problems_after(&self, change: ReleaseChange<'_>, after: &Self) -> Vec<String> {
-        let mut found = self.unexpected_changes(after);
+        let mut found = self.unexpected_changes(change, after);
         let (replicas, hint) = match change {
             ReleaseChange::SwitchToRaft(switch) => (
                 switch.replicas,
@@ -114,14 +115,21 @@ impl ReleaseSpec {
         found
     }
 
-    /// Lists what differs although no change of the storage may touch it.
-    fn unexpected_changes(&self, other: &Self) -> Vec<String> {
+    /// True if its image is the one that the switch leaves.
+    pub(crate) fn has_version_of(&self, switch: &RaftSwitch) -> bool {
+        self.image == image_of_version(&self.image, switch.version.as_deref())
+    }
+
+    /// Lists what differs although this change must not touch it.
+    fn unexpected_changes(&self, change: ReleaseChange<'_>, other: &Self) -> Vec<String> {
         let mut found = Vec::new();
-        if self.image != other.image {
-            found.push(format!(
-                "the image is {} instead of {}",
-                other.image, self.image
-            ));
+        let version = match change {
+            ReleaseChange::SwitchToRaft(switch) => switch.version.as_deref(),
+            ReleaseChange::SwitchBack => None,
+        };
+        let image = image_of_version(&self.image, version);
+        if other.image != image {
+            found.push(format!("the image is {} instead of {image}", other.image));
         }
         for (what, same) in [
             ("the volume claim templates", self.pvcs == other.pvcs),

@@ -107,6 +107,7 @@ impl ReleaseControl for KubernetesPlatform {
         Ok(config.kind()? == StorageKind::Raft
             && config.has_retry_join
             && now.replicas == switch.replicas
+            && now.has_version_of(switch)
             && is_isolated(&now.config) == switch.isolated)
     }
 
@@ -190,6 +191,10 @@ impl ReleaseControl for KubernetesPlatform {
 
     async fn route_clients(&self, service: &str, to: Option<&str>, armed: &Armed) -> Result<()> {
         self.select_member(service, to, armed).await
+    }
+
+    fn can_set_version(&self) -> bool {
+        self.generates_values()
     }
 
     async fn isolation_obstacle(&self) -> Result<Option<String>> {
