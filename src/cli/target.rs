@@ -74,8 +74,8 @@ pub struct TargetArgs {
     /// Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]
     #[arg(long, value_name = "FILE", help_heading = "Target")]
     pub kubeconfig: Option<PathBuf>,
-    /// Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), manifests (server-side apply), or manual
-    /// (you change it while the run waits) [default: helm for a Helm release, else manifests]
+    /// Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux),
+    /// manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]
     #[arg(long, help_heading = RELEASE, hide_possible_values = true)]
     pub driver: Option<DriverKind>,
     /// With --driver manifests: take over fields that other managers own, such as kubectl
@@ -85,7 +85,7 @@ pub struct TargetArgs {
     /// [default: the chart that `helm` keeps with the release]
     #[arg(long, value_name = "CHART", help_heading = RELEASE)]
     pub chart: Option<String>,
-    /// With --driver helm: your own values for the switch to Raft, instead of generated ones. Other values stay
+    /// With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay
     #[arg(long, value_name = "FILE", help_heading = RELEASE)]
     pub values: Option<PathBuf>,
     /// Image with sh, tar and sha256sum, if the server's image lacks them
@@ -360,14 +360,15 @@ impl TargetArgs {
 
     /// Refuses flags of another driver.
     fn check_driver(&self, driver: DriverKind) -> Result<()> {
-        let (helm, manifests) = (DriverKind::Helm, DriverKind::Manifests);
-        for (flag, is_given, of) in [
+        let helm = ("helm or flux", driver.uses_helm());
+        let manifests = ("manifests", driver == DriverKind::Manifests);
+        for (flag, is_given, (of, fits)) in [
             ("--chart", self.chart.is_some(), helm),
             ("--values", self.values.is_some(), helm),
             ("--force-conflicts", self.force_conflicts, manifests),
         ] {
-            if is_given && driver != of {
-                let (of, driver) = (of.name(), driver.name());
+            if is_given && !fits {
+                let driver = driver.name();
                 let why = format!(
                     "{flag} is only for --driver {of}, and the driver of this release is {driver}"
                 );

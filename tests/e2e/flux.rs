@@ -529,7 +529,9 @@ pub fn full_flux_keeps_the_release_after_a_rollback() -> Figures {
     let resumed = "was resumed during the run; suspending it again";
     assert!(output.text.contains(resumed), "{}", output.text);
     assert_eq!(platform.are_suspended(), [true, true]);
-    release.run(&release.with_consent(&["rollback"])).expect(0);
+    // A run keeps its driver: another one would be refused.
+    let rollback = ["rollback", "--driver", "flux"];
+    release.run(&release.with_consent(&rollback)).expect(0);
     assert_eq!(platform.are_suspended(), [false, false]);
     let marks = platform.get("helmrelease/openbao")["metadata"]["annotations"].to_string();
     assert!(!marks.contains("disabled"), "{marks}");

@@ -124,10 +124,15 @@ impl KubernetesPlatform {
                 data: config.path.clone(),
             },
         );
-        let found = || DriverKind::of_object(&set.metadata);
-        let helm_namespace = find_helm_namespace(&cluster, &options).await?;
+        let of_flux = find_helm_namespace(&cluster, &options).await?;
+        let found = || match DriverKind::of_object(&set.metadata) {
+            DriverKind::Helm if of_flux.is_some() => DriverKind::Flux,
+            other => other,
+        };
+        let driver = options.driver.unwrap_or_else(found);
+        let helm_namespace = of_flux.unwrap_or_else(|| options.namespace.clone());
         Ok(Self {
-            driver: options.driver.unwrap_or_else(found),
+            driver,
             uid: volumes.uid(&layout.member(0)).await?,
             forwards: Forwards::new(&cluster)?,
             helm: Helm::new(&options, cluster.context(), helm_namespace),

@@ -287,11 +287,13 @@ async fn list_helm_releases(cluster: &Cluster, options: &Options) -> Result<Vec<
     Ok(all)
 }
 
-/// Returns the namespace with helm's record of the release. Flux may keep it in another one.
-pub(crate) async fn find_helm_namespace(cluster: &Cluster, options: &Options) -> Result<String> {
+/// Returns the namespace in which Flux keeps helm's record; `None` if no `HelmRelease` is found.
+pub(crate) async fn find_helm_namespace(
+    cluster: &Cluster,
+    options: &Options,
+) -> Result<Option<String>> {
     let releases = list_helm_releases(cluster, options).await?;
-    let own = releases.first().and_then(helm_namespace);
-    Ok(own.unwrap_or_else(|| options.namespace.clone()))
+    Ok(releases.first().and_then(helm_namespace))
 }
 
 /// Returns where Flux keeps helm's record of a `HelmRelease`: by default beside it.

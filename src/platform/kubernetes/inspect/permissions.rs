@@ -138,7 +138,7 @@ pub(crate) async fn check_permissions(platform: &KubernetesPlatform) -> Result<F
     let namespace = &platform.options.namespace;
     let mut missing = missing_permissions(platform, namespace, needed).await?;
     let record = platform.helm.namespace();
-    if platform.driver == DriverKind::Helm && record != namespace {
+    if platform.driver.uses_helm() && record != namespace {
         let of_record = missing_permissions(platform, record, &HELM_RECORD).await?;
         missing.extend(of_record.iter().map(|it| format!("{it} in {record}")));
     }

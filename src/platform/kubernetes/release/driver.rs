@@ -13,6 +13,8 @@ const HELM_RELEASE: &str = "meta.helm.sh/release-name";
 pub enum DriverKind {
     /// `helm upgrade` and `helm rollback`.
     Helm,
+    /// The same for a `HelmRelease` of Flux, with its patches and its record of the release.
+    Flux,
     /// Server-side apply of objects that are generated from those in the cluster.
     Manifests,
     /// The operator, while the run waits.
@@ -21,12 +23,13 @@ pub enum DriverKind {
 
 impl DriverKind {
     /// All drivers.
-    pub const ALL: [Self; 3] = [Self::Helm, Self::Manifests, Self::Manual];
+    pub const ALL: [Self; 4] = [Self::Helm, Self::Flux, Self::Manifests, Self::Manual];
 
     /// Returns its name on the command line and in the journal.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Helm => "helm",
+            Self::Flux => "flux",
             Self::Manifests => "manifests",
             Self::Manual => "manual",
         }
@@ -37,7 +40,12 @@ impl DriverKind {
         Self::ALL.into_iter().find(|it| it.name() == name)
     }
 
-    /// Returns the driver for the release of this object.
+    /// True if `helm` changes the release and keeps its history.
+    pub const fn uses_helm(self) -> bool {
+        matches!(self, Self::Helm | Self::Flux)
+    }
+
+    /// Returns the driver for the release of this object, unless a `HelmRelease` makes it.
     ///
     /// Flux and Argo CD keep the annotation when they take an object over from `helm`.
     pub(crate) fn of_object(metadata: &ObjectMeta) -> Self {
@@ -54,7 +62,7 @@ impl DriverKind {
     /// Returns the permissions that it needs besides those of every run.
     pub(crate) const fn permissions(self) -> &'static [Permission] {
         match self {
-            Self::Helm => &HELM,
+            Self::Helm | Self::Flux => &HELM,
             Self::Manifests => &MANIFESTS,
             Self::Manual => &[],
         }
@@ -72,7 +80,7 @@ mod tests {
         for kind in DriverKind::ALL {
             assert_eq!(DriverKind::named(kind.name()), Some(kind));
         }
-        assert_eq!(DriverKind::named("flux"), None);
+        assert_eq!(DriverKind::named("other"), None);
     }
 
     #[test]

@@ -5,7 +5,6 @@ use k8s_openapi::api::core::v1::Secret;
 use kube::api::{Api, DynamicObject, ListParams};
 use serde_json::{Value, json};
 
-use super::driver::DriverKind;
 use super::dry_run::dry_run_objects;
 use super::helm::{Chart, ChartSource, History, Rendered, Upgrade, Values};
 use super::layout::ConfigKey;
@@ -68,7 +67,7 @@ impl KubernetesPlatform {
 
     /// True if the switch to Raft uses generated values.
     pub(crate) fn generates_values(&self) -> bool {
-        self.driver == DriverKind::Helm && self.options.values.is_none()
+        self.driver.uses_helm() && self.options.values.is_none()
     }
 
     /// Returns the values for Raft: the user's own file, or generated from those in force.

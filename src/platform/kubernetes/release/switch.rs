@@ -54,7 +54,7 @@ impl ReleaseControl for KubernetesPlatform {
         self.tried_upgrade.lock().await.take();
         let mut tried = None;
         let (after, mut calls) = match self.driver {
-            DriverKind::Helm => {
+            DriverKind::Helm | DriverKind::Flux => {
                 let (after, upgrade) = self.preview_upgrade(switch).await?;
                 (after, tried.insert(upgrade).calls.clone())
             }
@@ -135,7 +135,9 @@ impl ReleaseControl for KubernetesPlatform {
         armed: &Armed,
     ) -> Result<()> {
         match self.driver {
-            DriverKind::Helm => self.upgrade_to_raft(switch, previous, armed).await,
+            DriverKind::Helm | DriverKind::Flux => {
+                self.upgrade_to_raft(switch, previous, armed).await
+            }
             _ if self.is_switched(switch, previous).await? => Ok(()),
             DriverKind::Manifests => {
                 let objects = ReleaseObjects::on_raft(self, switch).await?;
@@ -151,7 +153,7 @@ impl ReleaseControl for KubernetesPlatform {
     }
 
     async fn check_previous(&self, previous: &PreviousRelease) -> Result<()> {
-        if self.driver == DriverKind::Helm {
+        if self.driver.uses_helm() {
             self.helm.history().await?.check_has(&previous.revision)?;
         }
         Ok(())
@@ -164,7 +166,9 @@ impl ReleaseControl for KubernetesPlatform {
         armed: &Armed,
     ) -> Result<()> {
         match self.driver {
-            DriverKind::Helm => self.roll_back_revision(&previous.revision, armed).await?,
+            DriverKind::Helm | DriverKind::Flux => {
+                self.roll_back_revision(&previous.revision, armed).await?
+            }
             DriverKind::Manifests => {
                 let previous = recorded_spec(previous)?;
                 self.apply_previous_manifests(&previous, armed).await?;
@@ -202,9 +206,7 @@ impl ReleaseControl for KubernetesPlatform {
             DriverKind::Manual => {
                 "the driver manual cannot guarantee it in time: use --driver helm or manifests"
             }
-            DriverKind::Helm if self.options.values.is_some() => {
-                "it needs generated values: omit --values"
-            }
+            _ if self.options.values.is_some() => "it needs generated values: omit --values",
             _ if probe::needs_network_access(&self.stateful_set().await?) => {
                 "the liveness or startup probe reaches the server from outside its pod, and would restart it: use an exec probe, or \
                  none, during the migration"
@@ -222,7 +224,7 @@ impl ReleaseControl for KubernetesPlatform {
 impl KubernetesPlatform {
     /// Returns all that is needed to switch back to this release.
     async fn record_release(&self, now: &ReleaseSpec) -> Result<PreviousRelease> {
-        if self.driver != DriverKind::Helm {
+        if !self.driver.uses_helm() {
             return Ok(now.to_record());
         }
         Ok(PreviousRelease {
