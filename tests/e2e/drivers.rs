@@ -1,13 +1,13 @@
 //! Releases that are not managed by helm.
 
 use std::cell::Cell;
-use std::thread::{JoinHandle, spawn};
+use std::thread::{JoinHandle, sleep, spawn};
 use std::time::Duration;
 
 use serde_json::{Value, json};
 
 use crate::cases::{FAST, MIGRATE, RESUME, random_delay};
-use crate::cluster::cluster;
+use crate::cluster::{cluster, expect_success};
 use crate::faults::verify_run;
 use crate::operator::in_action;
 use crate::release::{Kind, PLAIN, Release};
@@ -114,10 +114,55 @@ pub fn full_release_managed_by_argo_cd() -> Figures {
         "status": {"resources": resources}});
     cluster().apply(namespace, &application.to_string());
     let figures = verify_run(&release, release.run(&release.with_consent(&MIGRATE)));
-    let sync = "jsonpath={.spec.syncPolicy.automated}";
-    let sync = release.kubectl(&["get", "application", "openbao", "-o", sync]);
+    let sync = automated_sync(&release);
     assert_eq!(sync, "", "Argo CD would bring the old storage back");
+    land_with_argo_cd(&release);
     figures
+}
+
+/// Git has the release on Raft. The test writes the status as Argo CD would, one object at a time.
+fn land_with_argo_cd(release: &Release) {
+    let root = release.directory.path().join("repository");
+    let (root, values) = (root.to_str().unwrap(), cluster().values("ha-raft"));
+    let script = format!(
+        "git init --quiet {root} && cd {root} && cp {} openbao.yaml && git add --all &&
+         git -c user.name=test -c user.email=test@example.org commit --quiet --message=all",
+        values.display()
+    );
+    expect_success(&cluster().shell(&script).output().unwrap(), &script);
+    let sync = |index: u32| {
+        let field = format!("/status/resources/{index}/status");
+        let patch = json!([{"op": "add", "path": field, "value": "Synced"}]).to_string();
+        release.kubectl(&[
+            "patch",
+            "application",
+            "openbao",
+            "--type=json",
+            "-p",
+            &patch,
+        ]);
+    };
+    let is_synced = Cell::new(false);
+    let hear = |event: &Value| {
+        let what = event["what"].as_str().unwrap_or_default();
+        if what.contains("argocd app sync openbao") && !is_synced.replace(true) {
+            let refreshed = "argocd.argoproj.io/refresh-";
+            release.kubectl(&["annotate", "application", "openbao", refreshed]);
+            sync(0);
+            sleep(Duration::from_secs(6));
+            assert_eq!(automated_sync(release), "", "the configuration differs");
+            sync(1);
+        }
+    };
+    let land = release.with_consent(&["land", "--watch", "2s", "--repo", root]);
+    release.run_with_listener(&land, hear).expect(0);
+    assert!(is_synced.get());
+    assert_eq!(automated_sync(release), r#"{"selfHeal":true}"#);
+}
+
+fn automated_sync(release: &Release) -> String {
+    let field = "jsonpath={.spec.syncPolicy.automated}";
+    release.kubectl(&["get", "application", "openbao", "-o", field])
 }
 
 fn helm(release: &Release, args: &[&str]) -> JoinHandle<()> {

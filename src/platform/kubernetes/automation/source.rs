@@ -258,10 +258,21 @@ impl KubernetesPlatform {
     ) -> Result<Vec<String>> {
         let name = format!("{} {}", maker.id.kind, maker.id.name);
         if maker.id.kind == APPLICATION {
-            let is_refreshed = !maker.object.annotations().contains_key(REFRESH);
-            let status = find_resource(&maker.object, set).map(|it| it["status"].clone());
-            let is_synced = is_refreshed && status == Some("Synced".into());
-            let change = format!("{name} is not in sync with StatefulSet {}", set.name);
+            let config = ObjectId {
+                group: String::new(),
+                kind: "ConfigMap".to_owned(),
+                name: self.config_source.object.clone(),
+                ..set.clone()
+            };
+            let listed = [set, &config].map(|it| find_resource(&maker.object, it));
+            let is_synced = !maker.object.annotations().contains_key(REFRESH)
+                && listed.iter().flatten().all(|it| it["status"] == "Synced");
+            // Only Argo CD renders its source. Git has more than the run applied, such as the hook.
+            let change = format!(
+                "{name} is out of sync. Run `argocd app diff {0}`. If that changes neither storage, replicas nor image, run \
+                 `argocd app sync {0}`",
+                maker.id.name
+            );
             return Ok(if is_synced { Vec::new() } else { vec![change] });
         }
         if maker.object.data["spec"]["suspend"] != true {
