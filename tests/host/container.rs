@@ -160,22 +160,25 @@ fn container_that_2_7_stops_again_and_again_is_rescued() {
 }
 
 #[test]
-fn full_container_that_is_killed_in_each_step_ends_like_an_undisturbed_one() {
-    let files = Files::new();
-    let name = format!("baoctl-killed-container-{}", std::process::id());
-    let container = files.start(name, &[&image()]);
-    files.fill(&container);
-
-    kill_in_each_step(|command, step| files.run_until(&container, &[command], Some(step)));
-    files.baoctl(&container, &["resume"]);
-    assert_eq!(files.read(&container), "kept\nraft\n");
-    files.roll_back(&container);
+fn full_compose_project_that_is_killed_in_each_step_ends_like_an_undisturbed_one() {
+    migrate_compose_project("killed-compose", 8210, |files, container| {
+        kill_in_each_step(|command, step| files.run_until(container, &[command], Some(step)));
+        files.baoctl(container, &["resume"]);
+    });
 }
 
 #[test]
 fn compose_project_stays_on_raft_when_its_container_is_replaced_and_returns_byte_for_byte() {
+    migrate_compose_project("compose", 8200, |files, container| {
+        let events = files.baoctl(container, &["migrate-raft"]);
+        println!("outage of the Compose project: {} s", outage(&events));
+    });
+}
+
+/// Starts a project on this port and migrates it. Then replaces its container, and rolls back.
+fn migrate_compose_project(name: &str, port: u16, migrate: impl Fn(&Files, &Container)) {
     let files = Files::new();
-    let name = format!("baoctl-compose-{}", std::process::id());
+    let name = format!("baoctl-{name}-{}", std::process::id());
     // No other process listens on this loopback address.
     let [_, a, b, c] = std::process::id().to_be_bytes();
     let compose = format!(
@@ -184,7 +187,7 @@ fn compose_project_stays_on_raft_when_its_container_is_replaced_and_returns_byte
     image: {}
     container_name: {name}
     user: "{USER}:{USER}"
-    ports: ["127.{a}.{b}.{c}:8200:8200"]
+    ports: ["127.{a}.{b}.{c}:{port}:8200"]
     ulimits: {{nofile: {{soft: 1024, hard: 4096}}, nproc: {{soft: 1024, hard: 4096}}}}
     volumes:
       - ./data:/openbao/file
@@ -200,7 +203,8 @@ fn compose_project_stays_on_raft_when_its_container_is_replaced_and_returns_byte
     let container = Container(name.clone());
     files.fill(&container);
 
-    files.baoctl(&container, &["migrate-raft"]);
+    migrate(&files, &container);
+    assert_eq!(files.read(&container), "kept\nraft\n");
     run(&[&up[..], &["--force-recreate"]].concat());
     let unseal = format!(
         "until bao operator unseal {}; do sleep 0.2; done

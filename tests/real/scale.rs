@@ -67,3 +67,17 @@ fn single_voter_gets_two_members_and_loses_them_in_a_rollback() {
     assert_eq!(voters(&target), ["openbao-0"]);
     target.assert_data("openbao-0");
 }
+
+#[test]
+fn each_of_five_voters_has_every_entry() {
+    let target = TestTarget::with_source(&["--entries", "50"]);
+    let output = target.run(&[&MIGRATE[..], &["--voters", "5", "--json"]].concat());
+    let summary = output.expect_code(0).summary();
+    let voters = voters(&target);
+    assert_eq!(voters.len(), 5);
+    assert_eq!(summary["compared"].as_array().unwrap().len(), 5);
+    assert_eq!(summary["parity"]["missing"], 0);
+    for member in &voters {
+        target.assert_data(member);
+    }
+}
