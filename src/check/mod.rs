@@ -146,7 +146,9 @@ async fn check_source(ctx: &Context, findings: &mut Findings) -> Result<Option<S
         server::check_upload_speed(ctx, data.bytes, findings).await?;
     }
     let release = ctx.platform.release().await?;
-    let is_downgraded = server.sealed && server.version != release.version;
+    let is_downgraded = server.sealed
+        && server.version == data::TESTED_VERSION
+        && release.version != server.version;
     let switch = RaftSwitch {
         version: (is_downgraded && ctx.platform.can_set_version()).then(|| server.version.clone()),
         ..RaftSwitch::new(ctx.replicas, data.max_entry_size)

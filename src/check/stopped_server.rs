@@ -131,6 +131,7 @@ pub(super) async fn check_data(
     check_token(&data, &keys, &configuration, findings).await?;
     check_audit(ctx, &configuration.audit, findings).await?;
     if let Some(hint) = removed_hint
+        && status.version != TESTED_VERSION
         && check_downgrade(ctx, &status.version, &configuration, hint, findings)
     {
         TESTED_VERSION.clone_into(&mut status.version);

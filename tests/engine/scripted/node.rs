@@ -436,7 +436,7 @@ impl Node for ScriptedNode {
         let data = match path {
             "sys/namespaces/child" => {
                 let uuid = id(data_dir::CHILD.trim_end_matches('/'));
-                json!({"id": data_dir::CHILD_ID, "uuid": uuid})
+                json!({"id": data_dir::CHILD_ID, "uuid": uuid, "path": "child/"})
             }
             "child/sys/mounts" => json!({"kv/": row("kv", mount), "near/": row("kv", local)}),
             "child/sys/auth" => json!({"approle/": row("approle", method)}),

@@ -13,7 +13,6 @@ use crate::model::Finding;
 use crate::platform::Result;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::client::call;
-use crate::platform::kubernetes::release::driver::DriverKind;
 
 /// Verbs on a resource in the release's namespace.
 #[derive(Debug)]
