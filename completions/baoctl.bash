@@ -290,7 +290,7 @@ _baoctl() {
                     return 0
                     ;;
                 --driver)
-                    COMPREPLY=($(compgen -W "helm manifests manual" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "helm flux manifests manual" -- "${cur}"))
                     return 0
                     ;;
                 --chart)
@@ -368,7 +368,7 @@ _baoctl() {
                     return 0
                     ;;
                 --driver)
-                    COMPREPLY=($(compgen -W "helm manifests manual" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "helm flux manifests manual" -- "${cur}"))
                     return 0
                     ;;
                 --chart)
@@ -482,7 +482,7 @@ _baoctl() {
                     return 0
                     ;;
                 --driver)
-                    COMPREPLY=($(compgen -W "helm manifests manual" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "helm flux manifests manual" -- "${cur}"))
                     return 0
                     ;;
                 --chart)
@@ -1014,7 +1014,7 @@ _baoctl() {
                     return 0
                     ;;
                 --driver)
-                    COMPREPLY=($(compgen -W "helm manifests manual" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "helm flux manifests manual" -- "${cur}"))
                     return 0
                     ;;
                 --chart)
@@ -1140,7 +1140,7 @@ _baoctl() {
                     return 0
                     ;;
                 --driver)
-                    COMPREPLY=($(compgen -W "helm manifests manual" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "helm flux manifests manual" -- "${cur}"))
                     return 0
                     ;;
                 --chart)
@@ -1252,7 +1252,7 @@ _baoctl() {
                     return 0
                     ;;
                 --driver)
-                    COMPREPLY=($(compgen -W "helm manifests manual" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "helm flux manifests manual" -- "${cur}"))
                     return 0
                     ;;
                 --chart)
@@ -1378,7 +1378,7 @@ _baoctl() {
                     return 0
                     ;;
                 --driver)
-                    COMPREPLY=($(compgen -W "helm manifests manual" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "helm flux manifests manual" -- "${cur}"))
                     return 0
                     ;;
                 --chart)
@@ -1566,7 +1566,7 @@ _baoctl() {
                     return 0
                     ;;
                 --driver)
-                    COMPREPLY=($(compgen -W "helm manifests manual" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "helm flux manifests manual" -- "${cur}"))
                     return 0
                     ;;
                 --chart)
@@ -1648,7 +1648,7 @@ _baoctl() {
                     return 0
                     ;;
                 --driver)
-                    COMPREPLY=($(compgen -W "helm manifests manual" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "helm flux manifests manual" -- "${cur}"))
                     return 0
                     ;;
                 --chart)
@@ -1770,7 +1770,7 @@ _baoctl() {
                     return 0
                     ;;
                 --driver)
-                    COMPREPLY=($(compgen -W "helm manifests manual" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "helm flux manifests manual" -- "${cur}"))
                     return 0
                     ;;
                 --chart)
@@ -1896,7 +1896,7 @@ _baoctl() {
                     return 0
                     ;;
                 --driver)
-                    COMPREPLY=($(compgen -W "helm manifests manual" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "helm flux manifests manual" -- "${cur}"))
                     return 0
                     ;;
                 --chart)
@@ -2002,7 +2002,7 @@ _baoctl() {
                     return 0
                     ;;
                 --driver)
-                    COMPREPLY=($(compgen -W "helm manifests manual" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "helm flux manifests manual" -- "${cur}"))
                     return 0
                     ;;
                 --chart)
@@ -2250,7 +2250,7 @@ _baoctl() {
                     return 0
                     ;;
                 --driver)
-                    COMPREPLY=($(compgen -W "helm manifests manual" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "helm flux manifests manual" -- "${cur}"))
                     return 0
                     ;;
                 --chart)
@@ -2534,7 +2534,7 @@ _baoctl() {
                     return 0
                     ;;
                 --driver)
-                    COMPREPLY=($(compgen -W "helm manifests manual" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "helm flux manifests manual" -- "${cur}"))
                     return 0
                     ;;
                 --chart)
@@ -2612,7 +2612,7 @@ _baoctl() {
                     return 0
                     ;;
                 --driver)
-                    COMPREPLY=($(compgen -W "helm manifests manual" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "helm flux manifests manual" -- "${cur}"))
                     return 0
                     ;;
                 --chart)

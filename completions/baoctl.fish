@@ -57,11 +57,12 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l context -d 'Cont
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), manifests (server-side apply), or manual (you change it while the run waits) [default: helm for a Helm release, else manifests]' -r -f -a "helm\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+flux\t''
 manifests\t''
 manual\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l values -d 'With --driver helm: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
@@ -90,11 +91,12 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l context -d 'Cont
 complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), manifests (server-side apply), or manual (you change it while the run waits) [default: helm for a Helm release, else manifests]' -r -f -a "helm\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+flux\t''
 manifests\t''
 manual\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l values -d 'With --driver helm: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
@@ -115,11 +117,12 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l context -
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), manifests (server-side apply), or manual (you change it while the run waits) [default: helm for a Helm release, else manifests]' -r -f -a "helm\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+flux\t''
 manifests\t''
 manual\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l values -d 'With --driver helm: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
@@ -155,11 +158,12 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l context 
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), manifests (server-side apply), or manual (you change it while the run waits) [default: helm for a Helm release, else manifests]' -r -f -a "helm\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+flux\t''
 manifests\t''
 manual\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l values -d 'With --driver helm: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
@@ -193,11 +197,12 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l context -d 'Conte
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), manifests (server-side apply), or manual (you change it while the run waits) [default: helm for a Helm release, else manifests]' -r -f -a "helm\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+flux\t''
 manifests\t''
 manual\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l values -d 'With --driver helm: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
@@ -231,11 +236,12 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l context -d 'Co
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), manifests (server-side apply), or manual (you change it while the run waits) [default: helm for a Helm release, else manifests]' -r -f -a "helm\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+flux\t''
 manifests\t''
 manual\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l values -d 'With --driver helm: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
@@ -268,11 +274,12 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l context -d 'Con
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), manifests (server-side apply), or manual (you change it while the run waits) [default: helm for a Helm release, else manifests]' -r -f -a "helm\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+flux\t''
 manifests\t''
 manual\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l values -d 'With --driver helm: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
@@ -305,11 +312,12 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l context -d 'Con
 complete -c baoctl -n "__fish_baoctl_using_subcommand status" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), manifests (server-side apply), or manual (you change it while the run waits) [default: helm for a Helm release, else manifests]' -r -f -a "helm\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+flux\t''
 manifests\t''
 manual\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l values -d 'With --driver helm: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
@@ -327,11 +335,12 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l context -d 'Con
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), manifests (server-side apply), or manual (you change it while the run waits) [default: helm for a Helm release, else manifests]' -r -f -a "helm\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+flux\t''
 manifests\t''
 manual\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l values -d 'With --driver helm: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
@@ -354,11 +363,12 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l context -d 'Con
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), manifests (server-side apply), or manual (you change it while the run waits) [default: helm for a Helm release, else manifests]' -r -f -a "helm\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+flux\t''
 manifests\t''
 manual\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l values -d 'With --driver helm: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
@@ -392,11 +402,12 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l context -d 'C
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), manifests (server-side apply), or manual (you change it while the run waits) [default: helm for a Helm release, else manifests]' -r -f -a "helm\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+flux\t''
 manifests\t''
 manual\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l values -d 'With --driver helm: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
@@ -425,11 +436,12 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l context -d 'Con
 complete -c baoctl -n "__fish_baoctl_using_subcommand report" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), manifests (server-side apply), or manual (you change it while the run waits) [default: helm for a Helm release, else manifests]' -r -f -a "helm\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+flux\t''
 manifests\t''
 manual\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l values -d 'With --driver helm: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
@@ -449,11 +461,12 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l context -d 'Conte
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), manifests (server-side apply), or manual (you change it while the run waits) [default: helm for a Helm release, else manifests]' -r -f -a "helm\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+flux\t''
 manifests\t''
 manual\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l values -d 'With --driver helm: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
@@ -485,11 +498,12 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l context -d 'Co
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), manifests (server-side apply), or manual (you change it while the run waits) [default: helm for a Helm release, else manifests]' -r -f -a "helm\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+flux\t''
 manifests\t''
 manual\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l values -d 'With --driver helm: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
@@ -517,11 +531,12 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l context -d 'Cont
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), manifests (server-side apply), or manual (you change it while the run waits) [default: helm for a Helm release, else manifests]' -r -f -a "helm\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+flux\t''
 manifests\t''
 manual\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l values -d 'With --driver helm: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F

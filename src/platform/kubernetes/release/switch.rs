@@ -167,7 +167,7 @@ impl ReleaseControl for KubernetesPlatform {
     ) -> Result<()> {
         match self.driver {
             DriverKind::Helm | DriverKind::Flux => {
-                self.roll_back_revision(&previous.revision, armed).await?
+                self.roll_back_revision(&previous.revision, armed).await?;
             }
             DriverKind::Manifests => {
                 let previous = recorded_spec(previous)?;
