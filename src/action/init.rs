@@ -155,6 +155,13 @@ impl Action for Init {
                 !status.initialized,
                 "{member} is initialised already: init is only for an empty cluster"
             );
+            // Once a newer version has served the data, the older one finds no leader.
+            let wanted = source.downgrade.as_ref().unwrap_or(&status.version);
+            ensure!(
+                status.version == *wanted,
+                "{member} runs OpenBao {}, and the data needs {wanted}. It has no data yet: delete its pod, then resume",
+                status.version
+            );
         }
         let name = SecretName::Temporary;
         ctx.platform.remove_secret(name, &armed).await?;

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::Findings;
+use super::data::TESTED_VERSION;
 use crate::bao::Mount;
 use crate::context::Configuration;
 use crate::model::StorageKind;
@@ -114,6 +115,25 @@ pub(super) fn find_removed(configuration: &Configuration) -> Vec<String> {
     let [mut removed, never_had] = [false, true].map(|it| find_missing(configuration, it));
     removed.retain(|it| !never_had.contains(it));
     removed
+}
+
+/// Checks the engines of data for an empty release. Refuses those that its version has removed.
+///
+/// A write to such a mount can end every standby.
+pub(super) fn check_target_engines(
+    findings: &mut Findings,
+    version: &str,
+    configuration: &Configuration,
+) {
+    let removed = find_removed(configuration).join(", ");
+    if removed.is_empty() || StorageKind::File.is_served_by(version) {
+        return check_engines(findings, version, configuration);
+    }
+    findings.fail(
+        "server-engines",
+        format!("not built into OpenBao {version}: {removed}"),
+        format!("install the empty release with OpenBao {TESTED_VERSION}, and repeat the command"),
+    );
 }
 
 /// Warns of mounts that this version of OpenBao keeps, but cannot serve by itself.

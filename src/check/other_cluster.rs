@@ -53,10 +53,7 @@ pub(super) async fn find(ctx: &Context, findings: &mut Findings) -> Result<Optio
 
 /// Checks the data directory that the cluster runs beside.
 pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Option<SealStatus>> {
-    let version = ctx.platform.release().await?.version;
-    let hint = "configure OpenBao 2.6.2 for the release, and delete its pods so that they run it: docs/guide/rescue.md";
-    let removed_hint = (!StorageKind::File.is_served_by(&version)).then_some(hint);
-    let status = stopped_server::check_data(ctx, true, removed_hint, findings).await?;
+    let status = stopped_server::check_data(ctx, true, findings).await?;
     let id = status.as_ref().and_then(|it| it.cluster_id.as_ref());
     if let Some(id) = id
         && find_serving_clusters(ctx).await?.contains(id)

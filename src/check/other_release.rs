@@ -4,7 +4,7 @@ use indicatif::HumanBytes;
 
 use super::Findings;
 use super::cluster::{find_leader, read_snapshot};
-use super::engines::check_engines;
+use super::engines::check_target_engines;
 use super::origin::check_edition;
 use super::server::{check_keys, check_seal, check_seal_kind};
 use super::snapshot::{check_namespaces, check_restored_audit, check_target};
@@ -48,7 +48,7 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Opti
     let Some(configuration) = check_keys(source, findings, &member, status.t).await? else {
         return Ok(None);
     };
-    check_engines(findings, &release.version, &configuration);
+    check_target_engines(findings, &release.version, &configuration);
     // During an election a standby does not know its cluster.
     let status = source.node(&member)?.seal_status().await?;
     let cluster_id = status.cluster_id.clone().unwrap_or_default();

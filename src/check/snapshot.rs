@@ -8,7 +8,7 @@ use secrecy::{ExposeSecret, SecretString};
 use serde::de::DeserializeOwned;
 
 use super::Findings;
-use super::engines::check_engines;
+use super::engines::check_target_engines;
 use super::origin::{OLD_SEAL, Version};
 use super::server::{AUDIT_HINT, NO_TOKEN, check_shares, check_unseal_secret};
 use super::snapshot_file::{REQUIRED, SEALED_SUMS, SnapshotFile};
@@ -108,7 +108,8 @@ pub(super) fn check_namespaces(findings: &mut Findings, snapshot: &SnapshotFile)
         findings.fail(
             id,
             format!("{found}, with the table {table}"),
-            "they were moved from file storage without their tables: a server panics at its second unseal with this snapshot",
+            "these are tables of file storage, and a server on Raft panics with them at its second unseal. Put the old data \
+             directory on the volume of a server on file storage, and run `baoctl migrate-raft`",
         );
     } else {
         findings.pass(id, found);
@@ -423,7 +424,7 @@ fn check_mounts(
             auth,
             ..Configuration::default()
         };
-        check_engines(findings, &release.version, &found);
+        check_target_engines(findings, &release.version, &found);
     }
 }
 

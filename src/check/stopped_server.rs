@@ -13,9 +13,6 @@ use crate::context::{
 use crate::model::StorageKind;
 use crate::platform;
 
-/// How clients are served again by the old version.
-const RETURN_TO_2_6: &str = "run OpenBao 2.6 again (docs/guide/rescue.md), which serves this data as it is, and migrate then";
-
 /// Returns what the server would say of itself, if its data can be moved without it.
 pub(super) async fn check(
     ctx: &Context,
@@ -51,18 +48,16 @@ pub(super) async fn check(
             "`baoctl migrate-raft` moves its data as it is. Start and unseal it, if you can: clients are then served until the outage",
         );
     }
-    let removed_hint = has_no_storage.then_some(RETURN_TO_2_6);
-    check_data(ctx, false, removed_hint, findings).await
+    check_data(ctx, false, findings).await
 }
 
 /// Checks a data directory that no server serves. Returns what its server would say of itself.
 ///
-/// `is_replaced` is true if another cluster has taken its place. With `removed_hint`, the configured
-/// version is 2.7 or later. The returned version is the one that has to serve the data.
+/// `is_replaced` is true if another cluster has taken its place. The returned version is the one that
+/// has to serve the data.
 pub(super) async fn check_data(
     ctx: &Context,
     is_replaced: bool,
-    removed_hint: Option<&str>,
     findings: &mut Findings,
 ) -> Result<Option<SealStatus>> {
     let config = match SealConfig::read(ctx).await {
@@ -130,10 +125,7 @@ pub(super) async fn check_data(
     let configuration = data.read_configuration().await?;
     check_token(&data, &keys, &configuration, findings).await?;
     check_audit(ctx, &configuration.audit, findings).await?;
-    if let Some(hint) = removed_hint
-        && status.version != TESTED_VERSION
-        && check_downgrade(ctx, &status.version, &configuration, hint, findings)
-    {
+    if check_downgrade(ctx, &status.version, &configuration, findings) {
         TESTED_VERSION.clone_into(&mut status.version);
     }
     check_engines(findings, &status.version, &configuration);
@@ -141,15 +133,17 @@ pub(super) async fn check_data(
 }
 
 /// Checks whether the data needs OpenBao 2.6 instead of the configured version. Returns true if so.
-///
-/// `hint` says what to do where baoctl cannot change the version.
 fn check_downgrade(
     ctx: &Context,
     configured: &str,
     configuration: &Configuration,
-    hint: &str,
     findings: &mut Findings,
 ) -> bool {
+    // An image such as `latest` may have any version.
+    let is_known = configured.starts_with(|it: char| it.is_ascii_digit());
+    if is_known && StorageKind::File.is_served_by(configured) {
+        return false;
+    }
     let removed = find_removed(configuration).join(", ");
     let (why, upgrade) = if !removed.is_empty() {
         // A write to such a mount can end every standby.
@@ -165,6 +159,9 @@ fn check_downgrade(
         let hint = format!("the run changes the release to OpenBao {TESTED_VERSION}. {upgrade}");
         findings.warn("server-version", why, hint);
     } else {
+        let hint = format!(
+            "return to OpenBao {TESTED_VERSION}, restart the servers, and repeat the command: docs/guide/rescue.md"
+        );
         findings.fail("server-version", why, hint);
     }
     true
@@ -181,8 +178,8 @@ async fn check_token(
     match found {
         _ if !is_root && !configuration.namespaces.is_empty() => findings.fail(
             "keys-token",
-            "moving child namespaces needs a root token of this data",
-            "name a file with one with --keys-file. If you have none, serve the old data first (docs/guide/rescue.md) and run \
+            "moving child namespaces needs a root token, and baoctl cannot confirm that it was given one",
+            "pass one in --keys-file. If you have none, serve the old data first (docs/guide/rescue.md) and run \
              `bao operator generate-root`",
         ),
         _ if !keys.has_token() => findings.warn(

@@ -111,7 +111,7 @@ async fn land_in_git(args: &Args) -> Result<bool> {
             .and_then(recorded_voters)
             .unwrap_or(DEFAULT_VOTERS),
         max_entry_size: source.max_entry_size,
-        version: source.downgrade,
+        version: find_version(args, source.downgrade).await?,
         cluster: args.cluster_dir.clone(),
         context: args.run.target().context.clone().unwrap_or_default(),
     };
@@ -161,6 +161,16 @@ async fn land_in_git(args: &Args) -> Result<bool> {
     }
     print_change(args, &change, &result)?;
     Ok(true)
+}
+
+/// Returns the version that the run set, unless the release was upgraded since: there is no return.
+async fn find_version(args: &Args, downgrade: Option<String>) -> Result<Option<String>> {
+    let Some(version) = downgrade else {
+        return Ok(None);
+    };
+    let target = args.run.target().open_run(true, |_| true).await?;
+    let release = target.platform.release().await.or_exit(Exit::Failed, &[])?;
+    Ok((release.version == version).then_some(version))
 }
 
 /// Prints the difference, what the operator has to look at, and the result.

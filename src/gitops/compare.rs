@@ -272,10 +272,13 @@ fn check_release(
     };
     for values in found {
         let [members, standalone] = values.members_and_standalone().map(text_of);
+        let tag = text_of(&values.server()["image"]["tag"]);
         let what = if values.config.storage != StorageKind::Raft.name() {
             format!("storage {:?} and not Raft", values.config.storage)
         } else if members.parse().is_ok_and(|it: u32| it < release.replicas) {
             format!("{members} members and not {}", release.replicas)
+        } else if let Some(version) = release.version.as_ref().filter(|it| **it != tag) {
+            format!("the image tag {tag} and not {version}")
         } else if is_switched && !standalone.is_empty() {
             "server.standalone.config, which is not read on Raft".to_owned()
         } else {

@@ -329,6 +329,12 @@ pub fn change(checkout: &Checkout, found: &Values<'_>, release: &Release) -> Res
                       the directory of this one";
         let file = found.location.document.file.clone();
         part.for_others.push((file, effect.to_owned()));
+    } else if let Some(version) = version {
+        let effect = format!(
+            "would get OpenBao {version}, and cannot return to it from 2.7. Set the tag for this cluster only"
+        );
+        let file = found.location.document.file.clone();
+        part.for_others.push((file, effect));
     }
     Ok(part)
 }

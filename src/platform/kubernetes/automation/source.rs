@@ -300,9 +300,8 @@ impl KubernetesPlatform {
         let (began, mut ready) = (Instant::now(), None);
         loop {
             let spec = self.release_spec().await;
-            if spec.as_ref().is_ok_and(|it| {
-                it.replicas != before.spec.replicas || it.config != before.spec.config
-            }) && !self.is_as_before(before).await?
+            if spec.as_ref().is_ok_and(|it| *it != before.spec)
+                && !self.is_as_before(before).await?
             {
                 self.suspend_again(armed).await?;
                 self.switch_back(&before.release, meter, armed).await?;
