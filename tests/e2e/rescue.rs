@@ -6,7 +6,7 @@ use baoctl::storage::SnapshotReader;
 use serde_json::json;
 
 use crate::cases::{FAST, MIGRATE, RESUME};
-use crate::cluster::{cluster, wait_for};
+use crate::cluster::{cluster, expect_success, wait_for};
 use crate::namespaces;
 use crate::operator::in_action;
 use crate::release::{PLAIN, Release};
@@ -65,7 +65,29 @@ fn add_data_for_2_6(release: &Release) -> impl Fn() {
     }
 }
 
-/// Traps 18, 38 and 39. The first run is rolled back, and the second one killed in the switch.
+/// Kills a `helm upgrade` that has changed nothing yet, because it waits for the pod of a hook.
+fn leave_pending_upgrade(release: &Release) {
+    let chart = release.directory.path().join("slow");
+    std::fs::create_dir_all(chart.join("templates")).unwrap();
+    let hook = json!({"apiVersion": "v1", "kind": "Pod",
+        "metadata": {"name": "hook", "annotations": {"helm.sh/hook": "pre-upgrade"}},
+        "spec": {"nodeSelector": {"no": "node"}, "containers": [{"name": "it", "image": "none"}]}});
+    std::fs::write(chart.join("templates/hook.yaml"), hook.to_string()).unwrap();
+    let (name, namespace) = (release.kind.name, &release.namespace);
+    let script = format!(
+        "cp -r {}/. {1}
+         helm upgrade {name} {1} -n {namespace} --reuse-values &
+         kubectl -n {namespace} wait --for=create pod/hook --timeout=5m && kill -9 $!",
+        cluster().chart.display(),
+        chart.display()
+    );
+    expect_success(&cluster().shell(&script).output().unwrap(), &script);
+    release.kubectl(&["delete", "pod", "hook"]);
+    let history = cluster().helm(&["history", name, "-n", namespace]);
+    assert!(history.contains("pending-upgrade"), "{history}");
+}
+
+/// Traps 18, 38 and 39. The first run is rolled back, and the second one dies with its `helm`.
 pub fn full_data_that_needs_2_6_is_rescued_with_that_version() -> Figures {
     let release = Release::install("downgraded", PLAIN);
     let verify = add_data_for_2_6(&release);
@@ -82,9 +104,10 @@ pub fn full_data_that_needs_2_6_is_rescued_with_that_version() -> Figures {
     release.run(&release.with_consent(&["rollback"])).expect(0);
     assert_eq!(image(), before);
 
-    let at = in_action("switch-to-raft", Duration::from_secs(1));
+    let at = in_action("copy-sealed-data", Duration::ZERO);
     let killed = release.run_and_kill(&release.with_consent(&FAST), at);
     assert_eq!(killed.code, -1, "{}", killed.text);
+    leave_pending_upgrade(&release);
     let output = release.run(&release.with_consent(&RESUME)).expect(0);
     restored(&release, &output);
     release.expect_hook_unseals();

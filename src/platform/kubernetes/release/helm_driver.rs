@@ -15,9 +15,11 @@ use crate::journal::Armed;
 use crate::platform::config::ServerConfig;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::client::{call, ignore_missing};
+use crate::platform::kubernetes::pods::members::spec_replicas;
 use crate::platform::kubernetes::pods::probe::{accept_every_state, liveness_path};
 use crate::platform::{
     AutomationControl, Error, PreviousRelease, RaftSwitch, ReleaseChange, ReleaseControl, Result,
+    Servers,
 };
 
 /// An upgrade that succeeded as a dry run. It is not tried again while clients wait.
@@ -232,7 +234,12 @@ impl KubernetesPlatform {
             // Its `helm` was killed. Now `helm` allows only a rollback, after which the upgrade
             // starts again.
             let last = self.deployed_in(&history)?;
+            let is_stopped = spec_replicas(&self.stateful_set().await?) == 0;
             self.helm.rollback(last, armed).await?;
+            if is_stopped {
+                // The rollback has started members, which would keep their old image and environment.
+                self.scale_away(&self.members(), armed).await?;
+            }
             history = self.helm.history().await?;
         }
         let revision = self.deployed_in(&history)?;

@@ -91,10 +91,15 @@ impl ReleaseControl for KubernetesPlatform {
     }
 
     async fn switch_calls(&self, switch: &RaftSwitch) -> Result<Vec<String>> {
-        match self.tried_calls(switch).await? {
-            Some(calls) => Ok(calls),
-            None => Ok(self.preview_switch(switch).await?.calls),
+        if let Some(calls) = self.tried_calls(switch).await? {
+            return Ok(calls);
         }
+        // No preview is possible until the switch has ended that operation.
+        if self.driver.uses_helm() && self.helm.history().await?.pending().is_some() {
+            let calls = ["helm rollback of the interrupted upgrade", "helm upgrade"];
+            return Ok(calls.map(str::to_owned).into());
+        }
+        Ok(self.preview_switch(switch).await?.calls)
     }
 
     async fn is_switched(&self, switch: &RaftSwitch, previous: &PreviousRelease) -> Result<bool> {
