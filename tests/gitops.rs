@@ -62,6 +62,14 @@ impl Repository {
         repository
     }
 
+    fn add_origin(&self) -> TempDir {
+        let origin = tempfile::tempdir().unwrap();
+        let path = origin.path().to_str().unwrap();
+        self.git(&["init", "--quiet", "--bare", path]);
+        self.git(&["remote", "add", "origin", path]);
+        origin
+    }
+
     fn root(&self) -> PathBuf {
         self.directory.path().to_owned()
     }
@@ -438,10 +446,7 @@ fn change_keeps_to_the_branch_of_the_run_and_its_removal_tells_of_a_push() {
     commit(&root, &change, &local).unwrap();
     assert!(!remove_branch(&root, &local.name).unwrap());
 
-    let remote = tempfile::tempdir().unwrap();
-    let remote = remote.path().to_str().unwrap();
-    repository.git(&["init", "--quiet", "--bare", remote]);
-    repository.git(&["remote", "add", "origin", remote]);
+    let _origin = repository.add_origin();
     let pushed = Branch {
         push: true,
         ..local
@@ -474,6 +479,34 @@ fn version_that_a_rescue_has_set_is_written_once() {
         assert_eq!(server["image"]["tag"], version);
         assert_eq!(server["ha"]["raft"]["enabled"], true);
     }
+}
+
+#[test]
+fn pull_request_is_opened_only_from_a_current_checkout() {
+    let repository = Repository::new();
+    let _origin = repository.add_origin();
+    repository.add("news.txt", "");
+    repository.git(&["push", "--quiet", "--set-upstream", "origin", "main"]);
+    repository.git(&["reset", "--quiet", "--hard", "HEAD~1"]);
+    let land = [
+        "--network-only",
+        "--pull-request",
+        "--cluster-dir=clusters/prod",
+    ];
+    repository.expect(&land, 2, &["behind its upstream", "git pull"]);
+
+    repository.git(&["pull", "--quiet", "--ff-only"]);
+    // The real one needs GitHub.
+    let programs = tempfile::tempdir().unwrap();
+    std::os::unix::fs::symlink("/bin/echo", programs.path().join("gh")).unwrap();
+    let path = format!(
+        "{}:{}",
+        programs.path().display(),
+        std::env::var("PATH").unwrap()
+    );
+    let output = repository.land_with_path(&land, path.as_ref());
+    Repository::expect_output(&output, 0, &["opened pr create --head baoctl/"]);
+    assert!(repository.git(&["ls-remote", "origin"]).contains("baoctl/"));
 }
 
 fn release_in(cluster: &str) -> Release {

@@ -113,11 +113,48 @@ pub fn full_release_managed_by_argo_cd() -> Figures {
             "syncPolicy": {"automated": {"selfHeal": true}}},
         "status": {"resources": resources}});
     cluster().apply(namespace, &application.to_string());
+    refuse_application_set(&release, &application["spec"]);
     let figures = verify_run(&release, release.run(&release.with_consent(&MIGRATE)));
     let sync = automated_sync(&release);
     assert_eq!(sync, "", "Argo CD would bring the old storage back");
     land_with_argo_cd(&release);
     figures
+}
+
+/// An `ApplicationSet` owns the Application. The run is refused until the named command is typed.
+fn refuse_application_set(release: &Release, spec: &Value) {
+    let (version, kind) = ("argoproj.io/v1alpha1", "ApplicationSet");
+    let set = json!({"apiVersion": version, "kind": kind, "metadata": {"name": "all"},
+        "spec": {"generators": [], "template": {"metadata": {}, "spec": spec}}});
+    cluster().apply(&release.namespace, &set.to_string());
+    let uid = release.kubectl(&["get", kind, "all", "-o", "jsonpath={.metadata.uid}"]);
+    let owner = json!({"apiVersion": version, "kind": kind, "name": "all", "uid": uid});
+    let patch = json!({"metadata": {"ownerReferences": [owner]}}).to_string();
+    release.kubectl(&[
+        "patch",
+        "application",
+        "openbao",
+        "--type=merge",
+        "-p",
+        &patch,
+    ]);
+
+    let command = Cell::new(None);
+    let hear = |event: &Value| {
+        let hint = event["hint"].as_str().unwrap_or_default();
+        if let Some((_, patch)) = hint.split_once(" patch ")
+            && hint.contains(kind)
+        {
+            command.set(Some(format!(
+                "kubectl -n {} patch {patch}",
+                release.namespace
+            )));
+        }
+    };
+    let refused = release.run_with_listener(&release.with_consent(&MIGRATE), hear);
+    let command = command.take().expect(&refused.expect(5).text);
+    release.expect_unchanged_source();
+    expect_success(&cluster().shell(&command).output().unwrap(), &command);
 }
 
 /// Git has the release on Raft. The test writes the status as Argo CD would, one object at a time.

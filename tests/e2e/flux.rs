@@ -31,8 +31,11 @@ patches:
     target: {kind: HelmRelease}
 ";
 
-/// What Flux patches in the objects of the chart.
-const PATCH: &str = "  postRenderers:
+/// How Flux corrects the release, and what it patches in the objects of the chart.
+const PATCH: &str = "  driftDetection: {mode: enabled}
+  upgrade:
+    remediation: {retries: 3, remediateLastFailure: true}
+  postRenderers:
     - kustomize:
         patches:
           - target: {kind: StatefulSet}
@@ -435,10 +438,17 @@ pub fn full_flux_takes_the_release_back_after_the_merge() -> Figures {
     let variables = root.join("clusters/test/variables.yaml");
     let other = std::fs::read_to_string(&variables).unwrap();
     std::fs::write(&variables, other.replace("\"1\"", "\"2\"")).unwrap();
+    platform.shell(
+        r#"sops set infrastructure/openbao/unseal.yaml '["data"]["unseal-key"]' '"b3RoZXI="'"#,
+    );
     platform.git(&["commit", "--quiet", "--all", "--message=other"]);
     let refused = release.run(&release.with_consent(&migrate)).expect(5);
-    let field = "spec.values.server.ha.replicas";
-    assert!(refused.text.contains(field), "{}", refused.text);
+    for words in [
+        "spec.values.server.ha.replicas",
+        "unseal.yaml has another unseal-key than the cluster",
+    ] {
+        assert!(refused.text.contains(words), "{}", refused.text);
+    }
     assert_eq!(platform.are_suspended(), [false, false]);
     platform.git(&["reset", "--quiet", "--hard", "HEAD~1"]);
 

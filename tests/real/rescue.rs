@@ -64,6 +64,11 @@ fn rollback_of_a_rescue_leaves_the_stopped_server_with_its_data() {
     let target = upgraded(&["--entries", "200"]);
     let data = target.work().join("nodes/openbao-0/data");
     let before = files(&data);
+    let other = target.path("other.json");
+    let keys = json!({"unseal_keys_b64": ["A".repeat(43) + "="], "token": target.token()});
+    fs::write(&other, keys.to_string()).unwrap();
+    let refused = target.run(&[&MIGRATE[..], &["--keys-file", other.to_str().unwrap()]].concat());
+    refused.expect_code(5).expect_words(&["keys-data: fail"]);
     target.migrate("migrate-raft-fast", "init");
     let output = target.run(&ROLLBACK);
     output
@@ -134,6 +139,13 @@ fn data_that_2_7_cannot_serve_is_refused_before_any_change() {
     ];
     target.run(&MIGRATE).expect_code(5).expect_words(&words);
     assert!(!target.work().join("nodes/openbao-1").exists());
+
+    let copy = target.path("copy");
+    fs::rename(target.work().join("nodes/openbao-0/data"), &copy).unwrap();
+    let restore = ["restore", "--from-directory", copy.to_str().unwrap()];
+    let words = ["server-engines: fail", "data-namespaces: fail"];
+    let refused = target.run(&[&restore[..], &MIGRATE[1..]].concat());
+    refused.expect_code(5).expect_words(&words);
 }
 
 /// Lets another cluster of three serve beside the old data, with its key in the unseal Secret.
@@ -221,7 +233,16 @@ fn copy_of_a_data_directory_is_restored_into_an_empty_release() {
         target.run(&[&from[..], &[directory], &MIGRATE[1..]].concat())
     };
     restore(&empty).expect_code(2).expect_words(&["keyring"]);
-    let output = restore(&copy);
+    let other = TestTarget::with_source(&["--entries", "50"]);
+    signal(other.pid("openbao-0"), SIGKILL);
+    restore(&other.work().join("nodes/openbao-0/data"))
+        .expect_code(5)
+        .expect_words(&["do not open"]);
+    let archive = target.path("copy.tar");
+    let mut tar = std::process::Command::new("tar");
+    tar.current_dir(&copy).arg("-cf").arg(&archive).arg(".");
+    assert!(tar.status().unwrap().success());
+    let output = restore(&archive);
     output.expect_code(0);
     assert_compared(&output.summary());
     target.assert_data("openbao-0");
