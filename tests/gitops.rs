@@ -509,6 +509,54 @@ fn pull_request_is_opened_only_from_a_current_checkout() {
     assert!(repository.git(&["ls-remote", "origin"]).contains("baoctl/"));
 }
 
+#[test]
+fn only_addresses_and_commands_count_in_the_script_of_a_job() {
+    let repository = Repository::new();
+    let job = "bases/infrastructure/vault-config/job.yaml";
+    let script = "echo 'run bao operator init'; psql postgres://openbao:1234@db";
+    repository.change(job, "bao operator init -key-shares=1", script);
+    let land = ["--dry-run", "--cluster-dir=clusters/prod"];
+    let text = repository.expect(&land, 0, &[job]);
+    assert!(!text.contains("let Jobs initialise"), "{text}");
+    assert!(!text.contains("postgres://openbao-"), "{text}");
+}
+
+#[test]
+fn job_that_initialises_leaves_a_variable_that_leads_to_the_leader() {
+    let repository = Repository::new();
+    let address = "http://openbao.openbao.svc.cluster.local:8200";
+    let job = "bases/infrastructure/vault-config/job.yaml";
+    repository.change(job, address, &format!("${{address:={address}}}"));
+    let variables = "clusters/prod/variables-cluster-config-map.yaml";
+    repository.change(
+        variables,
+        "\ndata:",
+        &format!("\ndata:\n  address: {address}"),
+    );
+    let words = [
+        "value: http://openbao-0.openbao-internal.",
+        "address: http://openbao-active.",
+    ];
+    repository.expect(&["--dry-run", "--cluster-dir=clusters/prod"], 0, &words);
+}
+
+#[test]
+fn members_get_a_policy_of_their_own_if_a_patch_replaces_the_rules() {
+    let repository = Repository::new();
+    let patch = json!({"apiVersion": "cilium.io/v2", "kind": "CiliumNetworkPolicy",
+        "metadata": {"name": "openbao", "namespace": "openbao"}, "spec": {"egress": [{"toEntities": ["world"]}]}});
+    repository.add(&format!("{PROVIDER}/egress.yaml"), &patch.to_string());
+    let list = format!("{PROVIDER}/kustomization.yaml");
+    repository.change(&list, "patches:", "patches:\n  - path: egress.yaml");
+    let policy = "bases/infrastructure/openbao/network-policy.yaml";
+    repository.change(policy, "kube-apiserver", "world");
+    let words = [
+        "+  name: openbao-members-egress",
+        "reach the Kubernetes API",
+    ];
+    repository.expect(&["--dry-run", "--cluster-dir=clusters/prod"], 0, &words);
+}
+
 fn release_in(cluster: &str) -> Release {
     Release {
         name: "openbao".to_owned(),

@@ -53,8 +53,10 @@ pub fn run_in_background(script: &str, at: usize) -> Option<String> {
     let is_enough = |it: &&Range<usize>| matches(NO_RESULT, rest(it.end));
     let part = [&command, &block].into_iter().find(is_enough);
     let part = part.unwrap_or(&whole);
-    let is_silent = *part == command && script[range.end..command.end].contains('>');
-    let text = if *part == command {
+    // In `sleep 2 && until …`, a redirection would be that of the loop alone.
+    let is_loop = *part == command && command.start >= range.start;
+    let is_silent = is_loop && script[range.end..command.end].contains('>');
+    let text = if is_loop {
         script[part.clone()].to_owned()
     } else if script[part.clone()].contains("<<") {
         // Its lines must not be indented.

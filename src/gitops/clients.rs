@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::checkout::{Checkout, Document, Edit};
 use super::routes::change_routes;
-use super::shell::code_of;
+use super::shell::{code_of, matches};
 use super::values::Values;
 use super::yaml::Change;
 use super::{Part, Release, Result};
@@ -15,6 +15,11 @@ use super::{Part, Release, Result};
 /// What a script or request has that initialises a server, and one that unseals it.
 const INITIALISES: [&str; 2] = ["operator init", "sys/init"];
 const UNSEALS: [&str; 2] = ["operator unseal", "sys/unseal"];
+/// Messages and questions, which may have these words too.
+const NO_EFFECT: &str =
+    r#"\b(?:echo|printf) +(?:"(?:[^"$`]|\$[^("])*"|'[^']*')|operator init +--?status"#;
+/// What follows the user in a URL, as in `postgres://openbao:1234@db`.
+const PASSWORD: &str = r#"^:[^/\s"',]*@"#;
 /// Kinds that name a Service for another reason than to reach it.
 const NO_CLIENTS: [&str; 3] = ["Certificate", "NetworkPolicy", "ServiceMonitor"];
 
@@ -27,11 +32,12 @@ pub enum Use {
 }
 
 impl Use {
-    /// Finds out what a text does. Its comments do not count.
+    /// Finds out what a text does. Its comments and messages do not count.
     fn of(text: &str) -> Self {
         let has = |words: &[&str]| {
-            let mut code = text.lines().map(code_of);
-            code.any(|line| words.iter().any(|it| line.contains(it)))
+            let has_word = |text: &str| words.iter().any(|it| text.contains(it));
+            let mut lines = text.lines().map(code_of).filter(|it| has_word(it));
+            lines.any(|line| Regex::new(NO_EFFECT).is_ok_and(|it| it.split(line).any(has_word)))
         };
         if has(&INITIALISES) {
             Self::Initialises
@@ -190,6 +196,7 @@ pub fn find_hosts(
     };
     let hosts = pattern.captures_iter(text);
     let hosts = hosts.filter_map(|it| it.name("long").or_else(|| it.name("short")));
+    let hosts = hosts.filter(|it| !matches(PASSWORD, &text[it.end()..]));
     let change = |it: regex::Match<'_>| {
         let is_ui = text[it.end()..].starts_with("-ui");
         Change {

@@ -81,7 +81,11 @@ impl Clusters {
 
 /// Returns a directory of the checkout as its files are named.
 fn relative(root: &Path, files: &[&Path], given: &Path) -> Result<PathBuf> {
-    let given = given.strip_prefix(root).unwrap_or(given);
+    let absolute = std::path::absolute(root).unwrap_or_default();
+    let within = given
+        .strip_prefix(root)
+        .or_else(|_| given.strip_prefix(absolute));
+    let given = within.unwrap_or(given);
     let directory: PathBuf = given
         .components()
         .filter(|it| it.as_os_str() != ".")

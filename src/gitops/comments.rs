@@ -1,6 +1,7 @@
 //! Comments that name something which is gone.
 
 use super::enumeration::{Words, core, leave_enumeration, sentence_around};
+use super::shell::matches;
 use super::yaml::Change;
 
 /// Words of a sentence about an exemption. A sentence with another subject stays.
@@ -42,11 +43,18 @@ const REFERRING: [&str; 12] = [
 pub fn forget(text: &str, name: &str, others: &[&str]) -> (Vec<Change>, Vec<usize>) {
     let (mut changes, mut unclear) = (Vec::new(), Vec::new());
     let (mut block, mut start, mut at) = (Vec::new(), 0, 0);
+    // An indented row of a table: `velero — no leader election`.
+    let is_row = |content: &str| {
+        let names = others.iter().chain([&name]);
+        let mut rests = names.filter_map(|it| content.strip_prefix(it));
+        rests.any(|it| matches(r"^(?: +[—–-]+|:) ", it))
+    };
     for line in text.split_inclusive('\n').chain([""]) {
         let is_comment = line.trim_start().starts_with('#');
         // An item of a list has its own sentences, and so has the text after an empty line.
         let content = line.trim_start().trim_start_matches('#').trim();
-        let is_first = content.is_empty() || is_item(content);
+        let is_first =
+            content.is_empty() || is_item(content) || line.contains("#  ") && is_row(content);
         if (!is_comment || is_first) && !block.is_empty() {
             let (new, is_unclear) = rewrite(&block, name, others);
             changes.extend(new.map(|text| Change {
@@ -273,6 +281,10 @@ mod tests {
             (
                 "a: 1\n  # - openbao: one replica\n  # - umami: one\n",
                 "a: 1\n  # - umami: one\n",
+            ),
+            (
+                "# Exempt:\n#   openbao — file storage, see\n#             the docs\n#   umami   — a lock\n",
+                "# Exempt:\n#   umami   — a lock\n",
             ),
             ("# 2. openbao (file storage)\n", ""),
             ("# OpenBao and umami are single.\n", "# umami is single.\n"),

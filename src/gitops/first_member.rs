@@ -35,10 +35,17 @@ pub fn use_first_member(
             let value = checkout.variables.resolve(&job.text[range.clone()]);
             let is_near = found.is_near(job, release);
             let changes = find_hosts(checkout, &value, is_near, release, found, first_member);
-            let is_written = job.text[range.clone()].contains("://");
-            if !changes.is_empty() && !is_written {
-                let text = apply(&value, changes);
-                edits.push(job.edit(Change { range, text }));
+            let has_value = checkout.variables.has_value(&job.text[range.clone()]);
+            if changes.is_empty() {
+                continue;
+            }
+            let text = apply(&value, changes);
+            let edit = job.edit(Change { range, text });
+            // Its default may be changed already, which is enough if nothing overrides it.
+            let is_within = |it: &Edit| edit.change.range.contains(&it.change.range.start);
+            if has_value || !edits.iter().any(is_within) {
+                edits.retain(|it| !is_within(it));
+                edits.push(edit);
             }
         }
         edits

@@ -570,6 +570,7 @@ mod tests {
             "[ -f ended ] || exit 0\nfor i in 1 2; do\n  bao status | grep -q sealed && break\ndone\nbao operator unseal k\n",
             "(\n  bao operator unseal k\n) &\n",
             "until bao operator unseal k; do sleep 1; done; bao status",
+            "sleep 2 && bao operator unseal k || true",
         ].into_iter().enumerate() {
             let Hook::Repeats(new) = retry(script) else {
                 panic!("{script}");

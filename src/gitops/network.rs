@@ -5,12 +5,16 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 
 use super::checkout::{Checkout, Document, Edit};
+use super::shell::matches;
 use super::values::Values;
 use super::yaml::{Key, get, indent};
 use super::{Part, Release, Result};
 use crate::platform::kubernetes::policy::{
     CILIUM, CLUSTERWIDE, DIRECTIONS, Direction, Effect, Members, PLAIN,
 };
+
+/// Words of an egress rule that may lead to the Kubernetes API.
+const API_SERVER: &str = r#"kube-apiserver|443|ipBlock|toCIDR|"(?:all|cluster|kubernetes)""#;
 
 /// A policy, or one of those that an object has in `specs`.
 pub struct Policy<'a> {
@@ -43,6 +47,12 @@ impl<'a> Policy<'a> {
         let selector = &self.value["spec"][selector_of(self.document.kind())];
         let labels = selector["matchLabels"].as_object();
         labels.filter(|it| !it.is_empty() && selector["matchExpressions"].is_null())
+    }
+
+    /// True if this is another document about the same object.
+    fn is_patch_of(&self, other: &Self) -> bool {
+        let (own, other) = (self.document, other.document);
+        !std::ptr::eq(own, other) && (own.kind(), own.name()) == (other.kind(), other.name())
     }
 
     /// Adds a rule to those of a direction.
@@ -108,9 +118,17 @@ pub fn open_policies(checkout: &Checkout, release: &Release, found: &Values<'_>)
         let restricting = policies.iter().filter(|it| judge(it) != [Effect::None; 2]);
         let (of_namespace, others): (Vec<&Policy<'_>>, Vec<&Policy<'_>>) =
             restricting.partition(|it| it.document.kind() != CLUSTERWIDE);
+        if direction.field == "egress" {
+            part.notes
+                .extend(note_on_api_server(&[&of_namespace[..], &others].concat()));
+        }
         let rule = |of: &Policy<'_>| format_rule(of, direction, ports, found);
         // A policy for the members alone gets the rule; one for all pods gets a policy beside it.
-        if let Some(policy) = of_namespace.iter().find(|it| it.labels().is_some()) {
+        // So does one with a patch, which replaces its list of rules.
+        let takes_rule = |it: &&&Policy<'_>| {
+            it.labels().is_some() && !policies.iter().any(|other| other.is_patch_of(it))
+        };
+        if let Some(policy) = of_namespace.iter().find(takes_rule) {
             part.edits.push(policy.add(direction, &rule(policy))?);
             continue;
         }
@@ -135,6 +153,19 @@ pub fn open_policies(checkout: &Checkout, release: &Release, found: &Values<'_>)
         ));
     }
     Ok(part)
+}
+
+/// Returns a note if none of the policies that restrict egress may lead to the Kubernetes API.
+fn note_on_api_server(policies: &[&Policy<'_>]) -> Option<String> {
+    let may_allow = |it: &&Policy<'_>| matches(API_SERVER, &it.value["spec"]["egress"].to_string());
+    let first = policies
+        .first()
+        .filter(|_| !policies.iter().any(may_allow))?;
+    Some(format!(
+        "{} restricts egress: let the members reach the Kubernetes API. Otherwise the leader cannot label its pod, and \
+         its Service has no endpoint",
+        first.document.place_of(&first.path)
+    ))
 }
 
 /// Returns the members as policies see them, with the labels and port names of the chart.

@@ -17,6 +17,8 @@ const DOUBT: &str = r"(?i)\b(?:per|each|every|least|must|never|raft|todo)\b|://|
 /// Words on Raft, and those of a plan for it.
 const RAFT: &str = r"(?i)\b(?:raft|ha)\b";
 const PLAN: &str = r"(?i)\b(?:plan\w*|later|until|once|soon|future|yet|when|will|must not|todo)\b";
+/// The heading of a section, which is about more than the next value.
+const HEADING: &str = r"^\s*#+ *[-=─]{2}";
 /// References that lead further.
 const LINK: &str = r"://|#\d";
 
@@ -175,7 +177,7 @@ fn comments_beside(text: &str, change: &Change) -> Vec<Range<usize>> {
         let first = text[..start - 1].rfind('\n').map_or(0, |it| it + 1);
         let line = &text[first..start];
         let (code, _) = line.split_once(" #").unwrap_or((line, ""));
-        if line.trim_start().starts_with('#') {
+        if line.trim_start().starts_with('#') && !matches(HEADING, line) {
             block.start = first;
         } else if column(line) < own && code.trim_end().ends_with(':') {
             found.push(block);

@@ -1,5 +1,7 @@
 //! The number of replicas in the variables of a cluster, and the policy that exempts single ones.
 
+use std::collections::BTreeSet;
+
 use regex::Regex;
 use serde_json::Value;
 
@@ -23,7 +25,11 @@ const NEGATIONS: [&str; 3] = ["NotIn", "AnyNotIn", "AllNotIn"];
 /// returns a new one.
 pub fn find_variable(checkout: &Checkout, found: &Values<'_>) -> Option<String> {
     let server = found.server();
-    let written = [&server["ha"]["replicas"], &server["replicas"]];
+    let written = [
+        &server["ha"]["replicas"],
+        &server["replicas"],
+        &server["standalone"]["replicas"],
+    ];
     let mut written = written.into_iter().filter_map(Value::as_str);
     let written = written.find(|it| it.starts_with("${"))?;
     let name = Regex::new(r"^\$\{\w+").ok()?.find(written)?.as_str();
@@ -105,12 +111,28 @@ pub fn set_variable(checkout: &Checkout, release: &Release, found: &Values<'_>) 
         .yaml()?
         .merge(path, &Node::Plain(number.to_string()));
     let mut changes = changes.map_err(document.obstacle())?;
-    let notes = outdated::remove_comments(document, &mut changes);
+    let mut notes = outdated::remove_comments(document, &mut changes);
+    if checkout.clusters.own.is_none() && has_several_clusters(checkout) {
+        notes.push(format!(
+            "{} may set {name} for another cluster: name the directory of this one with --cluster-dir",
+            document.place_of(path)
+        ));
+    }
     let edits = changes.into_iter().map(|it| document.edit(it)).collect();
     Ok(Part {
         notes,
         ..Part::new(title, edits)
     })
+}
+
+/// True if a `ConfigMap` with variables of Flux exists more than once.
+fn has_several_clusters(checkout: &Checkout) -> bool {
+    let mut seen = BTreeSet::new();
+    let mut maps = checkout
+        .documents
+        .iter()
+        .filter(|it| it.kind() == "ConfigMap");
+    maps.any(|it| !seen.insert(it.name()) && is_substituted(checkout, it.name()))
 }
 
 /// True if Flux takes variables from a `ConfigMap` of this name.
@@ -151,6 +173,9 @@ pub fn end_exemption(checkout: &Checkout, release: &Release) -> Result<Part> {
                 continue;
             }
             is_about = true;
+            let lists = rule["exclude"]["any"].as_array().into_iter().flatten();
+            let lists = lists.filter_map(|it| it["resources"]["namespaces"].as_array());
+            others.extend(lists.flatten().filter_map(Value::as_str));
             let mut exempted = Vec::new();
             find_exempted(rule, false, &mut path.clone(), namespace, &mut exempted);
             for path in exempted {

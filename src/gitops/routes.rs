@@ -1,4 +1,4 @@
-//! Routes to the server: those of gateways and policies, and Services of the repository's own.
+//! Routes to the server: those of gateways, and Services of the repository's own.
 
 use serde_json::Value;
 
@@ -12,7 +12,7 @@ use super::{Release, Result};
 const ACTIVE: &str = "openbao-active";
 
 /// Replaces the Service in routes: `backendRefs` of the Gateway API, `service` of an Ingress, `services`
-/// of Traefik's `IngressRoute`, and `toServices` of Cilium's policies.
+/// of Traefik's `IngressRoute`. Cilium's `toServices` stays: it allows the Service's pods, so each member.
 ///
 /// A Service of the repository's own selects the leader, as that of the chart does.
 pub fn change_routes(
@@ -25,9 +25,7 @@ pub fn change_routes(
     let mut paths = Vec::new();
     let is_near = found.is_near(document, release);
     find_backends(&document.value, &mut Vec::new(), &mut |path, backend| {
-        let of_cilium = backend.get("serviceName").map(|_| "serviceName");
-        let key = of_cilium.unwrap_or("name");
-        let name = backend[key].as_str().unwrap_or_default();
+        let name = backend["name"].as_str().unwrap_or_default();
         let namespace = backend["namespace"].as_str();
         let is_service = name
             .strip_prefix(&*found.fullname)
@@ -36,7 +34,7 @@ pub fn change_routes(
             let port = backend["port"]
                 .as_u64()
                 .filter(|it| *it != u64::from(found.config.port));
-            paths.push(([path, &[Key::from(key)]].concat(), to.to_owned()));
+            paths.push(([path, &[Key::from("name")]].concat(), to.to_owned()));
             let port = port.map(|_| {
                 (
                     [path, &[Key::from("port")]].concat(),
@@ -104,7 +102,6 @@ fn find_backends<'a>(
         [.., Key::Key(backend), Key::Key(service)] => {
             service == "service" && matches!(&**backend, "backend" | "defaultBackend")
         }
-        [.., Key::Key(service)] => service == "k8sService",
         _ => false,
     };
     if is_backend {

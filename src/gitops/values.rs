@@ -85,7 +85,7 @@ pub fn find<'a>(checkout: &'a Checkout, release: &Release) -> Result<Values<'a>>
         ))),
         (Some(_), false) => Err(Error::Refused(format!(
             "the configuration of release {} is in several places: {}. Name the directory of its \
-             cluster with --cluster-dir",
+             cluster with --cluster-dir. If one of them is a patch, move its configuration to the other",
             release.name,
             places.join(", ")
         ))),

@@ -51,6 +51,12 @@ impl Variables {
         })
     }
 
+    /// True if the repository has a value for this variable, written as `${name:=default}`.
+    pub fn has_value(&self, variable: &str) -> bool {
+        self.0
+            .contains_key(&replace(variable, |it| it[1].to_owned()))
+    }
+
     /// Resolves the texts within a value.
     pub fn resolve_all(&self, value: &mut Value) {
         match value {

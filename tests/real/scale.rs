@@ -70,7 +70,7 @@ fn single_voter_gets_two_members_and_loses_them_in_a_rollback() {
 
 #[test]
 fn each_of_five_voters_has_every_entry() {
-    let target = TestTarget::with_source(&["--entries", "50"]);
+    let target = TestTarget::with_source(&["--entries", "50", "--voters", "5"]);
     let output = target.run(&[&MIGRATE[..], &["--voters", "5", "--json"]].concat());
     let summary = output.expect_code(0).summary();
     let voters = voters(&target);
