@@ -159,7 +159,7 @@ impl Action for Init {
             let wanted = source.downgrade.as_ref().unwrap_or(&status.version);
             ensure!(
                 status.version == *wanted,
-                "{member} runs OpenBao {}, and the data needs {wanted}. It has no data yet: delete its pod, then resume",
+                "{member} runs OpenBao {}, but the data needs {wanted}. The old data is intact: delete the pod {member}, then resume",
                 status.version
             );
         }

@@ -179,8 +179,7 @@ async fn check_token(
         _ if !is_root && !configuration.namespaces.is_empty() => findings.fail(
             "keys-token",
             "moving child namespaces needs a root token, and baoctl cannot confirm that it was given one",
-            "pass one in --keys-file. If you have none, serve the old data first (docs/guide/rescue.md) and run \
-             `bao operator generate-root`",
+            "pass one in --keys-file. If you have none, serve the old data first and create one: docs/guide/rescue.md",
         ),
         _ if !keys.has_token() => findings.warn(
             "keys-token",

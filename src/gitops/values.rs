@@ -85,7 +85,7 @@ pub fn find<'a>(checkout: &'a Checkout, release: &Release) -> Result<Values<'a>>
         ))),
         (Some(_), false) => Err(Error::Refused(format!(
             "the configuration of release {} is in several places: {}. Name the directory of its \
-             cluster with --cluster-dir. If one of them is a patch, move its configuration to the other",
+             cluster with --cluster-dir. If one of these files is a patch, move the configuration into the file that it patches",
             release.name,
             places.join(", ")
         ))),
@@ -331,7 +331,8 @@ pub fn change(checkout: &Checkout, found: &Values<'_>, release: &Release) -> Res
         part.for_others.push((file, effect.to_owned()));
     } else if let Some(version) = version {
         let effect = format!(
-            "would get OpenBao {version}, and cannot return to it from 2.7. Set the tag for this cluster only"
+            "would also get OpenBao {version}. That breaks a Raft cluster that has run 2.7: set server.image.tag only for the \
+             migrated cluster"
         );
         let file = found.location.document.file.clone();
         part.for_others.push((file, effect));

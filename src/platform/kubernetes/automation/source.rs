@@ -269,8 +269,8 @@ impl KubernetesPlatform {
                 && listed.iter().flatten().all(|it| it["status"] == "Synced");
             // Only Argo CD renders its source. Git has more than the run applied, such as the hook.
             let change = format!(
-                "{name} is out of sync. Run `argocd app diff {0}`. If that changes neither storage, replicas nor image, run \
-                 `argocd app sync {0}`",
+                "{name} is out of sync. After the merge, run `argocd app diff {0}`. If it shows no change to storage, \
+                 replicas or image, run `argocd app sync {0}`",
                 maker.id.name
             );
             return Ok(if is_synced { Vec::new() } else { vec![change] });
