@@ -53,10 +53,8 @@ pub fn run_in_background(script: &str, at: usize) -> Option<String> {
     let is_enough = |it: &&Range<usize>| matches(NO_RESULT, rest(it.end));
     let part = [&command, &block].into_iter().find(is_enough);
     let part = part.unwrap_or(&whole);
-    // In `sleep 2 && until …`, a redirection would be that of the loop alone.
-    let is_loop = *part == command && command.start >= range.start;
-    let is_silent = is_loop && script[range.end..command.end].contains('>');
-    let text = if is_loop {
+    let is_silent = *part == command && script[range.end..command.end].contains('>');
+    let text = if *part == command {
         script[part.clone()].to_owned()
     } else if script[part.clone()].contains("<<") {
         // Its lines must not be indented.
@@ -65,8 +63,12 @@ pub fn run_in_background(script: &str, at: usize) -> Option<String> {
         format_group(script, part)
     };
     let (before, silent) = (&script[..part.start], if is_silent { "" } else { SILENT });
-    // `&` ends a command as `;` does.
     let rest = rest(part.end);
+    if matches(r"(?:&&|\|\|)[\s\\]*$", before) {
+        // `sleep 2 && until … &` is a shell of its own, which would hold the output.
+        return Some(format!("{before}{{ {text}{silent} & }} || true{rest}"));
+    }
+    // `&` ends a command as `;` does.
     let is_end = rest.starts_with(';') && !rest.starts_with(";;");
     let rest = if is_end { &rest[1..] } else { rest };
     Some(format!("{before}{text}{silent} &{rest}"))

@@ -579,8 +579,9 @@ mod tests {
             let own = path(&index.to_string());
             std::fs::create_dir(&own).unwrap();
             let mut shell = Command::new("timeout");
-            let shell = shell.args(["20", "sh", "-c", &new]).current_dir(&own);
-            // Like the kubelet, this waits until the output is closed.
+            // Like the kubelet, `cat` waits until the output is closed.
+            let kubelet = r#"set -o pipefail; sh -c "$0" 2>&1 | cat"#;
+            let shell = shell.args(["60", "bash", "-c", kubelet, &new]).current_dir(&own);
             let output = shell.env("PATH", &variable).output().unwrap();
             assert!(output.status.success(), "{new}\n{output:?}");
             std::fs::write(own.join("ended"), "").unwrap();
