@@ -132,7 +132,7 @@ async fn check_source(ctx: &Context, findings: &mut Findings) -> Result<Option<S
             findings.warn(
                 "data-entries",
                 why,
-                "a run checks this before it changes anything",
+                "a run checks the data, and tests the keys on it, before it changes anything",
             );
             return Ok(None);
         }

@@ -7,8 +7,8 @@ use super::max_outage::{
     check_estimate, estimate_next_outage, estimate_time_to_serve, had_no_clients,
 };
 use super::run::Engine;
-use super::{Error, Result};
-use crate::context::Context;
+use super::{Error, Result, fact};
+use crate::context::{Context, Source};
 use crate::event::{Answer, ApprovedBy, Confirmation, Question};
 use crate::journal::{self, Record, State};
 use crate::model::Impact;
@@ -75,6 +75,12 @@ impl Engine {
                 ),
             },
         }];
+        let downgrade = fact::<Source>(&state).and_then(|it| it.downgrade);
+        if let Some(version) = downgrade.filter(|_| impact > Impact::Change && !has_consent) {
+            consequences.push(format!(
+                "the release is downgraded to OpenBao {version}, which this data needs"
+            ));
+        }
         let until = self.range.until.as_deref();
         let until = until
             .and_then(|id| self.plan.position(id))

@@ -145,6 +145,10 @@ fn list_migration_leftovers(state: &State, platform: &str) -> Vec<String> {
         .filter_map(|step| step.instruction(platform))
         .map(|instruction| format!("to do: {instruction}"))
         .collect();
+    let downgrade = fact::<Source>(state).and_then(|it| it.downgrade);
+    leftovers.extend(downgrade.map(|version| {
+        format!("to do: the release now runs OpenBao {version}. Read docs/guide/rescue.md before you upgrade it again")
+    }));
     let suspended: Option<SuspendedReconcilers> = fact(state);
     leftovers.extend(suspended.into_iter().flat_map(|it| it.reminders));
     if state

@@ -26,8 +26,8 @@ impl ManualStep {
                 "check the clients outside the cluster, and those that have the server's address from a Secret"
             }
             Self::UpdateGit => {
-                "write the change to the release's source in Git before you resume its reconciler, which would undo \
-                 it: `baoctl land` does both"
+                "save the new values, or the next deployment brings the old storage back: `baoctl land` writes them to \
+                 Git, and `helm get values` prints them"
             }
         })
     }

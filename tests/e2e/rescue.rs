@@ -110,6 +110,11 @@ pub fn full_data_that_needs_2_6_is_rescued_with_that_version() -> Figures {
     leave_pending_upgrade(&release);
     let output = release.run(&release.with_consent(&RESUME)).expect(0);
     restored(&release, &output);
+    assert!(
+        output.text.contains("the release now runs OpenBao 2.6.2"),
+        "{}",
+        output.text
+    );
     release.expect_hook_unseals();
     verify();
     Figures::default()

@@ -38,7 +38,7 @@ pub(crate) async fn check_image(
             &platform.release().await?,
         )),
         None => Ok(pass(format!(
-            "{first} does not run, and will start {wanted}"
+            "{first} does not run; the template has {wanted}"
         ))),
     }
 }

@@ -442,7 +442,7 @@ impl VolumeAccess {
 
 fn dry_run_error(member: &str, why: &str) -> Error {
     Error::NotInDryRun(format!(
-        "cannot read the volume of {member}: {why}, and a dry run creates no helper pod. A run with `--until backup` creates one, \
+        "cannot read the volume of {member}: {why}, and this command creates no helper pod. A run with `--until backup` creates one, \
          checks everything and seals nothing"
     ))
 }
