@@ -1,9 +1,13 @@
 //! Checks of the Git repository that the release comes from.
 
+use serde_json::Value;
+
 use super::Findings;
 use crate::context::{Context, Error, Result, Source, UNSEAL_KEY, blocking};
 use crate::gitops::{self, Release};
-use crate::platform::SecretName;
+use crate::platform::{RaftSwitch, SecretName};
+
+const HINT: &str = "correct that, or leave out --repo and run `baoctl land` afterwards";
 
 /// Returns the release as the repository should have it.
 pub fn wanted_release(ctx: &Context, source: Option<&Source>) -> Release {
@@ -28,18 +32,17 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<()> 
     let (path, release) = (repository.path.clone(), wanted_release(ctx, None));
     let maker = ctx.platform.find_maker().await?;
     let prepared = blocking(move || {
-        let prepare = || {
-            gitops::check_is_current(&path)?;
-            let change = gitops::prepare(&path, &release, false)?;
-            if let Some(maker) = &maker {
-                gitops::compare_maker(&path, &change, maker)?;
-            }
-            gitops::Result::Ok(change)
+        let change =
+            gitops::check_is_current(&path).and_then(|()| gitops::prepare(&path, &release, false));
+        let helm_release = change.as_ref().ok().and_then(|it| it.helm_release.clone());
+        let compare = |change| match &maker {
+            Some(maker) => gitops::compare_maker(&path, &change, maker).map(|()| change),
+            None => Ok(change),
         };
-        Result::Ok(prepare())
+        Result::Ok((change.and_then(compare), helm_release))
     });
-    let hint = "correct that, or leave out --repo and run `baoctl land` afterwards";
-    match prepared.await? {
+    let (change, helm_release) = prepared.await?;
+    match change {
         Ok(change) if change.is_empty() => {
             findings.pass(
                 "repository-change",
@@ -53,7 +56,10 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<()> 
                 findings.warn("repository-change", note, hint);
             }
         }
-        Err(error) => findings.fail("repository-change", error.to_string(), hint),
+        Err(error) => findings.fail("repository-change", error.to_string(), HINT),
+    }
+    if let Some(spec) = helm_release {
+        check_chart(ctx, &spec, findings).await;
     }
 
     let id = "repository-unseal-key";
@@ -68,6 +74,28 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<()> 
         Err(error) => return Err(error),
     }
     Ok(())
+}
+
+/// Checks that the chart, with the changed values of Git, makes the switch to Raft.
+async fn check_chart(ctx: &Context, spec: &Value, findings: &mut Findings) {
+    let (id, switch) = ("repository-chart", RaftSwitch::new(ctx.replicas, None));
+    match ctx.platform.preview_helm_release(spec, &switch).await {
+        Ok(None) => {}
+        Ok(Some(problems)) if problems.is_empty() => {
+            findings.pass(
+                id,
+                "with the changed values, the chart renders the release on Raft",
+            );
+        }
+        Ok(Some(problems)) => {
+            let found = format!(
+                "Git would not match the migrated release: {}",
+                problems.join("; ")
+            );
+            findings.fail(id, found, HINT);
+        }
+        Err(error) => findings.fail(id, error.to_string(), HINT),
+    }
 }
 
 /// Returns the file of the repository that has the unseal key of the cluster, if there is one.

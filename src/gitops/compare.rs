@@ -38,6 +38,8 @@ const NAMED: usize = 3;
 pub struct Comparison {
     /// What makes the release before the change.
     pub maker: Option<Document>,
+    /// See [`Change::helm_release`].
+    pub helm_release: Option<Value>,
     /// What could not be compared.
     pub notes: Vec<String>,
     /// The other clusters, each with the files that it uses, if that is known.
@@ -79,6 +81,7 @@ pub fn compare(
                     repository as Flux does, and does not see what else the change alters";
         return Ok(Comparison {
             maker,
+            helm_release: None,
             notes: vec![note.to_owned()],
             others: others.map(|it| (it.display().to_string(), None)).collect(),
         });
@@ -106,7 +109,7 @@ pub fn compare(
     let is_yaml = |it: &PathBuf| it.extension().is_some_and(|it| it == "yaml" || it == "yml");
     // Generators make `ConfigMap`s and Secrets of scripts too.
     let has_script = !files.keys().all(is_yaml);
-    let (mut notes, mut is_rendered) = (Vec::new(), false);
+    let (mut notes, mut is_rendered, mut helm_release) = (Vec::new(), false, None);
     for (name, (kustomization, before)) in all_before {
         let Some((_, after)) = all_after.remove(&name) else {
             continue;
@@ -141,6 +144,9 @@ pub fn compare(
             if source.is_some_and(|source| is_made_of(it.kind(), it.name(), source)) {
                 let is_switched = found.config.storage != StorageKind::Raft.name();
                 check_release(checkout, &it, release, is_switched, &directory)?;
+                if it.makes(release) && !it.text.contains(UNKNOWN) {
+                    helm_release.get_or_insert_with(|| it.value["spec"].clone());
+                }
             }
         }
     }
@@ -158,6 +164,7 @@ pub fn compare(
     });
     Ok(Comparison {
         maker,
+        helm_release,
         notes,
         others: others.collect(),
     })

@@ -142,6 +142,10 @@ pub struct Change {
     pub diff: String,
     /// What Flux or Argo CD makes the release of, before the change. `None` if that is not known.
     maker: Option<Document>,
+    /// The `spec` of the `HelmRelease` after the change, as Flux gets it.
+    ///
+    /// `None` if the changed values are elsewhere, or if only the cluster knows one of its variables.
+    pub helm_release: Option<Value>,
 }
 
 impl Change {
@@ -211,6 +215,7 @@ pub fn prepare(root: &Path, release: &Release, network_only: bool) -> Result<Cha
     Ok(Change {
         diff: checkout.diff(&files),
         maker: compared.maker,
+        helm_release: compared.helm_release,
         files,
         titles: parts.into_iter().map(|it| it.title).collect(),
         notes,

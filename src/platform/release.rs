@@ -164,6 +164,16 @@ pub trait ReleaseControl: Send + Sync {
 
     /// Tries the switch without changing anything: configuration, ports, programs, permissions.
     async fn preview_switch(&self, switch: &RaftSwitch) -> Result<SwitchPlan>;
+    /// Renders the chart with this `spec` of a `HelmRelease`, and lists how the result differs from the switch.
+    ///
+    /// `None` if Flux does not make the release.
+    async fn preview_helm_release(
+        &self,
+        _spec: &Value,
+        _: &RaftSwitch,
+    ) -> Result<Option<Vec<String>>> {
+        Ok(None)
+    }
     /// Returns the calls of the switch. They may be those of the last preview.
     async fn switch_calls(&self, switch: &RaftSwitch) -> Result<Vec<String>> {
         Ok(self.preview_switch(switch).await?.calls)

@@ -437,7 +437,7 @@ pub fn full_flux_takes_the_release_back_after_the_merge() -> Figures {
     let migrate = [&MIGRATE[..], &repository].concat();
     let variables = root.join("clusters/test/variables.yaml");
     let other = std::fs::read_to_string(&variables).unwrap();
-    std::fs::write(&variables, other.replace("\"1\"", "\"2\"")).unwrap();
+    std::fs::write(&variables, other.replace("\"1\"", "\"5\"")).unwrap();
     platform.shell(
         r#"sops set infrastructure/openbao/unseal.yaml '["data"]["unseal-key"]' '"b3RoZXI="'"#,
     );
@@ -445,6 +445,7 @@ pub fn full_flux_takes_the_release_back_after_the_merge() -> Figures {
     let refused = release.run(&release.with_consent(&migrate)).expect(5);
     for words in [
         "spec.values.server.ha.replicas",
+        "5 replicas instead of 3",
         "unseal.yaml has another unseal-key than the cluster",
     ] {
         assert!(refused.text.contains(words), "{}", refused.text);
@@ -465,6 +466,7 @@ pub fn full_flux_takes_the_release_back_after_the_merge() -> Figures {
         "the cluster refuses every change of the StatefulSet",
         "five replicas at least",
         "has the key of the cluster",
+        "the chart renders the release on Raft",
         "3 of 3 clients use the Service openbao",
     ] {
         assert!(output.text.contains(words), "{}", output.text);

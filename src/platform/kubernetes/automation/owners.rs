@@ -268,7 +268,10 @@ async fn list_own_helm_releases(
 /// Returns the objects of Flux that make the release.
 ///
 /// `helm upgrade` removes the labels by which Flux marks what it made, so these are no help.
-async fn list_helm_releases(cluster: &Cluster, options: &Options) -> Result<Vec<DynamicObject>> {
+pub(crate) async fn list_helm_releases(
+    cluster: &Cluster,
+    options: &Options,
+) -> Result<Vec<DynamicObject>> {
     let (kind, group) = RECONCILERS[0];
     let everywhere = cluster.list_everywhere(group, kind).await;
     let mut all = match unless_forbidden(everywhere)? {

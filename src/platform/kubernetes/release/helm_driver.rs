@@ -182,12 +182,8 @@ impl KubernetesPlatform {
         Ok((spec, tried))
     }
 
-    /// Lists what a `HelmRelease` would change in the release, apart from a switch to Raft.
-    pub(crate) async fn changes_by_flux(
-        &self,
-        release: &DynamicObject,
-        now: &ReleaseSpec,
-    ) -> Result<Vec<String>> {
+    /// Renders the installed chart as Flux would for this `HelmRelease`.
+    pub(super) async fn render_helm_release(&self, release: &DynamicObject) -> Result<Rendered> {
         let installed = self.helm.chart().await?;
         let upgrade = Upgrade {
             chart: self.find_chart(&installed).await?,
@@ -195,7 +191,16 @@ impl KubernetesPlatform {
             values: Values::Whole(self.values_of(release).await?),
             patches: find_patches(&release.data["spec"]),
         };
-        let rendered = self.helm.dry_run(&upgrade).await?;
+        self.helm.dry_run(&upgrade).await
+    }
+
+    /// Lists what a `HelmRelease` would change in the release, apart from a switch to Raft.
+    pub(crate) async fn changes_by_flux(
+        &self,
+        release: &DynamicObject,
+        now: &ReleaseSpec,
+    ) -> Result<Vec<String>> {
+        let rendered = self.render_helm_release(release).await?;
         let entry_size = ServerConfig::parse(&now.config)?.max_entry_size;
         let switch = RaftSwitch::new(now.replicas, entry_size);
         let after = self.rendered_spec(&rendered)?;
@@ -279,7 +284,7 @@ impl KubernetesPlatform {
     }
 
     /// Returns the release as the rendered objects make it.
-    fn rendered_spec(&self, rendered: &Rendered) -> Result<ReleaseSpec> {
+    pub(super) fn rendered_spec(&self, rendered: &Rendered) -> Result<ReleaseSpec> {
         let set = self.rendered_set(rendered)?;
         let ConfigKey { object, key, .. } = &self.config_source;
         let config = rendered

@@ -3,6 +3,7 @@
 use async_trait::async_trait;
 use k8s_openapi::api::core::v1::Service;
 use kube::api::ListParams;
+use serde_json::Value;
 use similar::TextDiff;
 
 use super::driver::DriverKind;
@@ -14,6 +15,7 @@ use crate::model::{Meter, StorageKind};
 use crate::platform::config::{self, RaftPeers, ServerConfig};
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::client::call;
+use crate::platform::kubernetes::automation::owners::list_helm_releases;
 use crate::platform::kubernetes::pods::members::spec_replicas;
 use crate::platform::kubernetes::pods::probe;
 use crate::platform::{
@@ -88,6 +90,28 @@ impl ReleaseControl for KubernetesPlatform {
             diff,
             is_manual: self.driver == DriverKind::Manual,
         })
+    }
+
+    async fn preview_helm_release(
+        &self,
+        spec: &Value,
+        switch: &RaftSwitch,
+    ) -> Result<Option<Vec<String>>> {
+        let live = list_helm_releases(&self.cluster, &self.options)
+            .await?
+            .pop();
+        let Some(mut release) = live.filter(|_| self.driver.uses_helm()) else {
+            return Ok(None);
+        };
+        // `valuesFrom` stays: Git may name objects that do not exist yet.
+        for field in ["values", "postRenderers"] {
+            release.data["spec"][field] = spec[field].clone();
+        }
+        let after = self.rendered_spec(&self.render_helm_release(&release).await?)?;
+        let change = ReleaseChange::SwitchToRaft(switch);
+        Ok(Some(
+            self.release_spec().await?.problems_after(change, &after),
+        ))
     }
 
     async fn switch_calls(&self, switch: &RaftSwitch) -> Result<Vec<String>> {
