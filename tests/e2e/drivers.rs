@@ -152,7 +152,8 @@ fn refuse_application_set(release: &Release, spec: &Value) {
         }
     };
     let refused = release.run_with_listener(&release.with_consent(&MIGRATE), hear);
-    let command = command.take().expect(&refused.expect(5).text);
+    refused.expect(5);
+    let command = command.take().unwrap();
     release.expect_unchanged_source();
     expect_success(&cluster().shell(&command).output().unwrap(), &command);
 }
