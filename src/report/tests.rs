@@ -268,7 +268,7 @@ fn report_of_finished_run_has_leftovers_and_checksums() {
     // Manual steps from before the outage are done.
     assert_eq!(outcome.matches("to do: ").count(), 1, "{outcome}");
     assert!(!outcome.contains("space-run-directory"), "{outcome}");
-    let expected = ["**stopped**: 1 of 23", "manual step: write the change to"];
+    let expected = ["**stopped**: 1 of 23", "manual step: save the new values"];
     assert_contains(&text, &expected);
 }
 
