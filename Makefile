@@ -1,11 +1,12 @@
 # Two commands do all the set-up: `make rehearse` and `make test`.
-.PHONY: kustomize install rehearse check test test-crashes test-servers lint deny bench generated bao e2e e2e-full cluster-up cluster-down clean
+.PHONY: conda kustomize install rehearse check test test-crashes test-servers lint deny bench generated bao e2e e2e-full cluster-up cluster-down clean
 
 BAO := .cache/bao/2.6.2/bao
 # Serves from `pebbledb`, which 2.6 does not have, and not from `file`.
 NEWER_BAO := .cache/bao/2.7.2/bao
 KUSTOMIZE := .cache/kustomize/5.8.1/bin/kustomize
-DENY_VERSION := 0.20.2
+RATTLER := .cache/tools/rattler
+DENY_VERSION := 0.19.0
 DENY := .cache/tools/cargo-deny-$(DENY_VERSION)/bin/cargo-deny
 # Tests of real servers that run at once.
 SERVER_TESTS := 5
@@ -106,13 +107,18 @@ bao: $(BAO) $(NEWER_BAO)
 ## Renders Git repositories in the tests, as conda-forge builds it.
 kustomize: $(KUSTOMIZE)
 .cache/kustomize/%/bin/kustomize:
-	python3 -m pip install --quiet --only-binary :all: --target .cache/download/rattler py-rattler==0.28.0
-	PYTHONPATH=.cache/download/rattler python3 -c 'import asyncio, rattler; \
-	  found = asyncio.run(rattler.solve(["conda-forge"], ["kustomize==$*"])); \
-	  asyncio.run(rattler.install(found, target_prefix=".cache/kustomize/$*"))'
-	rm -rf .cache/download/rattler
+	$(MAKE) --no-print-directory conda INTO=.cache/kustomize/$* PACKAGES=kustomize==$*
 
-## A real three-node Kubernetes on this machine, for root; the first start builds it, a quarter of an hour.
+## Installs PACKAGES of conda-forge below INTO.
+conda: $(RATTLER)
+	PYTHONPATH=$(RATTLER) python3 -c 'import asyncio, os, rattler, sys; \
+	  found = asyncio.run(rattler.solve(["conda-forge"], sys.argv[1:], virtual_packages=rattler.VirtualPackage.detect())); \
+	  asyncio.run(rattler.install(found, target_prefix="$(INTO)", show_progress=False)); os._exit(0)' $(PACKAGES)
+
+$(RATTLER):
+	python3 -m pip install --quiet --only-binary :all: --target $@ py-rattler==0.28.0
+
+## A real three-node Kubernetes on this machine, for root; the first start installs it, some minutes.
 cluster-up: bao
 	tests/cluster/cluster up
 
@@ -120,7 +126,7 @@ cluster-down:
 	tests/cluster/cluster down
 
 $(DENY):
-	cargo install --quiet --locked --root .cache/tools/cargo-deny-$(DENY_VERSION) cargo-deny@$(DENY_VERSION)
+	$(MAKE) --no-print-directory conda INTO=.cache/tools/cargo-deny-$(DENY_VERSION) PACKAGES=cargo-deny==$(DENY_VERSION)
 
 clean:
 	cargo clean

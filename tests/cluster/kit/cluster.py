@@ -136,6 +136,7 @@ def environment() -> dict[str, str]:
         "audit_log": str(settings.AUDIT_LOG),
         "kubectl": str(settings.KUBECTL),
         "helm": str(settings.HELM_TOOL),
+        "helm4": str(settings.HELM_4_TOOL),
         "sops": str(settings.SOPS_TOOL),
         "chart": str(settings.HERE / "chart" / "openbao"),
         "values": str(settings.HERE / "values"),

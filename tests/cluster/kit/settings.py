@@ -2,9 +2,10 @@
 
 from pathlib import Path
 
-KUBERNETES = "1.34.4"
+KUBERNETES = "1.34.3"
 COREDNS = "1.14.4"
-HELM = "3.19.5"
+HELM = "3.19.0"
+HELM_4 = "4.2.0"
 CONTROLLERS = {"helm-controller": "1.6.1", "kustomize-controller": "1.9.6", "external-secrets": "0.10.7"}
 SOPS = "3.11.0"
 # The last version under the Mozilla Public License that builds from its module.
@@ -37,11 +38,12 @@ SOCKETS = Path("/run/baoctl-cluster")
 HOLDER = Path("/run/baoctl-cluster.json")
 LOCK = Path("/run/baoctl-cluster.lock")
 
-KUBERNETES_TOOLS = TOOLS / f"kubernetes-{KUBERNETES}"
+KUBERNETES_TOOLS = TOOLS / f"kubernetes-{KUBERNETES}" / "bin"
 KUBECTL = KUBERNETES_TOOLS / "kubectl"
 SOPS_TOOL = TOOLS / f"sops-{SOPS}" / "sops"
 VAULT_TOOL = TOOLS / f"vault-{VAULT}" / "vault"
-HELM_TOOL = TOOLS / f"helm-{HELM}" / "helm"
+HELM_TOOL = TOOLS / f"helm-{HELM}" / "bin" / "helm"
+HELM_4_TOOL = TOOLS / f"helm-{HELM_4}" / "bin" / "helm"
 COREDNS_TOOL = TOOLS / f"coredns-{COREDNS}" / "coredns"
 
 BRIDGE = "baoctl0"

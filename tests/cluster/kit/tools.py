@@ -1,4 +1,4 @@
-"""Installs Debian's packages, and builds tools from their Go modules."""
+"""Installs packages of Debian and conda-forge, and builds the other tools from their Go modules."""
 
 import contextlib
 import json
@@ -28,35 +28,23 @@ PACKAGES = {
     "/bin/ip": "iproute2",
 }
 
-VERSION_FLAG = "k8s.io/component-base/version"
-
-# Name and version of a tool, what to build of its module, linker flags, and the names it is called by.
-TOOLS = [
-    (
-        settings.KUBERNETES_TOOLS,
-        "kubernetes",
-        ".",
-        # Without them the kubelet reports v0.0.0, which controllers take for a very old node.
-        f"-X {VERSION_FLAG}.gitVersion=v{settings.KUBERNETES} -X {VERSION_FLAG}.gitMajor=1 -X {VERSION_FLAG}.gitMinor=34",
-        ["kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet", "kube-proxy", "kubectl"],
-    ),
-    (settings.COREDNS_TOOL.parent, "coredns", ".", "", ["coredns"]),
-    (
-        settings.HELM_TOOL.parent,
-        "helm",
-        "helm.sh/helm/v3/cmd/helm",
-        f"-X helm.sh/helm/v3/internal/version.version=v{settings.HELM}",
-        ["helm"],
-    ),
-]
+# A program, and the packages of conda-forge that are installed with it.
+CONDA_PACKAGES = {
+    settings.KUBECTL: [f"kubernetes-{part}=={settings.KUBERNETES}" for part in ["server", "node", "client"]],
+    settings.HELM_TOOL: [f"kubernetes-helm=={settings.HELM}"],
+    settings.HELM_4_TOOL: [f"kubernetes-helm=={settings.HELM_4}"],
+}
 
 
 def build():
     """Installs and builds everything that `up` needs and that is missing."""
     install_packages()
-    for directory, module, package, flags, names in TOOLS:
-        if not directory.exists():
-            build_tool(directory, settings.HERE / "go" / module, package, flags, names)
+    for program, packages in CONDA_PACKAGES.items():
+        if not program.exists():
+            run("make", "-C", settings.ROOT, "conda", f"INTO={program.parents[1]}", f"PACKAGES={' '.join(packages)}")
+    # That of conda-forge is too old for this Kubernetes.
+    if not settings.COREDNS_TOOL.exists():
+        build_tool(settings.COREDNS_TOOL.parent, settings.HERE / "go" / "coredns", ".", "", ["coredns"])
 
 
 def vault() -> Path:
