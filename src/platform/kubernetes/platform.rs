@@ -12,7 +12,7 @@ use kube::ResourceExt;
 use kube::api::ListParams;
 use tokio::sync::{Mutex as AsyncMutex, OnceCell};
 
-use super::api::certificate::matching_name;
+use super::api::certificate::{is_valid_for, matching_name, sample_names};
 use super::api::client::{Cluster, call, ignore_missing};
 use super::api::forward::Forwards;
 use super::api::labels::{RELEASE, is_ours};
@@ -33,7 +33,7 @@ use crate::files::{create_private_directory, file_error};
 use crate::journal::Armed;
 use crate::model::{Finding, StorageKind, Target};
 use crate::platform::config::ServerConfig;
-use crate::platform::{Error, Platform, Result, ScratchServer, Servers};
+use crate::platform::{Error, LEAST_PEERS, Platform, Result, ScratchServer, Servers};
 use crate::storage::DigestList;
 
 /// How to find a release, and what to use on it.
@@ -203,12 +203,17 @@ impl KubernetesPlatform {
     /// Returns a client for the member's API, through a port-forward of its own.
     pub fn http_node(&self, member: &str) -> Result<HttpNode> {
         self.layout.ordinal(member)?;
+        self.node_like(member, member)
+    }
+
+    /// Returns a client for the API in a pod that has the listener and certificate of a member.
+    pub(super) fn node_like(&self, member: &str, pod: &str) -> Result<HttpNode> {
         let transport = Transport {
-            socket: Some(self.forwards.socket(member, self.port)?),
+            socket: Some(self.forwards.socket(pod, self.port)?),
             ca_pem: self.ca.clone(),
             ..Transport::default()
         };
-        Ok(HttpNode::over(member, &self.url(member), &transport)?)
+        Ok(HttpNode::over(pod, &self.url(member), &transport)?)
     }
 
     /// Returns a client for an API without TLS in any pod.
@@ -235,11 +240,32 @@ impl KubernetesPlatform {
         if !self.tls {
             return self.internal_url(member);
         }
-        let hosts = self.layout.hosts_of(member, &self.options.namespace);
+        let mut hosts = self.layout.hosts_of(member, &self.options.namespace);
         let certificate = self.certificate.as_deref();
+        hosts.extend(certificate.into_iter().flat_map(sample_names));
         let named = certificate.and_then(|pem| matching_name(pem, &hosts));
         // Without a match the handshake fails, with an error that names those in the certificate.
         format!("https://{}:{}", named.unwrap_or(&hosts[0]), self.port)
+    }
+
+    /// Returns the name that a joining member expects in its leader's certificate.
+    ///
+    /// `None` if that is the leader's own host name.
+    pub(super) fn join_server_name(&self) -> Option<String> {
+        let common = self.layout.common_host().filter(|_| self.tls);
+        let Some(pem) = self.certificate.as_deref() else {
+            return common;
+        };
+        let common = common.filter(|it| is_valid_for(pem, it));
+        let members = (0..self.options.members.max(LEAST_PEERS)).map(|it| self.layout.member(it));
+        let mut hosts = members.map(|it| format!("{it}.{}", self.layout.service));
+        if common.is_some() || hosts.all(|it| is_valid_for(pem, &it)) {
+            return common;
+        }
+        let mut names = sample_names(pem);
+        names.sort_by_key(|it| it == "localhost");
+        names.push("127.0.0.1".to_owned());
+        names.into_iter().find(|it| is_valid_for(pem, it))
     }
 
     /// Reads the text of the server's configuration.

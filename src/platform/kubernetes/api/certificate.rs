@@ -8,6 +8,7 @@ use rustls::client::verify_server_name;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::server::ParsedCertificate;
+use rustls::{CertificateError, Error};
 
 /// Returns the first name that the certificate (PEM, the server's own first) is valid for.
 ///
@@ -22,6 +23,38 @@ pub(crate) fn matching_name<'names>(pem: &[u8], names: &'names [String]) -> Opti
                 .is_ok_and(|name| verify_server_name(&certificate, &name).is_ok())
         })
         .map(String::as_str)
+}
+
+/// True if a server accepts the certificate for this host: also by a wildcard that this library refuses.
+pub(crate) fn is_valid_for(pem: &[u8], host: &str) -> bool {
+    let wildcard = host.split_once('.').map(|(_, rest)| format!("*.{rest}"));
+    matching_name(pem, &[host.to_owned()]).is_some()
+        || wildcard.is_some_and(|it| dns_names(pem).contains(&it))
+}
+
+/// Returns a host name for each DNS name of the certificate.
+pub(crate) fn sample_names(pem: &[u8]) -> Vec<String> {
+    let names = dns_names(pem).into_iter();
+    names.map(|it| it.replace('*', "openbao")).collect()
+}
+
+/// Returns the DNS names of the certificate. The library lists them only when it refuses another.
+fn dns_names(pem: &[u8]) -> Vec<String> {
+    let refusal = CertificateDer::from_pem_slice(pem).ok().and_then(|der| {
+        let other = ServerName::try_from("other.invalid").ok()?;
+        verify_server_name(&ParsedCertificate::try_from(&der).ok()?, &other).err()
+    });
+    let Some(Error::InvalidCertificate(CertificateError::NotValidForNameContext {
+        presented, ..
+    })) = refusal
+    else {
+        return Vec::new();
+    };
+    let names = presented.iter();
+    names
+        .filter_map(|it| it.strip_prefix("DnsName(\"")?.strip_suffix("\")"))
+        .map(str::to_ascii_lowercase)
+        .collect()
 }
 
 #[cfg(test)]
@@ -45,6 +78,18 @@ AiEAk2D9IZBfsA13wmblPZNn4kGYOTXAuWOzy6k7nbEvjlw=
 
     fn names(names: &[&str]) -> Vec<String> {
         names.iter().map(|it| (*it).to_owned()).collect()
+    }
+
+    #[test]
+    fn names_are_judged_as_a_joining_server_does() {
+        let pem = CERTIFICATE.as_bytes();
+        assert!(is_valid_for(pem, "openbao-0.openbao-internal"));
+        assert!(is_valid_for(pem, "127.0.0.1"));
+        assert!(!is_valid_for(pem, "vault-0.vault-internal"));
+        assert_eq!(
+            sample_names(pem),
+            ["openbao.openbao-internal", "openbao.internal.example"]
+        );
     }
 
     #[test]

@@ -117,7 +117,7 @@ impl KubernetesPlatform {
     }
 
     /// Renders the upgrade of the installed chart to Raft.
-    async fn render_upgrade(
+    pub(super) async fn render_upgrade(
         &self,
         switch: &RaftSwitch,
         installed: &Chart,
@@ -273,7 +273,7 @@ impl KubernetesPlatform {
         self.helm.rollback(number, armed).await
     }
 
-    fn rendered_set(&self, rendered: &Rendered) -> Result<StatefulSet> {
+    pub(super) fn rendered_set(&self, rendered: &Rendered) -> Result<StatefulSet> {
         let name = &self.layout.set;
         let set = rendered
             .object("StatefulSet", name)

@@ -277,7 +277,7 @@ impl KubernetesPlatform {
             register,
             addresses: members.map(|it| self.internal_url(&it)).collect(),
             ca_file: layout.ca_file.clone().filter(|_| self.tls),
-            server_name: layout.common_host().filter(|_| self.tls),
+            server_name: self.join_server_name(),
             ..RaftPeers::default()
         };
         let text = config::switch_to_raft(&end_isolation(text), switch, &peers)?;
