@@ -8,9 +8,8 @@
 # `baoctl check` asks the API server about the same table (`cluster-permissions`), and a test keeps
 # both equal. The rules of one driver are together: delete those of the drivers that you do not use.
 #
-# A chart may keep objects outside the namespace, for example the upstream chart's
-# ClusterRoleBinding for token reviews (`server.authDelegator.enabled`). Then add `get` and `patch`
-# on them, because `helm upgrade` reads all objects of the chart.
+# The rules cover the default objects of the upstream chart, and its Ingress. `helm upgrade` needs
+# `get` and `patch` on any other object of the chart: the check `release-switch` names them.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -86,6 +85,19 @@ rules:
   - apiGroups: [velero.io]
     resources: [backups]
     verbs: [get, create]
+  # The routes of clients, which are read after the move. Delete those that you do not use.
+  - apiGroups: [networking.k8s.io]
+    resources: [ingresses]
+    verbs: [list]
+  - apiGroups: [gateway.networking.k8s.io]
+    resources: [httproutes, tlsroutes]
+    verbs: [list]
+  - apiGroups: [route.openshift.io]
+    resources: [routes]
+    verbs: [list]
+  - apiGroups: [traefik.io]
+    resources: [ingressroutes]
+    verbs: [list]
   # One run at a time: a Lease named baoctl-<release>.
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -112,6 +124,13 @@ rules:
   - apiGroups: [rbac.authorization.k8s.io]
     resources: [roles, rolebindings]
     verbs: [get, list, create, update, patch, delete]
+  # The chart's injector and Ingress.
+  - apiGroups: [apps]
+    resources: [deployments]
+    verbs: [get, patch]
+  - apiGroups: [networking.k8s.io]
+    resources: [ingresses]
+    verbs: [get, patch]
 
   # A copy of each CronJob that saves snapshots, and in `baoctl reseed` of each Job that configures the
   # platform.
@@ -158,6 +177,15 @@ rules:
   - apiGroups: [""]
     resources: [namespaces]
     verbs: [get]
+  # --driver helm: the chart's objects outside the namespace. Name your release's webhook. A user
+  # who may patch it can change any new pod of the cluster: without an injector, delete that rule.
+  - apiGroups: [rbac.authorization.k8s.io]
+    resources: [clusterroles, clusterrolebindings]
+    verbs: [get]
+  - apiGroups: [admissionregistration.k8s.io]
+    resources: [mutatingwebhookconfigurations]
+    resourceNames: [openbao-agent-injector-cfg]
+    verbs: [get, patch]
   # Flux's HelmReleases, if that of the release is in another namespace.
   - apiGroups: [helm.toolkit.fluxcd.io]
     resources: [helmreleases]

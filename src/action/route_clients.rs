@@ -91,6 +91,23 @@ fn successor(ctx: &Context) -> String {
 
 #[async_trait]
 impl Action for TakeServices {
+    async fn lacks(&self, ctx: &Context) -> Result<Option<String>> {
+        let source = ctx.of_source().platform;
+        // In the outage a refusal would only keep the new cluster from starting.
+        let is_ahead = ctx.take_services && !ctx.state.is_in_outage();
+        let Some(release) = source.in_cluster().filter(|_| is_ahead) else {
+            return Ok(None);
+        };
+        for service in source.client_services().await? {
+            if let Err(error) = release.try_route(&service.name, &successor(ctx)).await {
+                return Ok(Some(format!(
+                    "--take-services would fail: {error}. Allow that change, then repeat the command"
+                )));
+            }
+        }
+        Ok(None)
+    }
+
     fn title(&self, _: &Context) -> String {
         "let the Services of the source lead to the new cluster".to_owned()
     }

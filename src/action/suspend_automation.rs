@@ -4,7 +4,7 @@
 //! and a reconciler would restore the file server during the run.
 
 use super::prelude::*;
-use super::support::release::join_names;
+use super::support::release::{join_names, tidy_up_release};
 use crate::platform::{Automation, SuspendedBy};
 
 /// See [`super::ActionSpec::SuspendAutomation`].
@@ -62,6 +62,16 @@ impl Action for SuspendAutomation {
 
     async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
         if ctx.find::<SuspendedReconcilers>().is_none() {
+            if ctx
+                .platform
+                .find_automation()
+                .await?
+                .iter()
+                .any(|it| it.reconciles)
+            {
+                // Flux acts on helm's history. The undo of `preview-switch` reports a failure.
+                tidy_up_release(ctx, &armed).await;
+            }
             return resume(ctx, &armed, |_| true).await;
         }
         // The run had ended, and the sources of the reconcilers may have been changed since.

@@ -5,7 +5,9 @@ use super::support::cluster::{
     await_status, check_no_raft_files, clear_raft_files, describe_clear,
 };
 use super::support::keys::check_old_key_is_stashed;
-use super::support::release::{keep_reconcilers_suspended, note_manual_steps, raft_switch};
+use super::support::release::{
+    keep_reconcilers_suspended, list_switches, note_manual_steps, raft_switch, tidy_up_release,
+};
 use crate::platform::{PreviousRelease, ReleaseChange};
 
 /// Duration of a switch, in reads of one entry of the data directory.
@@ -111,6 +113,31 @@ impl Action for PreviewSwitch {
         let before = ctx.platform.previous_release().await?;
         Ok(Evidence::new(summary).with(&before).into())
     }
+
+    /// The first preview is undone last, when the source serves again: it completes the switch back.
+    fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {
+        let actions = ctx.state.actions().iter();
+        let previews = actions.filter(|(_, it)| it.kind == "preview-switch");
+        let first = previews
+            .filter_map(|(key, it)| Some((it.result.as_ref()?.at, key)))
+            .min();
+        let is_first = first.is_some_and(|(_, key)| key.0 == ctx.step && key.1 == ctx.action_index);
+        let has_switched = list_switches(ctx).next().is_some();
+        let release = ctx
+            .platform
+            .in_cluster()
+            .filter(|_| is_first && has_switched);
+        Ok(Vec::from_iter(
+            release.and_then(|it| it.describe_tidy_up(&ctx.find()?)),
+        ))
+    }
+
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+        Ok(match tidy_up_release(ctx, &armed).await {
+            Some(step) => format!("to do: {step}"),
+            None => "nothing of the switch is left in the release".to_owned(),
+        })
+    }
 }
 
 #[async_trait]
@@ -206,8 +233,16 @@ impl Action for SwitchToRaft {
 
     async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
         let before: PreviousRelease = ctx.fact()?;
-        // After `land` they would switch the release to Raft again.
-        keep_reconcilers_suspended(ctx, &armed).await?;
+        // After `land` they would switch the release to Raft again. Before that Git has the source.
+        match keep_reconcilers_suspended(ctx, &armed).await {
+            Err(error) if !ctx.state.may_have_client_writes() => {
+                ctx.note(
+                    Level::Warn,
+                    format!("cannot keep Flux or Argo CD suspended: {error}"),
+                );
+            }
+            kept => kept?,
+        }
         // Members with data of clients may serve: all of them stop before the release changes.
         if clears_first_member(ctx) && ctx.platform.release().await?.storage == StorageKind::Raft {
             if ctx.is_source_apart() {

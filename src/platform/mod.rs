@@ -28,8 +28,8 @@ pub use error::{Error, Result};
 pub use network::Network;
 pub use pebbledb::{PEBBLEDB_LOCK, is_pebbledb_file};
 pub use release::{
-    AUTOPILOT_INTERVAL, ClientService, LEAST_PEERS, PreviousRelease, RaftSwitch, Release,
-    ReleaseChange, ReleaseControl, SwitchPlan,
+    AUTOPILOT_INTERVAL, ClientService, ClusterRelease, LEAST_PEERS, PreviousRelease, RaftSwitch,
+    Release, ReleaseChange, ReleaseControl, SwitchPlan,
 };
 pub use scratch::ScratchServer;
 pub use secrets::{SecretData, SecretName, Secrets, UNSEAL_KEY};

@@ -145,6 +145,20 @@ pub struct ClientService {
     pub only: Option<String>,
 }
 
+/// What only a release in a cluster has: records and objects beside those of its servers.
+#[doc(hidden)]
+#[async_trait]
+pub trait ClusterRelease: Send + Sync {
+    /// Describes [`Self::tidy_up`]; `None` if it has nothing to do.
+    fn describe_tidy_up(&self, previous: &PreviousRelease) -> Option<String>;
+    /// Completes [`ReleaseControl::switch_back`] with what clients need not wait for.
+    ///
+    /// Returns a manual step if that fails.
+    async fn tidy_up(&self, previous: &PreviousRelease, armed: &Armed) -> Option<String>;
+    /// Tries [`ReleaseControl::route_clients`] without changing anything.
+    async fn try_route(&self, service: &str, to: &str) -> Result<()>;
+}
+
 /// Reads the release's configuration and switches it between storages.
 #[async_trait]
 pub trait ReleaseControl: Send + Sync {
@@ -227,6 +241,11 @@ pub trait ReleaseControl: Send + Sync {
         Ok(())
     }
 
+    /// Returns the release as one in a cluster; `None` on other platforms.
+    #[doc(hidden)]
+    fn in_cluster(&self) -> Option<&dyn ClusterRelease> {
+        None
+    }
     /// True if the platform can apply [`RaftSwitch::version`].
     fn can_set_version(&self) -> bool {
         false

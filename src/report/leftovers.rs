@@ -79,7 +79,8 @@ pub(super) fn list_leftovers(state: &State, journal: &Path) -> Vec<String> {
         // It removes its servers with their data.
         return Vec::new();
     }
-    let mut leftovers = Vec::new();
+    let mut leftovers = state.undo_summaries().to_vec();
+    leftovers.retain(|it| it.starts_with("to do: "));
     if !state.is_cleaning_up() && !state.is_rolling_back() {
         leftovers = list_migration_leftovers(state, &header.target.platform);
     } else if !state.is_cleaning_up()

@@ -1,6 +1,8 @@
 //! The release: its switch to Raft, and the automation that may change it.
 
 use crate::action::prelude::*;
+use crate::context::ADD_MEMBERS;
+use crate::journal::ActionState;
 use crate::platform::{Automation, ClientService, PreviousRelease, RaftSwitch, ReleaseChange};
 
 /// Returns the change that switches the release to Raft.
@@ -29,6 +31,22 @@ pub async fn note_manual_steps(
         ctx.note(Level::Warn, steps);
     }
     Ok(())
+}
+
+/// Lists the actions of this run that have changed the release, or may have.
+pub fn list_switches(ctx: &Context) -> impl Iterator<Item = &ActionState> {
+    let actions = ctx.state.actions().values();
+    actions.filter(|it| it.intents > 0 && ["switch-to-raft", ADD_MEMBERS].contains(&&*it.kind))
+}
+
+/// Completes the switch back of the release, once that is made. Returns a manual step if it fails.
+pub async fn tidy_up_release(ctx: &Context, armed: &Armed) -> Option<String> {
+    list_switches(ctx).next()?;
+    if list_switches(ctx).any(|it| !it.undone) {
+        return None;
+    }
+    let before: PreviousRelease = ctx.find()?;
+    ctx.platform.in_cluster()?.tidy_up(&before, armed).await
 }
 
 /// Refuses to continue if the release was changed back from Raft.

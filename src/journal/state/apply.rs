@@ -195,7 +195,8 @@ impl State {
             }
             Record::Undoing { .. } => self.undo_started = true,
             Record::Stopped(_) => {}
-            Record::Undone { action, .. } => {
+            Record::Undone { action, summary } => {
+                self.undo_summaries.push(summary.clone());
                 self.confirm_outage();
                 let state = self.entry(action);
                 state.undone = true;

@@ -64,6 +64,7 @@ pub struct State {
     undo_started: bool,
     lost_writes: Option<LostWrites>,
     rollback_reason: String,
+    undo_summaries: Vec<String>,
     /// The outage ended during the rollback: the source serves.
     source_serves_again: bool,
     cleaning_up: bool,
@@ -217,6 +218,11 @@ impl State {
     /// The reason of the rollback; empty where there is none.
     pub fn rollback_reason(&self) -> &str {
         &self.rollback_reason
+    }
+
+    /// The results of the undone actions, in their order.
+    pub(crate) fn undo_summaries(&self) -> &[String] {
+        &self.undo_summaries
     }
 
     /// The writes that the operator agreed to lose by the rollback.

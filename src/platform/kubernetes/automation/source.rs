@@ -22,8 +22,8 @@ use crate::platform::kubernetes::api::client::call;
 use crate::platform::kubernetes::api::dynamic::{ready_condition, short_message};
 use crate::platform::kubernetes::release::spec::ReleaseSpec;
 use crate::platform::{
-    Automation, AutomationControl, Error, Instance, PreviousRelease, RaftSwitch, ReleaseChange,
-    ReleaseControl, ReleaseMaker, Result, Servers, SuspendedBy,
+    Automation, AutomationControl, ClusterRelease, Error, Instance, PreviousRelease, RaftSwitch,
+    ReleaseChange, ReleaseControl, ReleaseMaker, Result, Servers, SuspendedBy,
 };
 
 /// Time for the source to be fetched. Flux does that each minute to each hour.
@@ -305,9 +305,11 @@ impl KubernetesPlatform {
             {
                 self.suspend_again(armed).await?;
                 self.switch_back(&before.release, meter, armed).await?;
+                let step = self.tidy_up(&before.release, armed).await;
+                let step = step.map_or_else(String::new, |it| format!(". Also {it}"));
                 return Err(Error::Refused(format!(
                     "Flux or Argo CD changed the release. baoctl suspended them and returned to revision {}. \
-                     Compare the release with Git, then repeat the command",
+                     Compare the release with Git, then repeat the command{step}",
                     before.release.revision
                 )));
             }

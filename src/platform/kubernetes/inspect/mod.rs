@@ -85,7 +85,18 @@ pub(crate) async fn inspect_source(platform: &KubernetesPlatform) -> Result<Vec<
         ("cluster-liveness-probe", check_liveness(&set, false)),
     ];
     let of_template = of_template.map(|(id, finding)| with_id(id, finding));
-    Ok(of_template.into_iter().chain(volume).collect())
+    let refused = platform.try_stopping(0).await.err();
+    let refused = refused.map(|it| {
+        with_id(
+            "cluster-admission",
+            fail(it.to_string(), "fix that and run the checks again"),
+        )
+    });
+    Ok(of_template
+        .into_iter()
+        .chain(volume)
+        .chain(refused)
+        .collect())
 }
 
 /// Turns a check that could not be made into a warning.

@@ -211,6 +211,7 @@ mod tests {
         const FLUX: &str = "helm.toolkit.fluxcd.io";
         const SECRETS: &str = "external-secrets.io";
         const GENERATORS: &str = "generators.external-secrets.io";
+        const RBAC: &str = "rbac.authorization.k8s.io";
         const CSI: &str = "secrets-store.csi.x-k8s.io";
         const SNAPSHOTS: &str = "snapshot.storage.k8s.io";
         let mut wanted = BTreeSet::new();
@@ -240,6 +241,20 @@ mod tests {
                 CILIUM_GROUP,
                 "ciliumclusterwidenetworkpolicies",
                 "list",
+            ),
+            ("Role", "apps", "deployments", "get patch"),
+            ("Role", "networking.k8s.io", "ingresses", "get list patch"),
+            ("Role", "gateway.networking.k8s.io", "httproutes", "list"),
+            ("Role", "gateway.networking.k8s.io", "tlsroutes", "list"),
+            ("Role", "route.openshift.io", "routes", "list"),
+            ("Role", "traefik.io", "ingressroutes", "list"),
+            ("ClusterRole", RBAC, "clusterroles", "get"),
+            ("ClusterRole", RBAC, "clusterrolebindings", "get"),
+            (
+                "ClusterRole",
+                "admissionregistration.k8s.io",
+                "mutatingwebhookconfigurations",
+                "get patch",
             ),
             ("Role", FLUX, "helmreleases", "get list patch"),
             ("ClusterRole", FLUX, "helmreleases", "list"),

@@ -13,7 +13,7 @@ use crate::platform::kubernetes::api::client::{call, change};
 use crate::platform::{Error, Result};
 
 /// The annotation with the wanted replicas while members are scaled away.
-const REPLICAS: &str = "baoctl/replicas";
+pub(crate) const REPLICAS: &str = "baoctl/replicas";
 
 impl KubernetesPlatform {
     /// Reads a pod; `None` if it does not exist.

@@ -1,143 +1,125 @@
-//! Tries the objects of an upgrade on the API server. `helm --dry-run=server` only renders them.
+//! Tries writes on the API server before the outage. `helm --dry-run=server` only renders.
+//!
+//! Each has the verb, the field manager and the result of the real write.
 
-use std::collections::HashMap;
+use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::core::v1::Pod;
+use kube::api::{Api, DeleteParams, Patch, PatchParams};
+use kube::core::Request;
+use serde_json::{Value, json};
 
-use kube::api::{Api, ApiResource, DynamicObject, Patch, PatchParams, PostParams};
-use kube::core::{GroupVersionKind, TypeMeta};
-use kube::discovery::{self, Scope};
-use serde_json::Value;
-
+use super::chart_object::{ChartObject, is_same_object};
+use super::helm::Rendered;
+use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::apply::MANAGER;
-use crate::platform::kubernetes::api::client::{Cluster, call, ignore_missing};
+use crate::platform::kubernetes::api::client::{call, ignore_existing, ignore_missing};
+use crate::platform::kubernetes::pods::members::{REPLICAS, wanted_replicas};
 use crate::platform::{Error, Result};
 
-/// Applies each object as a dry run: the API server checks permissions and admission, and changes
-/// nothing.
-///
-/// `helm` also reads the objects that it leaves unchanged, so each one is read. It creates those
-/// without a namespace where it has its record, in `default`.
-pub(crate) async fn dry_run_objects(
-    cluster: &Cluster,
-    objects: &[Value],
-    default: &str,
-) -> Result<()> {
-    let mut kinds = HashMap::new();
-    let mut refused = Vec::new();
-    for object in objects {
-        let text = |field: &str| object[field].as_str().unwrap_or_default().to_owned();
-        let (api_version, kind) = (text("apiVersion"), text("kind"));
-        let name = format!("{api_version} {kind}");
-        if !kinds.contains_key(&name) {
-            let kind = GroupVersionKind::try_from(TypeMeta { api_version, kind })
-                .map_err(|error| Error::Refused(format!("{name}: {error}")))?;
-            let client = cluster.client();
-            let found = discovery::pinned_kind(&client, &kind);
-            let found = call(format!("looking for {name}"), found).await?;
-            kinds.insert(name.clone(), found);
+impl KubernetesPlatform {
+    /// Tries what `helm upgrade` sends for the objects and hooks of a chart.
+    pub(super) async fn try_upgrade(&self, installed: &[Value], rendered: &Rendered) -> Result<()> {
+        let (cluster, record) = (&self.cluster, self.helm.namespace());
+        let mut answers = Vec::new();
+        for manifest in &rendered.objects {
+            let object = ChartObject::locate(cluster, manifest).await?;
+            if object.is_namespaced
+                && manifest["metadata"]["namespace"].is_null()
+                && record != cluster.namespace()
+            {
+                return Err(Error::Refused(format!(
+                    "`helm` would create {} in namespace {record}, where Flux keeps its record of the release: the \
+                     chart names no namespace. Use --driver manifests",
+                    object.title
+                )));
+            }
+            // Not found: a RoleBinding whose Role is new in the same upgrade.
+            answers.push(ignore_missing(object.write(installed, None).await).map(drop));
         }
-        let (resource, capabilities) = &kinds[&name];
-        let scope = &capabilities.scope;
-        let name = &object["metadata"]["name"];
-        if *scope == Scope::Namespaced
-            && object["metadata"]["namespace"].is_null()
-            && default != cluster.namespace()
-        {
-            return Err(Error::Refused(format!(
-                "`helm` would create {} {name} in namespace {default}, where Flux keeps its record of the release: the \
-                 chart names no namespace. Use --driver manifests",
-                resource.kind
-            )));
-        }
-        if let Err(error) = dry_run_object(cluster, object, resource, scope).await {
-            match error {
-                Error::Cluster {
-                    doing,
-                    why,
-                    status: Some(400..=499),
-                } => refused.push(format!("{doing}: {why}")),
-                error => return Err(error),
+        for manifest in installed {
+            let is_kept = manifest["metadata"]["annotations"]["helm.sh/resource-policy"] == "keep";
+            if !is_kept
+                && !rendered
+                    .objects
+                    .iter()
+                    .any(|it| is_same_object(it, manifest))
+            {
+                let object = ChartObject::locate(cluster, manifest).await?;
+                answers.push(try_delete(&object.api, object.name, &object.title).await);
             }
         }
+        for manifest in &rendered.hooks {
+            let created = ChartObject::locate(cluster, manifest)
+                .await?
+                .create(None)
+                .await;
+            answers.push(ignore_existing(ignore_missing(created)));
+        }
+        check_answers("the upgrade would fail during the outage", answers)
+    }
+
+    /// Tries what stops the members from this ordinal on, and what starts them again.
+    pub(crate) async fn try_stopping(&self, from: u32) -> Result<()> {
+        let (name, sets) = (&self.layout.set, self.cluster.api::<StatefulSet>());
+        let wanted = wanted_replicas(&self.stateful_set().await?);
+        let params = PatchParams::apply(MANAGER).dry_run();
+        let note =
+            Patch::Merge(json!({"metadata": {"annotations": {REPLICAS: wanted.to_string()}}}));
+        let doing = format!("noting the replicas on StatefulSet {name}");
+        let mut answers = vec![
+            call(doing, sets.patch(name, &params, &note))
+                .await
+                .map(drop),
+        ];
+        for replicas in [from, wanted] {
+            let patch = Patch::Merge(json!({"spec": {"replicas": replicas}}));
+            let doing = format!("scaling StatefulSet {name} to {replicas}");
+            answers.push(
+                call(doing, sets.patch_scale(name, &params, &patch))
+                    .await
+                    .map(drop),
+            );
+        }
+        let (pods, pod) = (self.cluster.api::<Pod>(), self.layout.member(from));
+        answers.push(try_delete(&pods, &pod, &format!("Pod {pod}")).await);
+        check_answers(
+            "the run or its rollback could not stop the servers",
+            answers,
+        )
+    }
+}
+
+async fn try_delete<K: kube::Resource + Clone>(
+    api: &Api<K>,
+    name: &str,
+    title: &str,
+) -> Result<()> {
+    let doing = format!("deleting {title}");
+    let invalid = || Error::Refused(format!("{doing}: its name is not valid"));
+    let request = Request::new(api.resource_url()).delete(name, &DeleteParams::default().dry_run());
+    let mut request = request.map_err(|_| invalid())?;
+    // The API server reads the option in the body, but its audit log shows only the address.
+    let address = format!("{}?dryRun=All", request.uri().path());
+    *request.uri_mut() = address.parse().map_err(|_| invalid())?;
+    let client = api.clone().into_client();
+    ignore_missing(call(&doing, client.request_text(request)).await).map(drop)
+}
+
+/// Returns one error for all dry runs that the API server refused.
+pub(super) fn check_answers(consequence: &str, answers: Vec<Result<()>>) -> Result<()> {
+    let mut refused = Vec::new();
+    for error in answers.into_iter().filter_map(Result::err) {
+        if error.is_transient() {
+            return Err(error);
+        }
+        refused.push(error.to_string());
     }
     if refused.is_empty() {
         return Ok(());
     }
     Err(Error::Refused(format!(
-        "the upgrade would fail during the outage: {}. Nothing was changed. Grant the missing permissions (see docs/rbac.yaml) or \
-         correct the values, then try again",
+        "{consequence}: {}. Nothing was changed. Grant the missing permissions (see docs/rbac.yaml), exempt the \
+         release from the policy or correct the values, then try again",
         refused.join("; ")
     )))
-}
-
-async fn dry_run_object(
-    cluster: &Cluster,
-    object: &Value,
-    resource: &ApiResource,
-    scope: &Scope,
-) -> Result<()> {
-    let metadata = &object["metadata"];
-    let name = metadata["name"].as_str().unwrap_or_default();
-    let api: Api<DynamicObject> = match scope {
-        Scope::Cluster => Api::all_with(cluster.client(), resource),
-        Scope::Namespaced => {
-            let namespace = metadata["namespace"].as_str();
-            let namespace = namespace.unwrap_or(cluster.namespace());
-            Api::namespaced_with(cluster.client(), namespace, resource)
-        }
-    };
-    let what = format!("{} {name}", resource.kind);
-    let found = ignore_missing(call(format!("reading {what}"), api.get(name)).await)?;
-    let Some(live) = found else {
-        let new: DynamicObject = serde_json::from_value(object.clone())
-            .map_err(|error| Error::Refused(format!("{what} cannot be read: {error}")))?;
-        let options = PostParams {
-            dry_run: true,
-            ..PostParams::default()
-        };
-        let created = api.create(&options, &new);
-        let created = call(format!("trying to create {what}"), created).await;
-        // Not found: a RoleBinding whose Role is new in the same upgrade. The Role is tried by
-        // itself.
-        return ignore_missing(created).map(drop);
-    };
-    let live = serde_json::to_value(live).unwrap_or_default();
-    if has_all_of(&live, object) {
-        return Ok(());
-    }
-    // Applied as a whole, because only the server knows how its lists merge, and forced, because
-    // `helm` takes the fields too.
-    let options = PatchParams::apply(MANAGER).force().dry_run();
-    let whole = Patch::Apply(object);
-    let changed = api.patch(name, &options, &whole);
-    let changed = call(format!("trying to change {what}"), changed);
-    changed.await.map(drop)
-}
-
-/// True if the live object has everything that is wanted.
-fn has_all_of(live: &Value, wanted: &Value) -> bool {
-    match (live, wanted) {
-        (Value::Object(live), Value::Object(wanted)) => wanted.iter().all(|(key, wanted)| {
-            wanted.is_null() || live.get(key).is_some_and(|live| has_all_of(live, wanted))
-        }),
-        (Value::Array(live), Value::Array(wanted)) => {
-            let mut pairs = live.iter().zip(wanted);
-            live.len() == wanted.len() && pairs.all(|(live, wanted)| has_all_of(live, wanted))
-        }
-        (live, wanted) => live == wanted,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use serde_json::json;
-
-    #[test]
-    fn defaults_of_the_api_server_are_no_difference() {
-        let wanted = json!({"spec": {"ports": [{"port": 8200}], "selector": null}});
-        let live = |port: u16| json!({"spec": {"ports": [{"port": port, "protocol": "TCP"}]}, "status": {}});
-        assert!(has_all_of(&live(8200), &wanted));
-        assert!(!has_all_of(&live(8201), &wanted));
-        assert!(!has_all_of(&json!({}), &wanted));
-    }
 }

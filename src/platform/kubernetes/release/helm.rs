@@ -14,7 +14,8 @@ use serde_json::Value;
 use tempfile::{NamedTempFile, TempPath};
 use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::sync::OnceCell;
+use tokio::time::timeout;
 
 use super::post_render::PostRenderer;
 use crate::files::file_error;
@@ -31,8 +32,13 @@ const REUSE_VALUES: &str = "--reset-then-reuse-values";
 const QUERY_TIMEOUT: Duration = Duration::from_mins(1);
 /// The deadline for an upgrade with its hooks.
 const UPGRADE_TIMEOUT: Duration = Duration::from_mins(5);
-/// Time for an earlier operation to end: its program may still run.
-const PENDING_TIMEOUT: Duration = Duration::from_secs(10);
+/// Lets helm 4 patch as helm 3 does.
+///
+/// Its server-side apply stops at fields of the injector, of Flux and of scaling. Forced, it would
+/// share every field with Flux, which then could no longer remove one.
+const CLIENT_SIDE: &str = "--server-side=false";
+/// Removes no revision: a rollback needs the one from before the run.
+const KEEP_HISTORY: &str = "--history-max=0";
 
 /// The program `helm` for one release.
 #[derive(Debug, Clone)]
@@ -43,6 +49,8 @@ pub(crate) struct Helm {
     /// The namespace with helm's record of the release.
     namespace: String,
     release: String,
+    /// True from helm 4 on, once that is known.
+    is_helm_4: OnceCell<bool>,
 }
 
 /// One revision of the release.
@@ -63,6 +71,17 @@ pub(crate) struct Revision {
 pub(crate) struct History(Vec<Revision>);
 
 impl History {
+    pub(crate) fn new(mut revisions: Vec<Revision>) -> Self {
+        revisions.sort_by_key(|it| it.number);
+        Self(revisions)
+    }
+
+    /// Lists the numbers of the later revisions.
+    pub(crate) fn after(&self, revision: u64) -> Vec<u64> {
+        let numbers = self.0.iter().map(|it| it.number);
+        numbers.filter(|it| *it > revision).collect()
+    }
+
     /// Returns the number of the revision in force.
     pub(crate) fn deployed(&self) -> Option<u64> {
         let deployed = self.0.iter().rev().find(|it| it.status == "deployed");
@@ -124,6 +143,18 @@ pub(crate) struct Chart {
     pub(crate) version: String,
 }
 
+impl Chart {
+    /// Returns it without the digest or commit that Flux adds to a version.
+    pub(crate) fn without_digest(&self) -> Self {
+        let is_digest = |text: &str| text.len() == 12 && hex::decode(text).is_ok();
+        let parts = self.version.split_once('+').filter(|it| is_digest(it.1));
+        Self {
+            name: self.name.clone(),
+            version: parts.map_or(&*self.version, |it| it.0).to_owned(),
+        }
+    }
+}
+
 /// The result of an upgrade's dry run.
 #[derive(Debug, Clone)]
 pub(crate) struct Rendered {
@@ -131,15 +162,8 @@ pub(crate) struct Rendered {
     pub(crate) chart: Chart,
     /// Its objects.
     pub(crate) objects: Vec<Value>,
-}
-
-impl Rendered {
-    /// Returns the object of this kind and name.
-    pub(crate) fn object(&self, kind: &str, name: &str) -> Option<&Value> {
-        self.objects
-            .iter()
-            .find(|it| it["kind"] == kind && it["metadata"]["name"] == name)
-    }
+    /// The objects that it creates before and after them.
+    pub(crate) hooks: Vec<Value>,
 }
 
 /// The values of an upgrade.
@@ -204,6 +228,7 @@ impl Helm {
             context: context.to_owned(),
             namespace,
             release: options.release.clone(),
+            is_helm_4: OnceCell::new(),
         }
     }
 
@@ -214,22 +239,31 @@ impl Helm {
 
     /// Returns the release's revisions.
     pub(crate) async fn history(&self) -> Result<History> {
-        let mut revisions: Vec<Revision> = self.query("history", &["--max", "256"]).await?;
-        revisions.sort_by_key(|it| it.number);
-        Ok(History(revisions))
+        Ok(History::new(
+            self.query("history", &["--max", "256"]).await?,
+        ))
     }
 
-    /// Returns the history once no operation is pending. One that stays pending belongs to a
-    /// program that died.
-    pub(crate) async fn settled_history(&self) -> Result<History> {
-        let end = Instant::now() + PENDING_TIMEOUT;
-        loop {
-            let history = self.history().await?;
-            if history.pending().is_none() || Instant::now() >= end {
-                return Ok(history);
-            }
-            sleep(Duration::from_secs(1)).await;
-        }
+    /// Returns the objects of a revision.
+    pub(crate) async fn objects(&self, revision: u64) -> Result<Vec<Value>> {
+        let name = "get manifest";
+        let mut command = self.command(name);
+        command.arg(format!("--revision={revision}"));
+        let output = self.run(name, command, None, QUERY_TIMEOUT).await?;
+        parse_manifest(&String::from_utf8_lossy(&output))
+    }
+
+    async fn is_helm_4(&self) -> Result<bool> {
+        let ask = async || {
+            let mut command = Command::new(&self.program);
+            command.args(["version", "--short"]);
+            let version = self.run("version", command, None, QUERY_TIMEOUT).await?;
+            Ok(!version
+                .strip_prefix(b"v")
+                .unwrap_or(&version)
+                .starts_with(b"3."))
+        };
+        self.is_helm_4.get_or_try_init(ask).await.copied()
     }
 
     /// Returns the installed chart.
@@ -248,7 +282,15 @@ impl Helm {
         let answer: Value = parse(name, &self.run_upgrade(name, upgrade).await?)?;
         let chart = &answer["chart"]["metadata"];
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+        let mut hooks = Vec::new();
+        for hook in answer["hooks"].as_array().into_iter().flatten() {
+            let mut events = hook["events"].as_array().into_iter().flatten();
+            if events.any(|it| it == "pre-upgrade" || it == "post-upgrade") {
+                hooks.extend(parse_manifest(&text(&hook["manifest"]))?);
+            }
+        }
         Ok(Rendered {
+            hooks,
             chart: Chart {
                 name: text(&chart["name"]),
                 version: text(&chart["version"]),
@@ -277,26 +319,63 @@ impl Helm {
             }
         };
         let patches = PostRenderer::create(&upgrade.patches)?;
-        let patches = patches.as_ref().map(PostRenderer::arguments);
-        let patches = patches.iter().flatten().map(OsStr::new);
-        let arguments = [
-            chart,
-            OsStr::new("--version"),
-            OsStr::new(&upgrade.version),
-            OsStr::new(reuse),
-            OsStr::new("--output=json"),
-            OsStr::new("-f"),
-            file,
-        ];
-        let arguments: Vec<&OsStr> = arguments.into_iter().chain(patches).collect();
-        self.call(name, &arguments, stdin, UPGRADE_TIMEOUT).await
+        let mut command = self.changing_command(name).await?;
+        command
+            .arg(chart)
+            .args(["--version", &upgrade.version, reuse, "--output=json", "-f"])
+            .arg(file);
+        if let Some(patches) = &patches {
+            patches.add_to(&mut command, self.is_helm_4().await?);
+        }
+        self.run(name, command, stdin, UPGRADE_TIMEOUT).await
     }
 
     /// Rolls the release back to an earlier revision.
     pub(crate) async fn rollback(&self, revision: u64, _: &Armed) -> Result<()> {
-        let arguments = [revision.to_string()];
-        let output = self.call("rollback", &arguments, None, UPGRADE_TIMEOUT);
-        output.await.map(drop)
+        let mut command = self.changing_command("rollback").await?;
+        command.arg(revision.to_string());
+        self.run("rollback", command, None, UPGRADE_TIMEOUT)
+            .await
+            .map(drop)
+    }
+
+    /// Returns the command line of a rollback.
+    pub(crate) fn rollback_command(&self, revision: &str) -> String {
+        format!(
+            "helm rollback {} {} {}",
+            self.release,
+            quote(revision),
+            self.describe_flags(true)
+        )
+    }
+
+    /// Returns the last flags of a command line.
+    fn describe_flags(&self, changes: bool) -> String {
+        let mut flags = Vec::new();
+        if changes && self.is_helm_4.get() == Some(&true) {
+            flags.push(CLIENT_SIDE.to_owned());
+        }
+        if let Some(path) = &self.kubeconfig {
+            flags.push(format!("--kubeconfig {}", quote(&path.to_string_lossy())));
+        }
+        flags.push(format!(
+            "--kube-context {} -n {}",
+            quote(&self.context),
+            self.namespace
+        ));
+        flags.join(" ")
+    }
+
+    /// Returns the manual step that replaces a failed [`Self::rollback`].
+    pub(crate) async fn describe_manual_rollback(&self, revision: &str) -> String {
+        let hint = match self.is_helm_4().await {
+            Ok(_) => String::new(),
+            Err(_) => format!(" (helm 4 needs {CLIENT_SIDE})"),
+        };
+        format!(
+            "run `{}`{hint} before the next `helm upgrade` or migration",
+            self.rollback_command(revision)
+        )
     }
 
     /// Returns the upgrade's command line.
@@ -311,44 +390,62 @@ impl Helm {
             " --post-renderer <patches of the HelmRelease>"
         };
         format!(
-            "helm upgrade {} {} --version {} {REUSE_VALUES} -f {values}{patches} --kube-context {} -n {}",
+            "helm upgrade {} {} --version {} {REUSE_VALUES} -f {values}{patches} {}",
             self.release,
             upgrade.chart,
             upgrade.version,
-            quote(&self.context),
-            self.namespace
+            self.describe_flags(true)
         )
     }
 
     /// Returns the command line that lists the release's revisions.
     pub(crate) fn history_command(&self) -> String {
-        let (release, context) = (&self.release, quote(&self.context));
         format!(
-            "helm history {release} --kube-context {context} -n {}",
-            self.namespace
+            "helm history {} {}",
+            self.release,
+            self.describe_flags(false)
         )
     }
 
     async fn query<T: DeserializeOwned>(&self, name: &str, options: &[&str]) -> Result<T> {
-        let arguments = [options, &["-o", "json"]].concat();
-        let output = self.call(name, &arguments, None, QUERY_TIMEOUT).await?;
-        parse(name, &output)
+        let mut command = self.command(name);
+        command.args(options).args(["-o", "json"]);
+        parse(name, &self.run(name, command, None, QUERY_TIMEOUT).await?)
     }
 
-    /// Calls `helm NAME RELEASE ARGUMENTS` and returns its output.
-    async fn call(
+    /// Builds `helm NAME RELEASE` for the release's cluster and namespace.
+    fn command(&self, name: &str) -> Command {
+        let mut command = Command::new(&self.program);
+        command.args(name.split(' ')).arg(&self.release).args([
+            "--kube-context",
+            &self.context,
+            "-n",
+            &self.namespace,
+        ]);
+        if let Some(path) = &self.kubeconfig {
+            command.arg("--kubeconfig").arg(path);
+        }
+        command
+    }
+
+    /// Builds an upgrade, its dry run or a rollback: all have the same flags.
+    async fn changing_command(&self, name: &str) -> Result<Command> {
+        let mut command = self.command(name);
+        command
+            .arg(KEEP_HISTORY)
+            .args(self.is_helm_4().await?.then_some(CLIENT_SIDE));
+        Ok(command)
+    }
+
+    /// Runs a command and returns its output. `name` stands for it in errors.
+    async fn run(
         &self,
         name: &str,
-        arguments: &[impl AsRef<OsStr>],
+        mut command: Command,
         stdin: Option<String>,
         deadline: Duration,
     ) -> Result<Vec<u8>> {
-        let mut command = Command::new(&self.program);
         command
-            .args(name.split(' '))
-            .arg(&self.release)
-            .args(arguments)
-            .args(["--kube-context", &self.context, "-n", &self.namespace])
             .stdin(if stdin.is_some() {
                 Stdio::piped()
             } else {
@@ -359,9 +456,6 @@ impl Helm {
             // Ctrl-C is for baoctl: helm would leave the release half changed.
             .process_group(0)
             .kill_on_drop(true);
-        if let Some(path) = &self.kubeconfig {
-            command.arg("--kubeconfig").arg(path);
-        }
         let mut child = command.spawn().map_err(|error| match error.kind() {
             ErrorKind::NotFound => Error::MissingProgram {
                 program: self.program.display().to_string(),
@@ -434,12 +528,17 @@ fn last_lines(text: &str) -> String {
     lines[lines.len().saturating_sub(3)..].join("; ")
 }
 
-/// Parses the objects of a manifest.
-fn parse_manifest(manifest: &str) -> Result<Vec<Value>> {
-    let all: Vec<Value> = serde_saphyr::from_multiple(manifest).map_err(|_| {
-        Error::Refused("cannot parse the YAML that `helm` renders from the chart".to_owned())
-    })?;
-    Ok(all.into_iter().filter(|it| !it.is_null()).collect())
+/// Parses the objects of a manifest as `helm` does: `0440` is octal, and a key may be repeated.
+pub(super) fn parse_manifest(manifest: &str) -> Result<Vec<Value>> {
+    let options = serde_saphyr::options! {
+        legacy_octal_numbers: true,
+        duplicate_keys: serde_saphyr::DuplicateKeyPolicy::LastWins,
+    };
+    let all: Vec<Value> =
+        serde_saphyr::from_multiple_with_options(manifest, options).map_err(|_| {
+            Error::Refused("cannot parse the YAML that `helm` renders from the chart".to_owned())
+        })?;
+    Ok(all.into_iter().filter(Value::is_object).collect())
 }
 
 #[cfg(test)]
@@ -453,6 +552,7 @@ mod tests {
             context: "context".to_owned(),
             namespace: "openbao".to_owned(),
             release: "openbao".to_owned(),
+            is_helm_4: OnceCell::new(),
         }
     }
 
@@ -499,19 +599,23 @@ mod tests {
     }
 
     #[test]
-    fn manifest_is_split_into_objects() {
-        let rendered = Rendered {
-            chart: Chart {
-                name: "openbao".to_owned(),
-                version: "0.29.2".to_owned(),
-            },
-            objects: parse_manifest(
-                "---\n# Source: a\nkind: Service\nmetadata: {name: a}\n---\nkind: StatefulSet\nmetadata:\n  name: b\n",
-            )
-            .unwrap(),
+    fn manifest_is_read_as_helm_reads_it() {
+        let manifest = "---\n# Source: a\n---\nmode: 0440\ntext: \"0440\"\n---\nname: a\nname: b\n";
+        let expected = serde_json::json!([{"mode": 288, "text": "0440"}, {"name": "b"}]);
+        assert_eq!(Value::from(parse_manifest(manifest).unwrap()), expected);
+    }
+
+    #[test]
+    fn digest_of_flux_is_no_part_of_a_chart_version() {
+        let chart = |version: &str| Chart {
+            name: "openbao".to_owned(),
+            version: version.to_owned(),
         };
-        assert!(rendered.object("StatefulSet", "b").is_some());
-        assert!(rendered.object("StatefulSet", "a").is_none());
+        assert_eq!(
+            chart("0.29.2+0123456789ab").without_digest(),
+            chart("0.29.2")
+        );
+        assert_eq!(chart("0.29.2+up1").without_digest(), chart("0.29.2+up1"));
     }
 
     #[test]
@@ -542,7 +646,9 @@ mod tests {
             ..helm()
         };
         let name = program.display().to_string();
-        let output = helm.call(&name, &[""; 0], None, QUERY_TIMEOUT).await;
+        let output = helm
+            .run(&name, helm.command(&name), None, QUERY_TIMEOUT)
+            .await;
         let output = String::from_utf8(output.unwrap()).unwrap();
         let (pid, group) = output.trim().split_once(' ').unwrap();
         assert_eq!(pid, group);

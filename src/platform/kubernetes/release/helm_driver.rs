@@ -1,12 +1,13 @@
 //! Changes the release by `helm`, which also keeps its history.
 
 use k8s_openapi::api::apps::v1::StatefulSet;
-use k8s_openapi::api::core::v1::Secret;
-use kube::api::{Api, DynamicObject, ListParams};
+use kube::ResourceExt;
+use kube::api::DynamicObject;
 use serde_json::{Value, json};
 
-use super::dry_run::dry_run_objects;
-use super::helm::{Chart, ChartSource, History, Rendered, Upgrade, Values};
+use super::ca_bundles::{keep_ca_bundles, list_webhooks};
+use super::driver::DriverKind;
+use super::helm::{Chart, ChartSource, Rendered, Upgrade, Values};
 use super::layout::ConfigKey;
 use super::post_render::find_patches;
 use super::record;
@@ -14,7 +15,6 @@ use super::spec::ReleaseSpec;
 use crate::journal::Armed;
 use crate::platform::config::ServerConfig;
 use crate::platform::kubernetes::KubernetesPlatform;
-use crate::platform::kubernetes::api::client::{call, ignore_missing};
 use crate::platform::kubernetes::pods::members::spec_replicas;
 use crate::platform::kubernetes::pods::probe::{accept_every_state, liveness_path};
 use crate::platform::{
@@ -29,44 +29,13 @@ pub(crate) struct TriedUpgrade {
     /// The revision in force at that time.
     revision: u64,
     upgrade: Upgrade,
+    /// The webhook configurations of the chart.
+    webhooks: Vec<Value>,
     /// What the switch does, for people.
     pub(super) calls: Vec<String>,
 }
 
 impl KubernetesPlatform {
-    /// Returns the number of the revision in force.
-    pub(super) async fn deployed_revision(&self) -> Result<u64> {
-        let release = &self.options.release;
-        // The labels of the Secrets that `helm` keeps by default. Reading them is faster than the
-        // program, and needed often.
-        let labels = format!("owner=helm,name={release},status=deployed");
-        let params = ListParams::default().labels(&labels);
-        let secrets = self.helm_secrets();
-        let listed = secrets.list_metadata(&params);
-        let found = call("listing the release's revisions", listed).await?;
-        let revisions = found.items.iter();
-        let revisions =
-            revisions.filter_map(|it| it.metadata.labels.as_ref()?.get("version")?.parse().ok());
-        match revisions.max() {
-            Some(number) => Ok(number),
-            None => self.deployed_in(&self.helm.history().await?),
-        }
-    }
-
-    fn helm_secrets(&self) -> Api<Secret> {
-        Api::namespaced(self.cluster.client(), self.helm.namespace())
-    }
-
-    fn deployed_in(&self, history: &History) -> Result<u64> {
-        history.deployed().ok_or_else(|| {
-            let release = &self.options.release;
-            Error::Refused(format!(
-                "release {release} has no deployed revision; see `{}`",
-                self.helm.history_command()
-            ))
-        })
-    }
-
     /// True if the switch to Raft uses generated values.
     pub(crate) fn generates_values(&self) -> bool {
         self.driver.uses_helm() && self.options.values.is_none()
@@ -99,14 +68,10 @@ impl KubernetesPlatform {
         if let Some(chart) = &self.options.chart {
             return Ok(ChartSource::Named(chart.clone()));
         }
-        let revision = self.deployed_revision().await?;
-        let name = record::secret_name(&self.options.release, revision);
-        let secrets = self.helm_secrets();
-        let found = call(format!("reading Secret {name}"), secrets.get(&name)).await;
-        let record = ignore_missing(found)?.and_then(|it| it.data?.remove(record::FIELD));
+        let record = self.read_record(self.deployed_revision().await?).await?;
         let chart = record.map_or(
             Err("helm keeps its record of the release elsewhere than in a Secret"),
-            |it| record::pack_chart(&it.0),
+            |it| record::pack_chart(&it),
         );
         chart.map(ChartSource::Installed).map_err(|why| {
             Error::Refused(format!(
@@ -114,6 +79,14 @@ impl KubernetesPlatform {
                 installed.name, installed.version
             ))
         })
+    }
+
+    /// Returns a chart with the version that it has in its repository.
+    fn published(&self, chart: &Chart) -> Chart {
+        match self.driver {
+            DriverKind::Flux => chart.without_digest(),
+            _ => chart.clone(),
+        }
     }
 
     /// Renders the upgrade of the installed chart to Raft.
@@ -124,11 +97,12 @@ impl KubernetesPlatform {
     ) -> Result<(Upgrade, Rendered)> {
         let register = self.has_leader_service().await?;
         let maker = self.find_maker().await?;
+        let set = self.stateful_set().await?;
         let mut upgrade = Upgrade {
             chart: self.find_chart(installed).await?,
-            version: installed.version.clone(),
+            version: self.published(installed).version,
             values: self.raft_values(switch, register).await?,
-            patches: maker.map_or_else(Vec::new, |it| find_patches(&it.spec)),
+            patches: maker.map_or_else(Vec::new, |it| find_patches(&it.spec, set.labels())),
         };
         let mut rendered = self.helm.dry_run(&upgrade).await?;
         // Some charts have the leader's Service with several replicas only: the rendered upgrade
@@ -148,7 +122,7 @@ impl KubernetesPlatform {
         &self,
         switch: &RaftSwitch,
     ) -> Result<(ReleaseSpec, TriedUpgrade)> {
-        let history = self.helm.history().await?;
+        let history = self.list_revisions().await?;
         if let Some(pending) = history.pending() {
             return Err(Error::Refused(format!(
                 "revision {} of the release is {}: another `helm` is running or was interrupted; see `{}`",
@@ -159,7 +133,7 @@ impl KubernetesPlatform {
         }
         let installed = self.helm.chart().await?;
         let (upgrade, rendered) = self.render_upgrade(switch, &installed).await?;
-        if rendered.chart != installed {
+        if self.published(&rendered.chart) != self.published(&installed) {
             return Err(Error::Refused(format!(
                 "the chart {} is {} {}, but {} {} is installed. The migration must not change the version: name the installed chart \
                  with --chart",
@@ -170,12 +144,15 @@ impl KubernetesPlatform {
                 installed.version
             )));
         }
-        dry_run_objects(&self.cluster, &rendered.objects, self.helm.namespace()).await?;
+        let revision = self.deployed_in(&history)?;
+        self.try_upgrade(&self.read_objects(revision).await?, &rendered)
+            .await?;
         let spec = self.rendered_spec(&rendered)?;
         let calls = vec![self.helm.upgrade_command(&upgrade)];
         let tried = TriedUpgrade {
             switch: switch.clone(),
-            revision: self.deployed_in(&history)?,
+            revision,
+            webhooks: list_webhooks(&rendered.objects),
             upgrade,
             calls,
         };
@@ -187,9 +164,9 @@ impl KubernetesPlatform {
         let installed = self.helm.chart().await?;
         let upgrade = Upgrade {
             chart: self.find_chart(&installed).await?,
-            version: installed.version,
+            version: self.published(&installed).version,
             values: Values::Whole(self.values_of(release).await?),
-            patches: find_patches(&release.data["spec"]),
+            patches: find_patches(&release.data["spec"], self.stateful_set().await?.labels()),
         };
         self.helm.dry_run(&upgrade).await
     }
@@ -231,7 +208,7 @@ impl KubernetesPlatform {
         previous: &PreviousRelease,
         armed: &Armed,
     ) -> Result<()> {
-        let mut history = self.helm.settled_history().await?;
+        let mut history = self.await_revisions().await?;
         if history.is_settled() && self.is_switched(switch, previous).await? {
             return Ok(());
         }
@@ -240,63 +217,71 @@ impl KubernetesPlatform {
             // starts again.
             let last = self.deployed_in(&history)?;
             let is_stopped = spec_replicas(&self.stateful_set().await?) == 0;
-            self.helm.rollback(last, armed).await?;
+            self.roll_back_revision(last, armed).await?;
             if is_stopped {
                 // The rollback has started members, which would keep their old image and environment.
                 self.scale_away(&self.members(), armed).await?;
             }
-            history = self.helm.history().await?;
+            history = self.list_revisions().await?;
         }
         let revision = self.deployed_in(&history)?;
         let mut tried = self.tried_upgrade.lock().await.take();
         tried = tried.filter(|it| it.switch == *switch && it.revision == revision);
         if tried.is_none() {
-            self.preview_switch(switch).await?;
+            self.try_switch(switch).await?;
             tried = self.tried_upgrade.lock().await.take();
         }
         let tried = tried.ok_or_else(|| {
             Error::Refused("the upgrade was not tried; run the command again".to_owned())
         })?;
-        self.helm.upgrade(&tried.upgrade, armed).await?;
+        let upgrade = self.helm.upgrade(&tried.upgrade, armed);
+        keep_ca_bundles(&self.cluster, &tried.webhooks, upgrade, armed).await?;
         self.forget_replicas(armed).await
     }
 
-    /// Rolls the release back to this revision, unless that is done.
-    pub(super) async fn roll_back_revision(&self, revision: &str, armed: &Armed) -> Result<()> {
-        let number: u64 = revision.trim().parse().map_err(|_| {
-            Error::Refused(format!("{revision:?} is not a revision of a helm release"))
-        })?;
-        let history = self.helm.settled_history().await?;
-        if history.has_content_of(number) {
-            return Ok(());
-        }
-        self.helm.rollback(number, armed).await
+    /// Returns the servers' StatefulSet among the objects of a chart.
+    pub(super) fn set_in<'a>(&self, objects: &'a [Value]) -> Result<&'a Value> {
+        find_object(objects, "StatefulSet", &self.layout.set)
+    }
+
+    /// Returns the `ConfigMap` with the servers' configuration among the objects of a chart.
+    pub(super) fn config_map_in<'a>(&self, objects: &'a [Value]) -> Result<&'a Value> {
+        find_object(objects, "ConfigMap", &self.config_source.object)
     }
 
     pub(super) fn rendered_set(&self, rendered: &Rendered) -> Result<StatefulSet> {
-        let name = &self.layout.set;
-        let set = rendered
-            .object("StatefulSet", name)
-            .ok_or_else(|| Error::Refused(format!("the upgrade renders no StatefulSet {name}")))?;
-        serde_json::from_value(set.clone()).map_err(|error| {
-            Error::Refused(format!("cannot parse the rendered StatefulSet: {error}"))
-        })
+        parse_set(self.set_in(&rendered.objects)?)
     }
 
-    /// Returns the release as the rendered objects make it.
+    /// Returns the release as an upgrade makes it.
     pub(super) fn rendered_spec(&self, rendered: &Rendered) -> Result<ReleaseSpec> {
-        let set = self.rendered_set(rendered)?;
+        self.spec_in(&rendered.objects)
+    }
+
+    /// Returns the release as the objects of a chart make it.
+    pub(super) fn spec_in(&self, objects: &[Value]) -> Result<ReleaseSpec> {
+        let set = parse_set(self.set_in(objects)?)?;
         let ConfigKey { object, key, .. } = &self.config_source;
-        let config = rendered
-            .object("ConfigMap", object)
-            .and_then(|map| map["data"][key].as_str())
-            .ok_or_else(|| {
-                Error::Refused(format!(
-                    "the upgrade renders no ConfigMap {object} with {key}"
-                ))
-            })?;
+        let config = self.config_map_in(objects)?["data"][key].as_str();
+        let config = config.ok_or_else(|| {
+            Error::Refused(format!(
+                "the chart renders no ConfigMap {object} with {key}"
+            ))
+        })?;
         Ok(ReleaseSpec::new(&set, config.to_owned()))
     }
+}
+
+fn find_object<'a>(objects: &'a [Value], kind: &str, name: &str) -> Result<&'a Value> {
+    let found = objects
+        .iter()
+        .find(|it| it["kind"] == kind && it["metadata"]["name"] == name);
+    found.ok_or_else(|| Error::Refused(format!("the chart renders no {kind} {name}")))
+}
+
+fn parse_set(set: &Value) -> Result<StatefulSet> {
+    serde_json::from_value(set.clone())
+        .map_err(|error| Error::Refused(format!("cannot parse the rendered StatefulSet: {error}")))
 }
 
 /// Returns the configuration in the values, with its templates: what is rendered already must not

@@ -5,16 +5,18 @@ use kube::ResourceExt;
 use kube::api::{Api, DynamicObject};
 use serde_json::{Value, json};
 
+use super::target_path::set_at_path;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::client::{call, ignore_missing};
 use crate::platform::{Error, Result};
 
 impl KubernetesPlatform {
-    /// Returns the values of a `HelmRelease`: first those of `valuesFrom`, then its own.
+    /// Returns the values of a `HelmRelease`: those of `valuesFrom`, its own, each `targetPath`.
     pub(super) async fn values_of(&self, release: &DynamicObject) -> Result<Value> {
         let spec = &release.data["spec"];
         let namespace = release.namespace().unwrap_or_default();
         let mut values = json!({});
+        let mut targeted = Vec::new();
         for from in spec["valuesFrom"].as_array().into_iter().flatten() {
             let text = |name: &str| from[name].as_str().unwrap_or_default();
             let (kind, name) = (text("kind"), text("name"));
@@ -34,23 +36,29 @@ impl KubernetesPlatform {
             let Some(found) = found else {
                 continue;
             };
+            if !text("targetPath").is_empty() {
+                let source = format!("{key} of {kind} {name}");
+                targeted.push((text("targetPath"), found, from["literal"] == true, source));
+                continue;
+            }
             let unreadable = |_| Error::Refused(format!("{key} of {kind} {name} is no YAML"));
             let value: Value = serde_saphyr::from_str(&found).map_err(unreadable)?;
-            let path = from["targetPath"]
-                .as_str()
-                .into_iter()
-                .flat_map(|it| it.rsplit('.'));
-            merge(
-                &mut values,
-                &path.fold(value, |value, key| json!({key: value})),
-            );
+            merge(&mut values, &value);
         }
         merge(&mut values, &spec["values"]);
+        for (path, text, is_literal, source) in targeted {
+            set_at_path(&mut values, path, &text, is_literal).ok_or_else(|| {
+                Error::Refused(format!(
+                    "{source} cannot be set at the targetPath {path:?}, which has the syntax of `helm --set`: correct \
+                     the path, or add `literal: true`"
+                ))
+            })?;
+        }
         Ok(values)
     }
 }
 
-/// Merges values as `helm` does: maps by key, everything else whole; null removes.
+/// Merges values as Flux does: maps by key, the rest whole. A null stays, and removes a default.
 fn merge(values: &mut Value, over: &Value) {
     let (Value::Object(values), Value::Object(over)) = (&mut *values, over) else {
         if !over.is_null() {
@@ -60,7 +68,7 @@ fn merge(values: &mut Value, over: &Value) {
     };
     for (key, over) in over {
         if over.is_null() {
-            values.remove(key);
+            values.insert(key.clone(), Value::Null);
         } else {
             merge(values.entry(key).or_insert(Value::Null), over);
         }

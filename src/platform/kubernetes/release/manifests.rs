@@ -6,6 +6,7 @@ use k8s_openapi::api::core::v1::ConfigMap;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use kube::api::{DeleteParams, Preconditions};
 
+use super::dry_run::check_answers;
 use super::objects::ReleaseObjects;
 use super::spec::ReleaseSpec;
 use crate::journal::Armed;
@@ -81,33 +82,45 @@ impl KubernetesPlatform {
         Ok((set, conflicts))
     }
 
-    /// Applies the previous objects. Fields that came with Raft vanish, because they are no longer
+    /// Generates the previous objects. Fields that came with Raft vanish, because they are no longer
     /// applied.
+    async fn previous_objects(&self, previous: &ReleaseSpec) -> Result<ReleaseObjects> {
+        if ServerConfig::parse(&previous.config)?.kind()? == StorageKind::Raft {
+            // It had fewer members. What it needs on Raft is applied again, or it would vanish.
+            return ReleaseObjects::on_raft(self, &RaftSwitch::new(previous.replicas, None)).await;
+        }
+        Ok(ReleaseObjects::of_previous(self, previous))
+    }
+
+    /// Applies the objects of a rollback to this release as a dry run.
+    pub(super) async fn try_previous_manifests(&self, now: &ReleaseSpec) -> Result<()> {
+        let objects = self.previous_objects(now).await?;
+        let tried = self.apply_in_order(&objects, ApplyMode::DryRun).await;
+        check_answers("a rollback would fail", vec![tried.map(drop)])
+    }
+
+    /// Applies the previous objects, also over what others have changed since the switch.
     pub(super) async fn apply_previous_manifests(
         &self,
         previous: &ReleaseSpec,
         armed: &Armed,
     ) -> Result<()> {
-        if ServerConfig::parse(&previous.config)?.kind()? == StorageKind::Raft {
-            // It had fewer members. What it needs on Raft is applied again, or it would vanish.
-            let switch = RaftSwitch::new(previous.replicas, None);
-            let objects = ReleaseObjects::on_raft(self, &switch).await?;
-            self.apply_manifests(&objects, armed).await?;
-            return match objects.budget {
-                Some(_) => Ok(()),
-                None => self.remove_budget(armed).await,
-            };
-        }
         // An object that baoctl never applied belongs to others.
-        if is_applied(&self.stateful_set().await?.metadata) {
-            let objects = ReleaseObjects::of_previous(self, previous);
-            self.apply_manifests(&objects, armed).await?;
+        if !is_applied(&self.stateful_set().await?.metadata) {
+            return Ok(());
         }
-        self.remove_budget(armed).await
+        let objects = self.previous_objects(previous).await?;
+        match self.apply_in_order(&objects, ApplyMode::Force(armed)).await {
+            Ok(_) => self.forget_replicas(armed).await,
+            Err(error) => self.scale_if_switched_back(previous, error, armed).await,
+        }
     }
 
-    /// Removes the `PodDisruptionBudget` that came with Raft; one that baoctl did not apply stays.
-    async fn remove_budget(&self, armed: &Armed) -> Result<()> {
+    /// Removes the `PodDisruptionBudget` of a single member; one that baoctl did not apply stays.
+    pub(super) async fn remove_needless_budget(&self, armed: &Armed) -> Result<()> {
+        if spec_replicas(&self.stateful_set().await?) > 1 {
+            return Ok(());
+        }
         let name = &self.layout.set;
         let budgets = self.cluster.api::<PodDisruptionBudget>();
         let doing = format!("PodDisruptionBudget {name}");

@@ -58,7 +58,8 @@ impl KubernetesPlatform {
         let first = self.layout.member(0);
         Ok(Some(format!(
             "manual step: make these changes now; the run continues by itself when it sees them\n  - {}\n\
-             Delete no pod: the run replaces {first} later. Change neither the image nor anything else.\n{hint}\n{}",
+             Delete no pod: the run replaces {first} later. Change neither the image nor anything else.\n{hint} \
+             With helm 4, add --server-side=false.\n{}",
             steps.join("\n  - "),
             whole_diff(&now.config, &objects.config)
         )))

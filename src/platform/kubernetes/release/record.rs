@@ -46,6 +46,12 @@ struct Hook {
 }
 
 impl Record {
+    /// Decodes a record. It returns no error, because that of the parser may quote a value.
+    fn decode(record: &[u8]) -> Option<Self> {
+        let compressed = base64_simd::STANDARD.decode_to_vec(record).ok()?;
+        serde_json::from_reader(io::BufReader::new(GzDecoder::new(&*compressed))).ok()
+    }
+
     /// True if the chart has subcharts: listed ones, or others that it was packed with.
     fn has_subcharts(&self) -> bool {
         let metadata = &self.chart.metadata;
@@ -57,13 +63,14 @@ impl Record {
     }
 }
 
+/// Returns the objects in a record as YAML; `None` if it cannot be read.
+pub(crate) fn read_manifest(record: &[u8]) -> Option<SecretString> {
+    Record::decode(record).map(|it| it.manifest)
+}
+
 /// Packs the chart in a record like `helm package`, or returns why it cannot.
 pub(crate) fn pack_chart(record: &[u8]) -> Result<Vec<u8>, &'static str> {
-    let compressed = base64_simd::STANDARD.decode_to_vec(record).ok();
-    // The parser's error may quote a value.
-    let record: Option<Record> =
-        compressed.and_then(|it| serde_json::from_reader(GzDecoder::new(&*it)).ok());
-    let record = record.ok_or("baoctl cannot read helm's record of the release")?;
+    let record = Record::decode(record).ok_or("baoctl cannot read helm's record of the release")?;
     if record.has_subcharts() {
         return Err("the chart has subcharts, which helm's record of the release lacks");
     }

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::Service;
 use kube::ResourceExt;
-use kube::api::ListParams;
+use kube::api::{ListParams, Patch, PatchParams};
 use serde_json::json;
 
 use crate::journal::Armed;
 use crate::platform::kubernetes::KubernetesPlatform;
-use crate::platform::kubernetes::api::apply::merge_patch;
+use crate::platform::kubernetes::api::apply::MANAGER;
 use crate::platform::kubernetes::api::client::call;
 use crate::platform::{ClientService, Result};
 
@@ -37,12 +37,13 @@ impl KubernetesPlatform {
 
     /// Lets a Service select only this member, or every member again.
     ///
-    /// If the data moved to another release, it selects that one's members instead.
+    /// If the data moved to another release, it selects that one's members instead. Without
+    /// `armed` it is a dry run.
     pub(crate) async fn select_member(
         &self,
         service: &str,
         member: Option<&str>,
-        armed: &Armed,
+        armed: Option<&Armed>,
     ) -> Result<()> {
         let services = self.cluster.api::<Service>();
         let found = call(format!("reading Service {service}"), services.get(service)).await?;
@@ -67,7 +68,16 @@ impl KubernetesPlatform {
             "spec": {"selector": selector}
         });
         let doing = format!("changing the selector of Service {service}");
-        merge_patch(&services, service, &patch, doing, armed).await
+        let params = PatchParams {
+            dry_run: armed.is_none(),
+            ..PatchParams::apply(MANAGER)
+        };
+        call(
+            doing,
+            services.patch(service, &params, &Patch::Merge(patch)),
+        )
+        .await
+        .map(drop)
     }
 }
 
@@ -80,14 +90,9 @@ fn selector_before(service: &Service) -> Labels {
 }
 
 /// Returns the service if it selects every pod of the StatefulSet, or did before the run.
-///
-/// Leaves alone what is managed by server-side apply: there, a changed selector is a conflict that
-/// would stop the next upgrade.
 fn client_service(service: &Service, set: &StatefulSet) -> Option<ClientService> {
     let spec = service.spec.as_ref()?;
-    let mut managers = service.managed_fields().iter();
-    let is_applied = managers.any(|it| it.operation.as_deref() == Some("Apply"));
-    if is_applied || spec.cluster_ip.as_deref() == Some("None") {
+    if spec.cluster_ip.as_deref() == Some("None") {
         return None;
     }
     let template = set.spec.as_ref()?.template.metadata.as_ref()?;
@@ -121,7 +126,8 @@ mod tests {
             let narrowed = spec["selector"].get(POD_NAME).filter(|it| *it == "bao-0");
             let annotations = json!({ROUTED: narrowed, SELECTOR: r#"{"app":"bao"}"#});
             let annotations = narrowed.map(|_| annotations);
-            let metadata = json!({"name": "bao", "annotations": annotations});
+            let metadata = json!({"name": "bao", "annotations": annotations,
+                "managedFields": [{"manager": "helm", "operation": "Apply"}]});
             let service = json!({"metadata": metadata, "spec": spec});
             client_service(&serde_json::from_value(service).unwrap(), &set).map(|it| it.only)
         };

@@ -19,8 +19,8 @@ use crate::platform::kubernetes::automation::owners::list_helm_releases;
 use crate::platform::kubernetes::pods::members::spec_replicas;
 use crate::platform::kubernetes::pods::probe;
 use crate::platform::{
-    ClientService, Error, LEAST_PEERS, PreviousRelease, RaftSwitch, Release, ReleaseChange,
-    ReleaseControl, Result, SwitchPlan,
+    ClientService, ClusterRelease, Error, LEAST_PEERS, PreviousRelease, RaftSwitch, Release,
+    ReleaseChange, ReleaseControl, Result, SwitchPlan,
 };
 
 /// The label by which a Service selects the leader, and the one with its release.
@@ -48,48 +48,21 @@ impl ReleaseControl for KubernetesPlatform {
         self.record_release(&self.release_spec().await?).await
     }
 
-    /// Tries the switch. Refuses one that changes more than the storage or cannot work.
+    /// Tries the writes of the switch and of its rollback.
     async fn preview_switch(&self, switch: &RaftSwitch) -> Result<SwitchPlan> {
-        let set = self.stateful_set().await?;
-        let now = ReleaseSpec::new(&set, self.config_text().await?);
-        // An upgrade is kept only if it passes every check.
-        self.tried_upgrade.lock().await.take();
-        let mut tried = None;
-        let (after, mut calls) = match self.driver {
-            DriverKind::Helm | DriverKind::Flux => {
-                let (after, upgrade) = self.preview_upgrade(switch).await?;
-                (after, tried.insert(upgrade).calls.clone())
-            }
-            DriverKind::Manifests => self.preview_manifests(switch).await?,
-            DriverKind::Manual => self.preview_manual_steps(switch).await?,
-        };
-        let found = now.problems_after(ReleaseChange::SwitchToRaft(switch), &after);
-        if !found.is_empty() {
-            return Err(Error::Refused(format!(
-                "the switch to Raft would not work, or would change more than the storage: {}",
-                found.join("; ")
-            )));
+        let plan = self.try_switch(switch).await?;
+        let now = self.release_spec().await?;
+        let is_on_raft = ServerConfig::parse(&now.config)?.kind()? == StorageKind::Raft;
+        match self.driver {
+            DriverKind::Helm | DriverKind::Flux => self.try_restoring_objects(&now).await?,
+            DriverKind::Manifests => self.try_previous_manifests(&now).await?,
+            DriverKind::Manual => {}
         }
-        let layout = &self.layout;
-        if ServerConfig::parse(&now.config)?.kind()? != StorageKind::Raft {
-            let first = layout.member(0);
-            calls.push(format!("keep {first} running until the run replaces it"));
-        }
-        let started = (spec_replicas(&set)..switch.replicas).map(|it| layout.member(it));
-        calls.extend(started.map(|it| format!("StatefulSet {} starts {it}", layout.set)));
-        if let Some(mut tried) = tried {
-            tried.calls.clone_from(&calls);
-            *self.tried_upgrade.lock().await = Some(tried);
-        }
-        let diff = TextDiff::from_lines(&now.config, &after.config)
-            .unified_diff()
-            .header("server configuration (now)", "server configuration (raft)")
-            .to_string();
-        Ok(SwitchPlan {
-            calls,
-            diff,
-            is_manual: self.driver == DriverKind::Manual,
-        })
+        // A cluster that only gets more members keeps those that it has.
+        let grows = is_on_raft && switch.replicas > now.replicas;
+        self.try_stopping(if grows { now.replicas } else { 0 })
+            .await?;
+        Ok(plan)
     }
 
     async fn preview_helm_release(
@@ -119,11 +92,11 @@ impl ReleaseControl for KubernetesPlatform {
             return Ok(calls);
         }
         // No preview is possible until the switch has ended that operation.
-        if self.driver.uses_helm() && self.helm.history().await?.pending().is_some() {
+        if self.driver.uses_helm() && self.list_revisions().await?.pending().is_some() {
             let calls = ["helm rollback of the interrupted upgrade", "helm upgrade"];
             return Ok(calls.map(str::to_owned).into());
         }
-        Ok(self.preview_switch(switch).await?.calls)
+        Ok(self.try_switch(switch).await?.calls)
     }
 
     async fn is_switched(&self, switch: &RaftSwitch, previous: &PreviousRelease) -> Result<bool> {
@@ -183,7 +156,7 @@ impl ReleaseControl for KubernetesPlatform {
 
     async fn check_previous(&self, previous: &PreviousRelease) -> Result<()> {
         if self.driver.uses_helm() {
-            self.helm.history().await?.check_has(&previous.revision)?;
+            self.list_revisions().await?.check_has(&previous.revision)?;
         }
         Ok(())
     }
@@ -196,7 +169,7 @@ impl ReleaseControl for KubernetesPlatform {
     ) -> Result<()> {
         match self.driver {
             DriverKind::Helm | DriverKind::Flux => {
-                self.roll_back_revision(&previous.revision, armed).await?;
+                self.restore_objects(&previous.revision, armed).await?;
             }
             DriverKind::Manifests => {
                 let previous = recorded_spec(previous)?;
@@ -223,7 +196,11 @@ impl ReleaseControl for KubernetesPlatform {
     }
 
     async fn route_clients(&self, service: &str, to: Option<&str>, armed: &Armed) -> Result<()> {
-        self.select_member(service, to, armed).await
+        self.select_member(service, to, Some(armed)).await
+    }
+
+    fn in_cluster(&self) -> Option<&dyn ClusterRelease> {
+        Some(self)
     }
 
     fn can_set_version(&self) -> bool {
@@ -250,7 +227,113 @@ impl ReleaseControl for KubernetesPlatform {
     }
 }
 
+#[async_trait]
+impl ClusterRelease for KubernetesPlatform {
+    fn describe_tidy_up(&self, previous: &PreviousRelease) -> Option<String> {
+        match self.driver {
+            DriverKind::Helm | DriverKind::Flux => Some(format!(
+                "helm rollback to revision {}, for helm's history",
+                previous.revision
+            )),
+            DriverKind::Manifests => {
+                Some("remove the PodDisruptionBudget, if the run added it".to_owned())
+            }
+            DriverKind::Manual => None,
+        }
+    }
+
+    async fn tidy_up(&self, previous: &PreviousRelease, armed: &Armed) -> Option<String> {
+        let (error, step) = match self.driver {
+            DriverKind::Helm | DriverKind::Flux => (
+                self.restore_history(&previous.revision, armed)
+                    .await
+                    .err()?,
+                self.helm.describe_manual_rollback(&previous.revision).await,
+            ),
+            DriverKind::Manifests => (
+                self.remove_needless_budget(armed).await.err()?,
+                format!(
+                    "run `{} delete poddisruptionbudget {}` if the run added it",
+                    self.cluster.kubectl(),
+                    self.layout.set
+                ),
+            ),
+            DriverKind::Manual => return None,
+        };
+        Some(format!("{step}. baoctl could not: {error}"))
+    }
+
+    async fn try_route(&self, service: &str, to: &str) -> Result<()> {
+        self.select_member(service, Some(to), None).await
+    }
+}
+
 impl KubernetesPlatform {
+    /// Tries the switch. Refuses one that changes more than the storage or cannot work.
+    pub(super) async fn try_switch(&self, switch: &RaftSwitch) -> Result<SwitchPlan> {
+        let set = self.stateful_set().await?;
+        let now = ReleaseSpec::new(&set, self.config_text().await?);
+        // An upgrade is kept only if it passes every check.
+        self.tried_upgrade.lock().await.take();
+        let mut tried = None;
+        let (after, mut calls) = match self.driver {
+            DriverKind::Helm | DriverKind::Flux => {
+                let (after, upgrade) = self.preview_upgrade(switch).await?;
+                (after, tried.insert(upgrade).calls.clone())
+            }
+            DriverKind::Manifests => self.preview_manifests(switch).await?,
+            DriverKind::Manual => self.preview_manual_steps(switch).await?,
+        };
+        let found = now.problems_after(ReleaseChange::SwitchToRaft(switch), &after);
+        if !found.is_empty() {
+            return Err(Error::Refused(format!(
+                "the switch to Raft would not work, or would change more than the storage: {}",
+                found.join("; ")
+            )));
+        }
+        let layout = &self.layout;
+        if ServerConfig::parse(&now.config)?.kind()? != StorageKind::Raft {
+            let first = layout.member(0);
+            calls.push(format!("keep {first} running until the run replaces it"));
+        }
+        let started = (spec_replicas(&set)..switch.replicas).map(|it| layout.member(it));
+        calls.extend(started.map(|it| format!("StatefulSet {} starts {it}", layout.set)));
+        if let Some(mut tried) = tried {
+            tried.calls.clone_from(&calls);
+            *self.tried_upgrade.lock().await = Some(tried);
+        }
+        let diff = TextDiff::from_lines(&now.config, &after.config)
+            .unified_diff()
+            .header("server configuration (now)", "server configuration (raft)")
+            .to_string();
+        Ok(SwitchPlan {
+            calls,
+            diff,
+            is_manual: self.driver == DriverKind::Manual,
+        })
+    }
+
+    /// Accepts a refused write of a rollback if the old server can run without it.
+    pub(super) async fn scale_if_switched_back(
+        &self,
+        previous: &ReleaseSpec,
+        refusal: Error,
+        armed: &Armed,
+    ) -> Result<()> {
+        let mut now = self.release_spec().await?;
+        now.replicas = previous.replicas;
+        if !previous
+            .problems_after(ReleaseChange::SwitchBack, &now)
+            .is_empty()
+        {
+            return Err(refusal);
+        }
+        if spec_replicas(&self.stateful_set().await?) == previous.replicas {
+            return Ok(());
+        }
+        self.scale(previous.replicas, armed).await
+    }
+
     /// Returns all that is needed to switch back to this release.
     async fn record_release(&self, now: &ReleaseSpec) -> Result<PreviousRelease> {
         if !self.driver.uses_helm() {

@@ -1,0 +1,120 @@
+//! Returns a Helm release to an earlier revision: first its objects, later helm's history.
+//!
+//! `helm` may be what stopped the run, so it is not called while clients wait.
+
+use serde_json::Value;
+
+use super::ca_bundles::{keep_ca_bundles, list_webhooks};
+use super::chart_object::{ChartObject, is_same_object};
+use super::dry_run::check_answers;
+use super::spec::ReleaseSpec;
+use crate::journal::Armed;
+use crate::model::StorageKind;
+use crate::platform::config::ServerConfig;
+use crate::platform::kubernetes::KubernetesPlatform;
+use crate::platform::{Error, Result};
+
+impl KubernetesPlatform {
+    /// Writes the objects of this revision again, as far as servers and clients need them.
+    pub(super) async fn restore_objects(&self, revision: &str, armed: &Armed) -> Result<()> {
+        let number = parse_revision(revision)?;
+        let history = self.await_revisions().await?;
+        history.check_has(revision)?;
+        // A failed revision may have changed some objects, too.
+        let mut applied = Vec::new();
+        for later in history.after(number) {
+            applied.extend(self.read_objects(later).await?);
+        }
+        if applied.is_empty() {
+            return Ok(());
+        }
+        let objects = self.read_objects(number).await?;
+        let wanted = self.spec_in(&objects)?;
+        let (map, set) = (self.config_map_in(&objects)?, self.set_in(&objects)?);
+        let write = async |manifest| {
+            let object = ChartObject::locate(&self.cluster, manifest).await?;
+            object.write(&applied, Some(armed)).await
+        };
+        // A fault that refuses a write has often refused that of the upgrade as well.
+        if let Err(error) = write(map).await
+            && self.config_text().await? != wanted.config
+        {
+            return Err(error);
+        }
+        // For example an Ingress, which the chart has moved to the leader's Service.
+        for other in &objects {
+            if other != map && other != set && has_changed(other, &applied) {
+                // `helm rollback` repeats this write, and its failure is reported.
+                let _ = write(other).await;
+            }
+        }
+        match write(set).await {
+            Ok(()) => Ok(()),
+            Err(error) => self.scale_if_switched_back(&wanted, error, armed).await,
+        }
+    }
+
+    /// Tries to write the configuration and the StatefulSet of the revision in force again.
+    pub(super) async fn try_restoring_objects(&self, now: &ReleaseSpec) -> Result<()> {
+        let revision = self.deployed_revision().await?;
+        let objects = self.read_objects(revision).await?;
+        let recorded = ServerConfig::parse(&self.spec_in(&objects)?.config)?;
+        let live = ServerConfig::parse(&now.config)?;
+        if live.kind()? != StorageKind::Raft
+            && (&recorded.storage, &recorded.path) != (&live.storage, &live.path)
+        {
+            return Err(Error::Refused(format!(
+                "a rollback would fail: the server has {} storage in {}, but helm's revision {revision} has {} storage \
+                 in {}. Find the revision that runs with `{}`, then run `{}`",
+                live.storage,
+                live.path,
+                recorded.storage,
+                recorded.path,
+                self.helm.history_command(),
+                self.helm.rollback_command("REVISION")
+            )));
+        }
+        let mut answers = Vec::new();
+        for manifest in [self.config_map_in(&objects)?, self.set_in(&objects)?] {
+            let object = ChartObject::locate(&self.cluster, manifest).await?;
+            answers.push(object.try_rewrite().await);
+        }
+        check_answers("a rollback would fail", answers)
+    }
+
+    /// Lets `helm` return to this revision too, unless that is done.
+    pub(super) async fn restore_history(&self, revision: &str, armed: &Armed) -> Result<()> {
+        let number = parse_revision(revision)?;
+        if self.list_revisions().await?.after(number).is_empty()
+            || self.helm.history().await?.has_content_of(number)
+        {
+            return Ok(());
+        }
+        self.roll_back_revision(number, armed).await
+    }
+
+    /// Calls `helm rollback`.
+    pub(super) async fn roll_back_revision(&self, revision: u64, armed: &Armed) -> Result<()> {
+        let webhooks = list_webhooks(&self.read_objects(revision).await?);
+        let rollback = self.helm.rollback(revision, armed);
+        keep_ca_bundles(&self.cluster, &webhooks, rollback, armed).await
+    }
+}
+
+fn parse_revision(revision: &str) -> Result<u64> {
+    let number = revision.trim().parse();
+    number.map_err(|_| Error::Refused(format!("{revision:?} is not a revision of a helm release")))
+}
+
+/// True if later revisions removed the object, or changed what it does.
+fn has_changed(object: &Value, applied: &[Value]) -> bool {
+    let fields = ["spec", "data", "stringData"];
+    let later: Vec<_> = applied
+        .iter()
+        .filter(|it| is_same_object(it, object))
+        .collect();
+    later.is_empty()
+        || later
+            .iter()
+            .any(|it| fields.iter().any(|field| it[field] != object[field]))
+}

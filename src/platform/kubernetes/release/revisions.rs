@@ -1,0 +1,95 @@
+//! Reads the revisions of a release from the Secrets of `helm`, without the program.
+//!
+//! Only records that it keeps elsewhere (`HELM_DRIVER`) need the program.
+
+use std::time::Duration;
+
+use k8s_openapi::api::core::v1::Secret;
+use kube::ResourceExt;
+use kube::api::{Api, ListParams};
+use secrecy::ExposeSecret;
+use serde_json::Value;
+use tokio::time::{Instant, sleep};
+
+use super::helm::{History, Revision, parse_manifest};
+use super::record;
+use crate::platform::kubernetes::KubernetesPlatform;
+use crate::platform::kubernetes::api::client::{call, ignore_missing};
+use crate::platform::{Error, Result};
+
+/// Time for an earlier operation to end: its program may still run.
+const PENDING_TIMEOUT: Duration = Duration::from_secs(10);
+
+impl KubernetesPlatform {
+    fn helm_secrets(&self) -> Api<Secret> {
+        Api::namespaced(self.cluster.client(), self.helm.namespace())
+    }
+
+    /// Lists the revisions. Their descriptions may be missing.
+    pub(super) async fn list_revisions(&self) -> Result<History> {
+        let labels = format!("owner=helm,name={}", self.options.release);
+        let (secrets, params) = (self.helm_secrets(), ListParams::default().labels(&labels));
+        let found = call(
+            "listing the release's revisions",
+            secrets.list_metadata(&params),
+        )
+        .await?;
+        if found.items.is_empty() {
+            return self.helm.history().await;
+        }
+        let revisions = found.iter().filter_map(|it| {
+            Some(Revision {
+                number: it.labels().get("version")?.parse().ok()?,
+                status: it.labels().get("status")?.clone(),
+                description: String::new(),
+            })
+        });
+        Ok(History::new(revisions.collect()))
+    }
+
+    /// Lists the revisions once none is pending. One that stays so belongs to a program that died.
+    pub(super) async fn await_revisions(&self) -> Result<History> {
+        let end = Instant::now() + PENDING_TIMEOUT;
+        loop {
+            let history = self.list_revisions().await?;
+            if history.pending().is_none() || Instant::now() >= end {
+                return Ok(history);
+            }
+            sleep(Duration::from_secs(1)).await;
+        }
+    }
+
+    /// Returns the revision in force, or the last one: a failed `helm rollback` leaves none in force.
+    pub(super) async fn deployed_revision(&self) -> Result<u64> {
+        let history = self.list_revisions().await?;
+        self.deployed_in(&history)
+            .or_else(|error| history.after(0).pop().ok_or(error))
+    }
+
+    pub(super) fn deployed_in(&self, history: &History) -> Result<u64> {
+        history.deployed().ok_or_else(|| {
+            Error::Refused(format!(
+                "release {} has no deployed revision; see `{}`",
+                self.options.release,
+                self.helm.history_command()
+            ))
+        })
+    }
+
+    /// Reads the record of a revision; `None` if no Secret has it.
+    pub(super) async fn read_record(&self, revision: u64) -> Result<Option<Vec<u8>>> {
+        let name = record::secret_name(&self.options.release, revision);
+        let secrets = self.helm_secrets();
+        let found = call(format!("reading Secret {name}"), secrets.get(&name)).await;
+        Ok(ignore_missing(found)?.and_then(|it| Some(it.data?.remove(record::FIELD)?.0)))
+    }
+
+    /// Reads the objects of a revision. They may hold secrets.
+    pub(super) async fn read_objects(&self, revision: u64) -> Result<Vec<Value>> {
+        let record = self.read_record(revision).await?;
+        match record.and_then(|it| record::read_manifest(&it)) {
+            Some(manifest) => parse_manifest(manifest.expose_secret()),
+            None => self.helm.objects(revision).await,
+        }
+    }
+}
