@@ -11,7 +11,7 @@ use crate::operator::{CommandOutput, in_action, in_step};
 use crate::release::{Kind, PLAIN, Release};
 use crate::table::Figures;
 use crate::{
-    automation, drivers, faults, flux, max_outage, namespaces, platform, rescue, reseed,
+    automation, drivers, faults, flux, helm, max_outage, namespaces, platform, rescue, reseed,
     restore_snapshot, rollback, scale, vault,
 };
 
@@ -33,6 +33,10 @@ pub const CORE: &[Case] = &[
     (
         "migrate_raft_fast_with_path_probe_matches_helm",
         migrate_raft_fast_with_path_probe_matches_helm,
+    ),
+    (
+        "rollback_serves_clients_while_helm_fails",
+        helm::rollback_serves_clients_while_helm_fails,
     ),
     (
         "operator_migrate_with_path_probe",
@@ -239,6 +243,10 @@ pub const FULL: &[Case] = &[
     (
         "full_single_voter_of_kubectl_scales_to_three",
         scale::full_single_voter_of_kubectl_scales_to_three,
+    ),
+    (
+        "full_refused_write_is_found_or_rolled_back",
+        helm::full_refused_write_is_found_or_rolled_back,
     ),
     ("full_reseed_and_rollback", reseed::full_reseed_and_rollback),
     (
@@ -458,6 +466,7 @@ fn dry_run_changes_nothing() -> Figures {
     Figures::default()
 }
 
+/// Migrates and rolls back with helm 3.
 fn migrate_raft_with_path_probe() -> Figures {
     let release = Release::install(
         "card-path",
@@ -476,6 +485,7 @@ fn migrate_raft_with_path_probe() -> Figures {
     assert!(on[1].starts_with(" openbao-2 on "), "{placed}");
     release.verify();
     release.expect_helm_agrees();
+    release.roll_back_to_first_revision();
     Figures {
         outage: Some(outage),
         client: Some(client),
@@ -503,22 +513,25 @@ fn migrate_raft_with_exec_probe_and_unseal_hook() -> Figures {
     }
 }
 
+/// Migrates and rolls back with helm 4, which has applied the Services on the server.
 fn migrate_raft_fast_with_path_probe_matches_helm() -> Figures {
     let release = Release::install(
         "fast-path",
         Kind {
+            helm_4: true,
             entries: 1000,
             ..PLAIN
         },
     );
     let client = Client::start(&release);
-    let outage = release
-        .run(&release.with_consent(&FAST))
-        .expect(0)
-        .expect_parity();
+    let output = release.run(&release.with_consent(&FAST)).expect(0);
+    let outage = output.expect_parity();
+    let routed = output.finished("route-to-first");
+    assert!(routed.ends_with("only to openbao-0: openbao"), "{routed}");
     let client = client.end();
     release.verify();
     release.expect_helm_agrees();
+    release.roll_back_to_first_revision();
     Figures {
         outage: Some(outage),
         client: Some(client),

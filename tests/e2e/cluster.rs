@@ -12,6 +12,7 @@ pub struct Cluster {
     pub kubeconfig: PathBuf,
     pub kubectl: PathBuf,
     pub helm: PathBuf,
+    pub helm_4: PathBuf,
     pub sops: PathBuf,
     /// Chart of the releases.
     pub chart: PathBuf,
@@ -30,6 +31,7 @@ pub fn cluster() -> &'static Cluster {
                 kubeconfig: kubeconfig.into(),
                 kubectl: "kubectl".into(),
                 helm: "helm".into(),
+                helm_4: "helm4".into(),
                 sops: "sops".into(),
                 chart: directory.join("chart/openbao"),
                 values: directory.join("values"),
@@ -56,6 +58,7 @@ fn test_cluster(directory: &Path) -> Cluster {
         kubeconfig: path("kubeconfig"),
         kubectl: path("kubectl"),
         helm: path("helm"),
+        helm_4: path("helm4"),
         sops: path("sops"),
         chart: path("chart"),
         values: path("values"),
@@ -136,7 +139,12 @@ impl Cluster {
 
     #[track_caller]
     pub fn helm(&self, args: &[&str]) -> String {
-        let output = self.command(&self.helm, args).output().unwrap();
+        self.run_helm(&self.helm, args)
+    }
+
+    #[track_caller]
+    pub fn run_helm(&self, program: &Path, args: &[&str]) -> String {
+        let output = self.command(program, args).output().unwrap();
         expect_success(&output, &format!("helm {}", args.join(" ")))
     }
 

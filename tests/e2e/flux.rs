@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use crate::cases::{MIGRATE, verify_migration};
 use crate::client::IMAGE;
 use crate::cluster::{cluster, expect_success, wait_for};
-use crate::release::{PLAIN, Release};
+use crate::release::{Kind, PLAIN, Release};
 use crate::rollback::expect_rolled_back;
 use crate::table::Figures;
 
@@ -35,6 +35,7 @@ patches:
 const PATCH: &str = "  driftDetection: {mode: enabled}
   upgrade:
     remediation: {retries: 3, remediateLastFailure: true}
+  commonMetadata: {labels: {tier: base}, annotations: {owner: security}}
   postRenderers:
     - kustomize:
         patches:
@@ -81,8 +82,8 @@ struct Platform {
 
 impl Platform {
     /// Installs a release and lets Flux take it over, by a `HelmRelease` in this namespace.
-    fn install(case: &str, flux: Option<&str>) -> Self {
-        let release = Release::install(case, PLAIN);
+    fn install(case: &str, flux: Option<&str>, kind: Kind) -> Self {
+        let release = Release::install(case, kind);
         cluster().fault(&["controllers", "start"]);
         let flux = flux.unwrap_or(&release.namespace).to_owned();
         let mut platform = Self { release, flux };
@@ -429,7 +430,7 @@ impl Platform {
 /// of another cluster is refused before anything changes. What Flux changes later is changed back, and
 /// the release can still be rolled back.
 pub fn full_flux_takes_the_release_back_after_the_merge() -> Figures {
-    let platform = Platform::install("flux", None);
+    let platform = Platform::install("flux", None, PLAIN);
     platform.start_workload();
     let release = &platform.release;
     let root = platform.root();
@@ -519,7 +520,11 @@ pub fn full_flux_takes_the_release_back_after_the_merge() -> Figures {
 /// A rollback returns the release to Flux as it was, also if Flux keeps its record in another
 /// namespace, and if something resumes Flux during the run.
 pub fn full_flux_keeps_the_release_after_a_rollback() -> Figures {
-    let platform = Platform::install("flux-back", Some("e2e-flux-system"));
+    let kind = Kind {
+        helm_4: true,
+        ..PLAIN
+    };
+    let platform = Platform::install("flux-back", Some("e2e-flux-system"), kind);
     let release = &platform.release;
     let until = [&MIGRATE[..], &["--until", "join"]].concat();
     let resume = |event: &Value| {
@@ -541,6 +546,11 @@ pub fn full_flux_keeps_the_release_after_a_rollback() -> Figures {
     let resumed = "was resumed during the run; suspending it again";
     assert!(output.text.contains(resumed), "{}", output.text);
     assert_eq!(platform.are_suspended(), [true, true]);
+    let set = platform.get("statefulset/openbao");
+    assert_eq!(set["metadata"]["annotations"]["team"], "platform");
+    assert_eq!(set["metadata"]["annotations"]["owner"], "security");
+    assert_eq!(set["metadata"]["labels"]["tier"], "base");
+    assert!(set["spec"]["template"]["metadata"]["annotations"]["owner"].is_null());
     // A run keeps its driver: another one would be refused.
     let rollback = ["rollback", "--driver", "flux"];
     release.run(&release.with_consent(&rollback)).expect(0);

@@ -13,6 +13,7 @@ mod cluster;
 mod drivers;
 mod faults;
 mod flux;
+mod helm;
 #[path = "../journal/common.rs"]
 mod journal;
 mod max_outage;

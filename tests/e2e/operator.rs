@@ -7,7 +7,6 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-use crate::cluster::cluster;
 use crate::release::Release;
 
 /// Longest time of a command; a longer one hangs.
@@ -94,7 +93,7 @@ impl Release {
             .arg(self.kubeconfig())
             .arg("--work-dir")
             .arg(work)
-            .env("BAOCTL_HELM", &cluster().helm)
+            .env("BAOCTL_HELM", self.kind.helm())
             .env("NO_COLOR", "1")
             .envs(self.variables.iter().map(|(name, value)| (name, value)))
             .stdin(Stdio::null())

@@ -1,7 +1,7 @@
 //! A release on file storage with data, and the checks after its migration.
 
 use std::fmt::Write;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use futures_util::{StreamExt, stream};
 use reqwest::Method;
@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use crate::api::{Api, runtime};
 use crate::cluster::{Cluster, cluster, wait_for};
+use crate::helm::remove_global_objects;
 
 /// Properties of a release.
 #[derive(Clone, Copy)]
@@ -26,6 +27,18 @@ pub struct Kind {
     pub tls: bool,
     /// Driver of the release. With `manifests` it is made by `kubectl apply` instead of helm.
     pub driver: &'static str,
+    /// Installed and migrated with helm 4 instead of helm 3.
+    pub helm_4: bool,
+}
+
+impl Kind {
+    pub fn helm(self) -> &'static Path {
+        if self.helm_4 {
+            &cluster().helm_4
+        } else {
+            &cluster().helm
+        }
+    }
 }
 
 pub const PLAIN: Kind = Kind {
@@ -39,6 +52,7 @@ pub const PLAIN: Kind = Kind {
     entries: 300,
     tls: false,
     driver: "helm",
+    helm_4: false,
 };
 
 pub struct Release {
@@ -68,6 +82,7 @@ impl Release {
         let cluster = cluster();
         let namespace = format!("e2e-{case}");
         cluster.try_kubectl(&["delete", "namespace", &namespace, "--ignore-not-found"]);
+        remove_global_objects(&namespace);
         cluster.renew_volumes();
         cluster.kubectl(&["create", "namespace", &namespace]);
         let empty = format!("--from-literal={}=", kind.unseal_field);
@@ -94,7 +109,7 @@ impl Release {
         for file in &files {
             args.extend(["-f", file]);
         }
-        let output = cluster.helm(&args);
+        let output = cluster.run_helm(kind.helm(), &args);
         if no_helm {
             cluster.apply(&namespace, &without_addresses(&output));
         }
@@ -154,6 +169,7 @@ impl Release {
             directory: tempfile::tempdir().unwrap(),
         };
         release.least_role();
+        release.write_ca_bundle();
         release
     }
 
@@ -208,6 +224,7 @@ impl Release {
                 &format!("name: baoctl-{}\n", self.namespace),
             )
             .replace("namespace: openbao", &namespace)
+            .replace("openbao-agent-injector-cfg", &self.webhook_name())
             .replace(user, &account);
         cluster().apply(&self.namespace, &role);
         let token = self.kubectl(&["create", "token", "baoctl", "--duration=1h"]);
@@ -274,12 +291,18 @@ impl Release {
     }
 
     /// Expects that the live objects match the helm release.
-    pub fn expect_helm_agrees(&self) {
+    pub fn expect_objects_of_helm(&self) {
         let manifest = cluster().helm(&["get", "manifest", self.kind.name, "-n", &self.namespace]);
         let file = tempfile::NamedTempFile::new().unwrap();
-        std::fs::write(file.path(), manifest).unwrap();
+        // That field is the injector's.
+        std::fs::write(file.path(), manifest.replace("caBundle: \"\"", "")).unwrap();
         let path = file.path().to_str().unwrap();
         cluster().kubectl(&["diff", "-n", &self.namespace, "-f", path]);
+    }
+
+    /// Expects three members as the helm release describes them.
+    pub fn expect_helm_agrees(&self) {
+        self.expect_objects_of_helm();
         let mut status = Value::Null;
         wait_for("three ready members", || {
             let set = ["get", "statefulset", self.kind.fullname, "-o", "json"];
@@ -366,6 +389,7 @@ impl Drop for Release {
         }
         if std::env::var_os("BAOCTL_E2E_KEEP").is_none() {
             cluster().try_kubectl(&["delete", "namespace", &self.namespace, "--wait=false"]);
+            remove_global_objects(&self.namespace);
             let role = ["delete", "clusterrole,clusterrolebinding", &self.context()];
             cluster().try_kubectl(&role);
         }

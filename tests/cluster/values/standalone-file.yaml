@@ -1,5 +1,5 @@
 # The state before a migration: one server on file storage, unsealed by a hook from a mounted Secret.
-# No `service_registration`: the server refuses it on file storage, so that the Service -active has no endpoint before raft.
+# No `service_registration`: the server refuses it on file storage.
 # The Secret `openbao-unseal` must exist first; its value may be empty until the server is initialised.
 server:
   standalone:
@@ -61,8 +61,8 @@ server:
     initialDelaySeconds: 1
     periodSeconds: 2
 
-  # The upstream chart's only objects outside the namespace: the least Role knows none.
-  authDelegator:
-    enabled: false
+# The cluster has no image of the injector, so no pod may wait for its webhook.
 injector:
-  enabled: false
+  replicas: 0
+  webhook:
+    objectSelector: {matchLabels: {inject: "true"}}

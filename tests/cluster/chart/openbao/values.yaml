@@ -1,10 +1,17 @@
 # Names and defaults are the upstream chart's, so that a test's values fit either chart.
-# Only this chart has server.podManagementPolicy and server.shell.
+# Only this chart has server.shell.
 fullnameOverride: ""
 
 global:
   tlsDisable: true
   imagePullSecrets: []
+
+injector:
+  enabled: true
+  # Upstream runs one, for every pod. The test cluster has no image of it.
+  replicas: 0
+  webhook:
+    objectSelector: {matchLabels: {inject: "true"}}
 
 server:
   image:
@@ -15,7 +22,6 @@ server:
 
   # An upgrade changes no running pod: the operator deletes them one by one.
   updateStrategyType: OnDelete
-  # Upstream starts all pods at once.
   podManagementPolicy: OrderedReady
   # False for an image with nothing but the server: its configuration is read in place, and nothing in it is replaced.
   shell: true
@@ -79,6 +85,14 @@ server:
     port: 8200
     targetPort: 8200
     annotations: {}
+
+  ingress:
+    enabled: false
+    # With HA it leads to the leader's Service.
+    activeService: true
+
+  authDelegator:
+    enabled: true
 
   dataStorage:
     enabled: true

@@ -12,7 +12,7 @@ metadata:
     {{- toYaml . | nindent 4 }}
   {{- end }}
 {{- end }}
-{{- if .Values.server.serviceAccount.serviceDiscovery.enabled }}
+{{- if and .Values.server.ha.enabled .Values.server.serviceAccount.serviceDiscovery.enabled }}
 ---
 # For `service_registration "kubernetes"`, which labels the server's own pod.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -38,6 +38,19 @@ roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
   name: {{ $name }}-discovery-role
+subjects:
+  - kind: ServiceAccount
+    name: {{ include "openbao.account" . }}
+    namespace: {{ .Release.Namespace }}
+{{- end }}
+{{- if .Values.server.authDelegator.enabled }}
+---
+# Lets the server review tokens. The name has the namespace, so that releases can share a cluster.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: {{ .Release.Namespace }}-{{ $name }}-server-binding
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: "system:auth-delegator"}
 subjects:
   - kind: ServiceAccount
     name: {{ include "openbao.account" . }}

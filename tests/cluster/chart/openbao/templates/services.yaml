@@ -5,12 +5,12 @@
 ---
 {{- $headless := dict "clusterIP" "None" "publishNotReadyAddresses" true }}
 {{ include "openbao.service" (dict "root" . "suffix" "-internal" "spec" $headless) }}
-{{- if $service.active.enabled }}
+{{- if and .Values.server.ha.enabled $service.active.enabled }}
 ---
 {{- $active := dict "openbao-active" "true" }}
 {{ include "openbao.service" (dict "root" . "suffix" "-active" "spec" $spec "selector" $active "annotations" $service.active.annotations) }}
 {{- end }}
-{{- if $service.standby.enabled }}
+{{- if and .Values.server.ha.enabled $service.standby.enabled }}
 ---
 {{- $standby := dict "openbao-active" "false" }}
 {{ include "openbao.service" (dict "root" . "suffix" "-standby" "spec" $spec "selector" $standby "annotations" $service.standby.annotations) }}
