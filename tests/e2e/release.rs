@@ -294,8 +294,10 @@ impl Release {
     pub fn expect_objects_of_helm(&self) {
         let manifest = cluster().helm(&["get", "manifest", self.kind.name, "-n", &self.namespace]);
         let file = tempfile::NamedTempFile::new().unwrap();
-        // That field is the injector's.
-        std::fs::write(file.path(), manifest.replace("caBundle: \"\"", "")).unwrap();
+        // The injector changes its webhook.
+        let mut objects: Vec<&str> = manifest.split("\n---\n").collect();
+        objects.retain(|it| !it.contains("kind: MutatingWebhookConfiguration"));
+        std::fs::write(file.path(), objects.join("\n---\n")).unwrap();
         let path = file.path().to_str().unwrap();
         cluster().kubectl(&["diff", "-n", &self.namespace, "-f", path]);
     }
