@@ -3,7 +3,8 @@
 use secrecy::SecretString;
 
 use super::Findings;
-use super::server::{check_audit, check_keys, check_seal_kind, check_version};
+use super::server::audit::check_audit;
+use super::server::{check_keys, check_seal_kind, check_version};
 use super::snapshot_file::SnapshotFile;
 use crate::bao::{Health, Node};
 use crate::context::{
@@ -61,7 +62,7 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Opti
     let Some(configuration) = check_keys(ctx, findings, &leader, status.t).await? else {
         return Ok(None);
     };
-    check_audit(ctx, &configuration.audit, findings).await?;
+    check_audit(ctx, &status, &configuration.audit, findings).await?;
     let token = Keys::find_old(ctx).await?.token;
     let members = ctx.platform.members();
     let (existing, new) = members.split_at(members.len().min(now as usize));

@@ -6,6 +6,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::cluster::read_data;
+use super::server::audit::{has_audit_stanzas, warn_of_api_devices};
 use super::server::check_shares;
 use super::{Findings, release};
 use crate::bao::{HttpNode, Node, SealStatus};
@@ -66,9 +67,12 @@ pub(super) async fn check(
     if ctx.platform.release().await?.audit == devices {
         let message = format!("{} audit device(s), as {at} has them", devices.len());
         findings.pass("cluster-audit", message);
+    } else if !has_audit_stanzas(&status.version) && !devices.is_empty() {
+        warn_of_api_devices("cluster-audit", &devices, findings);
     } else {
         let why = format!("{at} has other audit devices: {:?}", devices.keys());
-        let hint = "copy its audit stanzas into the configuration of this server";
+        let hint = "copy its audit stanzas into the configuration of this server. Replace a device \
+                    that was made through the API by a stanza with another path";
         findings.fail("cluster-audit", why, hint);
     }
     if status.storage_type == StorageKind::Raft.name() {

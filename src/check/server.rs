@@ -1,14 +1,16 @@
 //! Checks of the running source: version, seal, keys, audit devices and the way to it.
 
-use std::collections::BTreeMap;
+pub(super) mod audit;
+
 use std::time::Duration;
 
 use indicatif::{HumanBytes, HumanDuration};
 use secrecy::SecretString;
 
+use self::audit::check_audit;
 use super::engines::check_engines;
 use super::{Findings, other_cluster, stopped_server};
-use crate::bao::{self, AuditDevice, Node, SealStatus, TokenDetails};
+use crate::bao::{self, Node, SealStatus, TokenDetails};
 use crate::context::{
     Configuration, Context, Error, Keys, OtherCluster, Result, SourceServer, observe_source_server,
     read_tables, token,
@@ -53,7 +55,7 @@ pub(super) async fn check(
     let Some(configuration) = check_keys(ctx, findings, &first, status.t).await? else {
         return Ok(None);
     };
-    check_audit(ctx, &configuration.audit, findings).await?;
+    check_audit(ctx, &status, &configuration.audit, findings).await?;
     let configured = ctx.platform.release().await?.version;
     check_engines(findings, &configured, &configuration);
     Ok(Some(status))
@@ -149,45 +151,12 @@ pub(super) async fn check_keys(
     Ok(Some(read_tables(node.as_ref(), &keys.token).await?))
 }
 
-/// Compares the source's audit devices with the audit stanzas.
-pub(super) async fn check_audit(
-    ctx: &Context,
-    devices: &BTreeMap<String, AuditDevice>,
-    findings: &mut Findings,
-) -> Result<()> {
-    let declared = ctx.platform.release().await?.audit;
-    if declared == *devices {
-        findings.pass(
-            "server-audit",
-            format!("{} audit device(s), as configured", declared.len()),
-        );
-    } else {
-        findings.fail(
-            "server-audit",
-            format!(
-                "the configuration declares {:?}, the server has {:?}",
-                declared.keys(),
-                devices.keys()
-            ),
-            if devices.keys().all(|path| declared.contains_key(path)) {
-                AUDIT_HINT
-            } else {
-                UNDECLARED_AUDIT_HINT
-            },
-        );
-    }
-    Ok(())
-}
-
 /// The finding if there are only shares, and the next step.
 pub(super) const NO_TOKEN: [&str; 2] = [
     "there is no token",
     "add the field `root-token` to the unseal Secret, or give shares and token with --ask-keys or --keys-file FILE",
 ];
 pub(super) const AUDIT_HINT: &str = "make each audit stanza equal to its device in every option, or the restored server restarts forever";
-/// OpenBao removes a device whose stanza is gone, but not one that was made through the API.
-const UNDECLARED_AUDIT_HINT: &str = "a device without a stanza was made through the API, perhaps in HashiCorp Vault. Disable it with `bao audit disable \
-                                     PATH`, and add its stanza after the move: before that, the server would not start with it";
 
 /// Returns the old keys, if there are any; too few shares fail, but are returned.
 pub(super) async fn check_shares(

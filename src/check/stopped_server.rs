@@ -3,7 +3,8 @@
 use super::Findings;
 use super::data::TESTED_VERSION;
 use super::engines::{check_engines, find_removed};
-use super::server::{check_audit, check_seal, check_shares, check_unseal_secret};
+use super::server::audit::check_audit;
+use super::server::{check_seal, check_shares, check_unseal_secret};
 use crate::bao::SealStatus;
 use crate::context::sealed_data::{SealConfig, SealedData, StoredToken};
 use crate::context::{
@@ -124,7 +125,7 @@ pub(super) async fn check_data(
     findings.pass("keys-data", "the unseal shares open the data directory");
     let configuration = data.read_configuration().await?;
     check_token(&data, &keys, &configuration, findings).await?;
-    check_audit(ctx, &configuration.audit, findings).await?;
+    check_audit(ctx, &status, &configuration.audit, findings).await?;
     if check_downgrade(ctx, &status.version, &configuration, findings) {
         TESTED_VERSION.clone_into(&mut status.version);
     }

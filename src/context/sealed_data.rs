@@ -145,6 +145,13 @@ impl<'ctx> SealedData<'ctx> {
         })
     }
 
+    /// Returns the paths of the audit devices that were made through the API, and not by a stanza.
+    pub(crate) async fn list_api_audit_devices(&self) -> Result<Vec<String>> {
+        let mut rows: BTreeMap<_, serde_json::Value> = self.read_tables("", AUDIT_TABLES).await?;
+        rows.retain(|_, row| row["table"] != "audit-config");
+        Ok(rows.into_keys().collect())
+    }
+
     /// Reads the child namespaces that these keys name, except those with a seal of their own.
     async fn read_namespaces(&self, keys: &[String]) -> Result<BTreeMap<String, Namespace>> {
         let (mut found, mut ahead) = (BTreeMap::new(), vec![CHILDREN.to_owned()]);
