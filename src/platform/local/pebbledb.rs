@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::io::Write;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use uuid::Uuid;
@@ -93,12 +94,51 @@ impl LocalPlatform {
         let list = blocking(meter, move |relay| copy(&store, &to, relay)).await?;
         let bao = self.topology().bao.clone();
         let text = config::convert((PEBBLEDB, &copied), (FILE, &output));
-        migrate::run(&bao, &work, &text, meter).await?;
+        let counter = EntryCounter(meter, AtomicU64::default());
+        migrate::run(&bao, &work, &text, &counter).await?;
+        let (entries, made) = (counter.1.into_inner(), output.clone());
+        blocking(meter, move |relay| check_file_count(&made, entries, relay)).await?;
         fs::rename(&output, &converted).map_err(file_error("move", &output))?;
         files::remove_directory(&work)?;
         list.save(&manifest)?;
         Ok(converted)
     }
+}
+
+/// Passes progress on, and counts the entries.
+struct EntryCounter<'a>(&'a dyn Meter, AtomicU64);
+
+impl Meter for EntryCounter<'_> {
+    fn total(&self, unit: Unit, total: u64) {
+        self.0.total(unit, total);
+    }
+
+    fn advance(&self, unit: Unit, more: u64) {
+        if unit == Unit::Entries {
+            self.1.fetch_add(more, Ordering::Relaxed);
+        }
+        self.0.advance(unit, more);
+    }
+
+    fn waiting(&self, what: &str) {
+        self.0.waiting(what);
+    }
+}
+
+/// Refuses a conversion without a file for each entry: it is the reference of every comparison.
+fn check_file_count(converted: &Path, entries: u64, relay: &Relay) -> Result<()> {
+    let mut files = 0;
+    data_dir::walk_files(converted, relay, &mut |_| {
+        files += 1;
+        Ok(())
+    })?;
+    if files == entries {
+        return Ok(());
+    }
+    Err(Error::Refused(format!(
+        "the conversion read {entries} entries of the store, but left {files} files. The store is unchanged: \
+         repeat the command"
+    )))
 }
 
 /// Returns the file of an entry. In a store only the migration lock has one.

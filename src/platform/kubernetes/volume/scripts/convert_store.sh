@@ -62,15 +62,27 @@ if [ "$used" -lt "$MOST" ]; then
     ) >/dev/null 2>&1 3>&1 &
     watch=$!
 fi
-failed=
-sh -c 'echo $$ >"$1"; shift; exec bao "$@"' sh "$new/pid" operator migrate "$4" "-config=$new/config.hcl" 2>&1 || failed=$?
+{
+    sh -c 'echo $$ >"$1"; shift; exec bao "$@"' sh "$new/pid" operator migrate "$4" "-config=$new/config.hcl" 2>&1 || echo $? >"$new/failed"
+} | tee "$new/log"
 if [ "$watch" ]; then kill "$watch" 2>/dev/null || :; fi
 if [ -e "$new/full" ]; then
     rm -rf "$new"
     echo "the node's disk is $MOST % full before the store is converted into files: free at least 4 KiB for each entry of the store" >&2
     exit 1
 fi
-if [ "$failed" ]; then exit "$failed"; fi
-rm -rf "$new/store"
+if [ -e "$new/failed" ]; then exit "$(cat "$new/failed")"; fi
+# These files are the reference of every later comparison, and after a signal `bao` exits with 0.
+if grep -q '^==> Migration shutdown triggered' "$new/log"; then
+    echo "a signal ended the conversion halfway" >&2
+    exit 1
+fi
+copied=$(grep -c 'copied key' "$new/log" || :)
+files=$(find "$new/files" -type f | grep -cF "$new/files/" || :)
+if [ "$copied" != "$files" ]; then
+    echo "the conversion read $copied entries of the store, but left $files files" >&2
+    exit 1
+fi
+rm -rf "$new/store" "$new/log"
 mv "$new/sums" "$new/source-sums"
 echo "converted into $new/files"
