@@ -1,5 +1,8 @@
 //! Measures speed and peak memory of `baoctl snapshot convert` beside `bao operator migrate`.
 //!
+//! It also measures the comparison of the migrated store with its source, which is a part of the
+//! outage. `cargo bench --bench convert -- exact` measures only that.
+//!
 //! `BIG=1` adds a data directory of 1,000,000 entries; `BENCH_DIR` sets the directory of all files.
 //! Both programs read the data from the page cache, which a first conversion, not shown, has
 //! warmed.
@@ -10,11 +13,16 @@ mod common;
 
 use std::ffi::OsStr;
 use std::fs::{self, File};
+use std::io::BufReader;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Instant;
 
-use baoctl::storage::data_dir::encode;
+use baoctl::model::SilentMeter;
+use baoctl::storage::changes::{Changes, MountPaths};
+use baoctl::storage::data_dir::{self, encode};
+use baoctl::storage::raft_store::list_store;
+use baoctl::storage::{DataSource, DigestReader, ReadOptions, SourceState, diff_entries};
 use common::{Table, Target, grouped};
 use nix::sys::resource::{UsageWho, getrusage};
 
@@ -39,6 +47,10 @@ fn main() {
     }
     let bao = common::bao();
     let directory = common::directory();
+    measure_comparison(&bao, common::directory().path());
+    if arguments.iter().any(|it| it == "exact") {
+        return;
+    }
     compare(&bao, directory.path(), 20_000, 3);
     compare(&bao, directory.path(), 100_000, 3);
     if std::env::var_os("BIG").is_some() {
@@ -79,6 +91,52 @@ fn compare(bao: &Path, directory: &Path, entries: usize, runs: usize) {
     table.print();
 }
 
+/// Measures what a host does for the comparison before the first unseal.
+fn measure_comparison(bao: &Path, directory: &Path) {
+    const ENTRIES: usize = 100_000;
+    let [data, values] = ["data", "values"].map(|name| directory.join(name));
+    write_data(&data, ENTRIES);
+    ours(&data, directory);
+    let options = ReadOptions::new(SourceState::Sealed);
+    let listed = data_dir::entries(DataSource::Directory(&data), &options, &SilentMeter);
+    listed
+        .and_then(|(list, _)| list.save(&values))
+        .expect("the digests of the source");
+    let open = || DigestReader::new(BufReader::new(File::open(&values).expect("the digests")));
+    let migration = theirs(bao, &data, directory);
+    let seconds = common::median((0..5).map(|_| {
+        let begin = Instant::now();
+        baoctl::files::hash_file(&directory.join("bench.snap")).expect("the sealed copy");
+        // The manifest is a list of the same size.
+        diff_entries(&mut open(), &mut open()).expect("the manifest");
+        let store = list_store(&directory.join("raft/vault.db")).expect("the store");
+        let found = Changes::find(
+            &mut open(),
+            &mut store.digests(),
+            &MountPaths::new(),
+            &|_| true,
+        );
+        let found = found.expect("the comparison");
+        assert!(
+            found.by_mount.is_empty() && found.identical > ENTRIES as u64,
+            "{found}"
+        );
+        begin.elapsed().as_secs_f64()
+    }));
+    let mut table = Table::new(
+        "100,000 entries, median of 5",
+        "comparison",
+        "bao operator migrate",
+    );
+    table.row(
+        "seconds",
+        seconds,
+        migration.seconds,
+        Some(Target::below(seconds, 1.0, "s")),
+    );
+    table.print();
+}
+
 fn best(runs: impl Iterator<Item = Used>) -> Used {
     runs.min_by(|a, b| a.seconds.total_cmp(&b.seconds))
         .expect("a run")
@@ -86,6 +144,9 @@ fn best(runs: impl Iterator<Item = Used>) -> Used {
 
 /// Writes values that do not compress, under keys as long as those of KV v2.
 fn write_data(root: &Path, entries: usize) {
+    // Without it, the directory is refused as no data of a server.
+    fs::create_dir_all(root.join("core")).expect("a directory of the data");
+    fs::write(root.join("core/_keyring"), encode(b"keyring")).expect("a file of the data");
     let mut state = 0x9e37_79b9_7f4a_7c15_u64;
     let mut directory = PathBuf::new();
     for number in 0..entries {
@@ -111,6 +172,7 @@ fn write_data(root: &Path, entries: usize) {
 
 fn ours(data: &Path, directory: &Path) -> Used {
     let out = directory.join("bench.snap");
+    let _ = fs::remove_file(&out);
     let arguments = [
         "snapshot".as_ref(),
         "convert".as_ref(),
@@ -118,13 +180,12 @@ fn ours(data: &Path, directory: &Path) -> Used {
         "--out".as_ref(),
         out.as_os_str(),
     ];
-    let used = run(env!("CARGO_BIN_EXE_baoctl").as_ref(), &arguments, directory);
-    fs::remove_file(&out).expect("the snapshot is removed");
-    used
+    run(env!("CARGO_BIN_EXE_baoctl").as_ref(), &arguments, directory)
 }
 
 fn theirs(bao: &Path, data: &Path, directory: &Path) -> Used {
     let destination = directory.join("raft");
+    let _ = fs::remove_dir_all(&destination);
     fs::create_dir(&destination).expect("a directory for raft");
     let config = directory.join("migrate.hcl");
     let text = format!(
@@ -139,9 +200,7 @@ fn theirs(bao: &Path, data: &Path, directory: &Path) -> Used {
         "-config".as_ref(),
         config.as_os_str(),
     ];
-    let used = run(bao.as_os_str(), &arguments, directory);
-    fs::remove_dir_all(&destination).expect("the Raft data is removed");
-    used
+    run(bao.as_os_str(), &arguments, directory)
 }
 
 /// Runs a program below its own process: the kernel only reports the largest peak of all children.

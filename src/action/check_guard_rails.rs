@@ -55,8 +55,11 @@ async fn find_answering(ctx: &Context) -> Vec<String> {
         return Vec::new();
     };
     let mut answering = Vec::new();
+    // These forward the request, and their leader logs it.
+    let forwarding = ctx.find::<LaterChanges>().unwrap_or_default().by_index;
     for member in ctx.platform.members() {
-        if let Ok(node) = ctx.node(&member)
+        if !forwarding.contains(&member)
+            && let Ok(node) = ctx.node(&member)
             && node.lookup_self(&keys.token).await.is_ok()
         {
             answering.push(member);

@@ -1,21 +1,22 @@
-//! Compares every entry of each voter with the source.
+//! Compares every entry of the leader with the source, and each follower with the leader.
 //!
-//! The reference is not the restored copy, which would be circular, but the digests of the values
-//! whose files matched the manifest made beside the data. A standby gives a snapshot of its own
-//! store: no leader has to step down.
+//! The new store was the same as the source before its first unseal. So what differs now has changed
+//! since. A standby gives a snapshot of its own store: no leader has to step down.
 
 use std::collections::BTreeMap;
 
 use super::prelude::*;
-use super::support::cluster::{can_read, start_and_unseal, start_cluster};
+use super::support::cluster::{start_and_unseal, start_cluster};
 use super::support::cluster_copy::list_leader_entries;
-use super::support::parity::{compare_with_source, parity_counts, source_configuration};
+use super::support::parity::replication::{StoreDigests, check_replication};
+use super::support::parity::{
+    classify_entries, count_changes, parity_counts, source_configuration,
+};
 use super::support::sealed_copy::ensure_sealed_copy;
 use super::support::source::is_data_as_copied;
-use super::support::voters::{advance_index, await_applied_index};
-use crate::bao;
-use crate::model::ParityCounts;
-use crate::storage::{Parity, TruncatedList};
+use super::support::voters::advance_index;
+use crate::bao::Node;
+use crate::model::{ParityCounts, parse_version};
 
 /// See [`super::ActionSpec::CompareEntries`].
 pub struct CompareEntries;
@@ -41,7 +42,7 @@ impl Action for CompareEntries {
         calls.extend(calls![
             "each member: GET sys/leader, sys/storage/raft/snapshot",
             "each follower that redirects reads to the leader: restart, PUT sys/unseal",
-            "compare their entries with {values}",
+            "compare their entries with {values}, and with each other",
         ]);
         Ok(calls)
     }
@@ -76,45 +77,92 @@ impl Action for CompareEntries {
             None => list_leader_entries(ctx, &leader, &old.token).await?,
         };
         let node = ctx.node(&leader)?;
-        let index = advance_index(node.as_ref(), &old.token, &armed).await?;
-        let configuration = source_configuration(ctx, &leader, &old.token).await?;
-        let (mut by_voter, mut deleted) = (BTreeMap::new(), BTreeMap::new());
-        // The leader comes last: it has every deletion that an earlier voter had.
-        let mut members = ctx.platform.members();
-        members.sort_by_key(|member| *member == leader);
-        for member in &members {
-            await_applied_index(ctx, ctx.node(member)?.as_ref(), index).await?;
-            if !can_read(ctx, member, &old.token).await? {
+        let (node, token) = (node.as_ref(), &old.token);
+        advance_index(node, token, &armed).await?;
+        let configuration = source_configuration(ctx, &leader, token).await?;
+        let of_leader = StoreDigests::read(ctx, node, token).await?;
+        let counts = compare_voter(ctx, &leader, &of_leader, &configuration).await?;
+        let mut by_voter = BTreeMap::from([(leader.clone(), counts)]);
+        let mut changes = LaterChanges {
+            by_mount: count_changes(ctx, &of_leader, &configuration)
+                .await?
+                .by_mount,
+            by_index: Vec::new(),
+        };
+        for member in ctx
+            .platform
+            .members()
+            .into_iter()
+            .filter(|it| *it != leader)
+        {
+            let Some(store) = read_follower(ctx, node, &member, &old, &armed).await? else {
+                changes.by_index.push(member);
                 continue;
-            }
-            let mut compared = compare_voter(ctx, member, &old.token, &configuration).await;
-            if *member != leader
-                && let Err(Error::Node(bao::Error::Redirected { .. })) = &compared
-            {
-                // A follower that had a part of the entries when it was unsealed reads its store
-                // only after a restart: `read-only post-unseal setup failed`.
-                let why = format!("{member} redirects reads to the leader: restarting it");
-                ctx.note(Level::Info, why);
-                ctx.platform.restart_server(member, &armed).await?;
-                start_and_unseal(ctx, std::slice::from_ref(member), &old, &armed).await?;
-                let index = advance_index(node.as_ref(), &old.token, &armed).await?;
-                await_applied_index(ctx, ctx.node(member)?.as_ref(), index).await?;
-                compared = compare_voter(ctx, member, &old.token, &configuration).await;
-            }
-            let parity = compared?;
-            by_voter.insert(member.clone(), parity_counts(&parity));
-            deleted.insert(member.clone(), parity.deleted);
+            };
+            let follower = ctx.node(&member)?;
+            let next = format!(
+                "{SOURCE_IS_SAFE}. Compare again (`baoctl resume`), or roll back: see \
+                 docs/guide/roll-back.md"
+            );
+            check_replication(
+                ctx,
+                (node, &of_leader),
+                (follower.as_ref(), &store),
+                token,
+                &next,
+                &armed,
+            )
+            .await?;
+            let counts = compare_voter(ctx, &member, &store, &configuration).await?;
+            by_voter.insert(member, counts);
         }
-        check_deleted_entries(ctx, &leader, &deleted, entries)?;
-        Ok(evidence(&EntryComparison { by_voter, entries }).into())
+        if !changes.by_index.is_empty() {
+            let why = format!(
+                "{} applied the leader's Raft index, but baoctl cannot compare their entries: a \
+                 standby gives no snapshot before OpenBao 2.5, or with `disable_standby_reads`",
+                changes.by_index.join(", ")
+            );
+            ctx.note(Level::Warn, why);
+        }
+        Ok(evidence(&EntryComparison { by_voter, entries })
+            .with(&changes)
+            .into())
     }
+}
+
+/// Takes the snapshot of a follower; `None` if it gives none as a standby.
+async fn read_follower(
+    ctx: &Context,
+    leader: &dyn Node,
+    member: &String,
+    keys: &Keys,
+    armed: &Armed,
+) -> Result<Option<StoreDigests>> {
+    let node = ctx.node(member)?;
+    let read = async || StoreDigests::read_follower(ctx, leader, node.as_ref(), &keys.token).await;
+    let store = read().await?;
+    if store.is_some() || parse_version(&node.seal_status().await?.version) < vec![2, 5] {
+        return Ok(store);
+    }
+    // A follower that had a part of the entries when it was unsealed reads its store only after a
+    // restart: `read-only post-unseal setup failed`.
+    let why = format!("{member} redirects reads to the leader: restarting it");
+    ctx.note(Level::Info, why);
+    ctx.platform.restart_server(member, armed).await?;
+    start_and_unseal(ctx, std::slice::from_ref(member), keys, armed).await?;
+    advance_index(leader, &keys.token, armed).await?;
+    read().await
 }
 
 fn evidence(compared: &EntryComparison) -> Evidence {
     let voters: Vec<&str> = compared.by_voter.keys().map(String::as_str).collect();
     let most = |of: fn(&ParityCounts) -> u64| compared.by_voter.values().map(of).max().unwrap_or(0);
+    let unexplained = match most(|counts| counts.unexplained) {
+        0 => "none".to_owned(),
+        some => some.to_string(),
+    };
     Evidence::new(format!(
-        "{} entries: none missing, none unexplained; since then {} changed by the server, {} \
+        "{} entries: none missing, {unexplained} unexplained; since then {} changed by the server, {} \
          written and {} deleted by clients; on {}",
         compared.entries,
         most(|counts| counts.volatile),
@@ -125,50 +173,15 @@ fn evidence(compared: &EntryComparison) -> Evidence {
     .with(compared)
 }
 
-/// Attributes missing entries to clients if they are few and missing on every voter.
-///
-/// Clients may delete entries as soon as they are served again. No voter may lack more than the
-/// leader, which was compared last.
-fn check_deleted_entries(
-    ctx: &Context,
-    leader: &str,
-    deleted: &BTreeMap<String, TruncatedList<String>>,
-    entries: u64,
-) -> Result<()> {
-    let worst = deleted.values().max_by_key(|list| list.total);
-    let Some(worst) = worst.filter(|list| list.total > 0) else {
-        return Ok(());
-    };
-    let most = worst.total;
-    // A leader that does not answer any more confirms nothing.
-    let on_leader = deleted.get(leader).map_or(0, |list| list.total);
-    let names: Vec<&str> = worst.first.iter().take(NAMED).map(String::as_str).collect();
-    let names = names.join(", ");
-    let each = deleted.iter();
-    let each = each.map(|(voter, list)| format!("{} on {voter}", list.total));
-    ensure!(
-        most <= on_leader && most <= entries / 10,
-        "entries of the source are missing ({}), for example {names}. Clients cannot have deleted \
-         them all. {SOURCE_IS_SAFE}. Compare again (`baoctl resume`), or roll back: see \
-         docs/guide/roll-back.md",
-        each.collect::<Vec<_>>().join(", ")
-    );
-    let note = format!(
-        "clients have deleted {most} entries since the outage: every voter lacks them, for \
-         example {names}"
-    );
-    ctx.note(Level::Warn, note);
-    Ok(())
-}
-
+/// Refuses a voter that differs from the source in what neither clients nor the server change.
 async fn compare_voter(
     ctx: &Context,
     voter: &str,
-    token: &SecretString,
+    store: &StoreDigests,
     configuration: &Configuration,
-) -> Result<Parity> {
+) -> Result<ParityCounts> {
     let served = !ctx.state.is_in_outage();
-    let parity = compare_with_source(ctx, voter, token, configuration, served).await?;
+    let parity = classify_entries(ctx, store, configuration, served).await?;
     for (prefix, count) in &parity.volatile_by_prefix {
         let why = "changed since the seal, by clients or by the server itself";
         let note = format!("{voter}: {count} entries under {prefix} {why}");
@@ -185,5 +198,20 @@ async fn compare_voter(
         parity.unexplained.total,
         names.join(", ")
     );
-    Ok(parity)
+    let mut counts = parity_counts(&parity);
+    if counts.deleted > 0 {
+        let is_migrated = ctx.state.count_intents("operator-migrate") > 0;
+        let why = if is_migrated && ctx.find::<ExactCopy>().is_none() {
+            counts.unexplained = std::mem::take(&mut counts.deleted);
+            "an older baoctl made this store and did not compare it, so either clients deleted them \
+             or the copy lost them. Find out which before `baoctl cleanup`"
+        } else {
+            "they were deleted after the unseal"
+        };
+        let gone = parity.deleted.total;
+        let note =
+            format!("{gone} entries are gone on {voter}: {why}. The report lists them by mount");
+        ctx.note(Level::Warn, note);
+    }
+    Ok(counts)
 }

@@ -2,10 +2,13 @@
 //!
 //! The data directory keeps its migration lock meanwhile: `bao` reads it through links that leave
 //! the lock out, and its own lock is beside them. It writes into a directory that no server reads.
-//! At the end `vault.db` and `raft/` move from there into place.
+//! At the end `vault.db` and `raft/` move from there into place, and are compared with the
+//! source: `bao` also exits with 0 when a signal ends it halfway.
 
 use super::prelude::*;
+use super::support::parity::exact::check_migrated_store;
 use super::support::release::{check_automation_is_suspended, check_release_is_on_raft};
+use super::support::sealed_copy::ensure_sealed_copy;
 use super::support::source::{check_source_is_unchanged, take_source_off_raft};
 use crate::model::Unit;
 
@@ -16,6 +19,8 @@ pub struct OperatorMigrate;
 const START: f64 = 1.4;
 /// Entries that it writes in a second, as measured.
 const ENTRIES_PER_SECOND: f64 = 3_600.0;
+/// Time to read the new store through a helper pod, as a part of the time to write it.
+const REMOTE_READ: f64 = 0.5;
 
 fn evidence(ctx: &Context, migrated: &RestoredVoters) -> Evidence {
     let entries = ctx.find::<SealedCopy>().map_or(0, |copied| copied.entries);
@@ -40,6 +45,7 @@ impl Action for OperatorMigrate {
             "{first}: stop, and keep it from starting",
             "{first}: bao operator migrate, from the data directory into one beside it",
             "{first}: move vault.db and raft/ from there into place",
+            "{first}: read vault.db, and compare every entry with the sealed source",
         ])
     }
 
@@ -57,25 +63,42 @@ impl Action for OperatorMigrate {
         // Entries are far fewer than 2^52.
         #[allow(clippy::cast_precision_loss)]
         let work = timings.entries as f64 / ENTRIES_PER_SECOND;
-        estimate.add(timings.migrator + START + work, timings.manifest);
+        estimate.add(
+            timings.migrator + START + work,
+            timings.manifest + timings.convert,
+        );
+        if timings.migrator > 0.0 {
+            estimate.add(0.0, REMOTE_READ * (timings.migrator + work));
+        }
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
         let first = ctx.first()?;
-        let copied: SealedCopy = ctx.fact()?;
         check_automation_is_suspended(ctx).await?;
         check_release_is_on_raft(ctx).await?;
         check_source_is_unchanged(ctx).await?;
+        let copied = ensure_sealed_copy(ctx).await?;
         ctx.meter.total(Unit::Entries, copied.entries);
         let (run, meter) = (ctx.run.to_string(), ctx.meter.as_ref());
         ctx.platform
             .run_operator_migrate(&first, &run, meter, &armed)
             .await?;
+        let exact = check_migrated_store(ctx, &first).await;
+        if exact.is_err() {
+            // After a reboot, a script could unseal the server on this store.
+            let label = format!("unverified-{run}");
+            if let Err(error) = ctx.platform.move_raft_aside(&first, &label, &armed).await {
+                let note =
+                    format!("do not start {first}: its new store is still in place: {error}");
+                ctx.note(Level::Warn, note);
+            }
+        }
+        let exact = exact?;
         let migrated = RestoredVoters {
             sealed: vec![first],
             absent: Vec::new(),
         };
-        Ok(evidence(ctx, &migrated).into())
+        Ok(evidence(ctx, &migrated).with(&exact).into())
     }
 
     fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {

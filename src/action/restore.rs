@@ -12,13 +12,13 @@ use super::prelude::*;
 use super::support::cluster::{
     await_active_member, await_status, reset_cluster, start_members, voter_processes,
 };
+use super::support::parity::exact::check_converted_snapshot;
 use super::support::release::check_automation_is_suspended;
 use super::support::run_files::SealedCopyFiles;
 use super::support::sealed_copy::ensure_sealed_copy;
 use super::support::source::check_copy_is_newest;
 use crate::bao::SealStatus;
 use crate::files::hash_file;
-use crate::storage::{self, SnapshotReader};
 
 /// See [`super::ActionSpec::Restore`].
 pub struct Restore {
@@ -185,7 +185,8 @@ impl Action for Restore {
         let snapshot = SealedCopyFiles::of(ctx).snapshot;
         let snapshot = snapshot.display();
         Ok(calls![
-            "verify {snapshot}, and that the cluster is the temporary one",
+            "read {snapshot} again, and compare every entry with the source",
+            "verify that the cluster is the temporary one",
             "leader: POST sys/storage/raft/snapshot-force",
             "each voter: GET sys/seal-status until it says sealed",
         ])
@@ -268,53 +269,62 @@ impl Action for Restore {
         }
         check_copy_is_newest(ctx).await?;
         let copied = ensure_sealed_copy(ctx).await?;
-        // Nothing was sent yet: a check that fails for a transient reason is repeated.
-        let check = async || {
-            check_automation_is_suspended(ctx).await?;
-            Ok(Readiness::Ready(check_restore_target(ctx, &copied).await?))
-        };
-        let what = "the temporary cluster to be ready";
-        let pause = Duration::from_millis(200);
-        let (leader, token) = ctx.wait_for(what, REACTION, pause, check).await?;
-        // A single voter may be restarted as soon as it has the data. With others that would leave
-        // them on the temporary data.
-        let is_single = ctx.running().await?.len() == 1;
-        let node = ctx.node(&leader)?;
-        let snapshot = SealedCopyFiles::of(ctx).snapshot;
-        let lines = if is_single {
-            count_restored_lines(ctx, &leader).await
-        } else {
-            0
-        };
-        let sent = node.restore_snapshot(&token, &snapshot, ctx.meter.as_ref(), &armed);
-        if let Err(error) = sent.await {
-            // After an error response the node is unchanged: the next attempt checks it again.
-            if !error.is_outcome_unknown() {
-                return Err(error.into());
-            }
-            ctx.note(
-                Level::Warn,
-                format!("{error}. Checking if the restore took effect"),
-            );
-        }
-        if is_single {
-            // The server answers nothing while it sleeps, and its log tells more.
-            tokio::select! {
-                restored = await_sealed_voters(ctx, &leader) => return Ok(evidence(&restored?).into()),
-                () = await_restored_line(ctx, &leader, lines) => {}
-            }
-            ctx.mark(Mark::RestoreReceived).await?;
-            let ctx = &ctx.with_mark(Mark::RestoreReceived);
-            match ctx.platform.force_restart(&leader, &armed).await {
-                Ok(true) => return Ok(await_restarted_voter(ctx, &leader).await?.into()),
-                Err(error) if !error.is_transient() => return Err(error.into()),
-                // The server seals itself all the same.
-                Ok(false) | Err(_) => {}
-            }
-            return Ok(evidence(&await_sealed_voters(ctx, &leader).await?).into());
-        }
-        Ok(evidence(&await_sealed_voters(ctx, &leader).await?).into())
+        let exact = check_converted_snapshot(ctx).await?;
+        Ok(send_snapshot(ctx, &copied, &armed)
+            .await?
+            .with(&exact)
+            .into())
     }
+}
+
+/// Sends the snapshot to the temporary cluster, and waits until the voters have its data.
+async fn send_snapshot(ctx: &Context, copied: &SealedCopy, armed: &Armed) -> Result<Evidence> {
+    // Nothing was sent yet: a check that fails for a transient reason is repeated.
+    let check = async || {
+        check_automation_is_suspended(ctx).await?;
+        Ok(Readiness::Ready(check_restore_target(ctx, copied).await?))
+    };
+    let what = "the temporary cluster to be ready";
+    let pause = Duration::from_millis(200);
+    let (leader, token) = ctx.wait_for(what, REACTION, pause, check).await?;
+    // A single voter may be restarted as soon as it has the data. With others that would leave
+    // them on the temporary data.
+    let is_single = ctx.running().await?.len() == 1;
+    let node = ctx.node(&leader)?;
+    let snapshot = SealedCopyFiles::of(ctx).snapshot;
+    let lines = if is_single {
+        count_restored_lines(ctx, &leader).await
+    } else {
+        0
+    };
+    let sent = node.restore_snapshot(&token, &snapshot, ctx.meter.as_ref(), armed);
+    if let Err(error) = sent.await {
+        // After an error response the node is unchanged: the next attempt checks it again.
+        if !error.is_outcome_unknown() {
+            return Err(error.into());
+        }
+        ctx.note(
+            Level::Warn,
+            format!("{error}. Checking if the restore took effect"),
+        );
+    }
+    if is_single {
+        // The server answers nothing while it sleeps, and its log tells more.
+        tokio::select! {
+            restored = await_sealed_voters(ctx, &leader) => return Ok(evidence(&restored?)),
+            () = await_restored_line(ctx, &leader, lines) => {}
+        }
+        ctx.mark(Mark::RestoreReceived).await?;
+        let ctx = &ctx.with_mark(Mark::RestoreReceived);
+        match ctx.platform.force_restart(&leader, armed).await {
+            Ok(true) => return await_restarted_voter(ctx, &leader).await,
+            Err(error) if !error.is_transient() => return Err(error.into()),
+            // The server seals itself all the same.
+            Ok(false) | Err(_) => {}
+        }
+        return Ok(evidence(&await_sealed_voters(ctx, &leader).await?));
+    }
+    Ok(evidence(&await_sealed_voters(ctx, &leader).await?))
 }
 
 /// Waits until every voter has taken the data and sealed itself.
@@ -456,20 +466,15 @@ async fn check_restore_target(
          restore needs every voter"
     );
     let snapshot = SealedCopyFiles::of(ctx).snapshot;
-    let (path, meter) = (snapshot.clone(), ctx.meter.clone());
-    let (found, sha256) = blocking(move || -> Result<_> {
-        let sha256 = hash_file(&path)?;
-        let found = storage::verify(SnapshotReader::open(&path)?, meter.as_ref())?;
-        Ok((found, sha256))
-    })
-    .await?;
+    let path = snapshot.clone();
+    let sha256 = blocking(move || hash_file(&path)).await?;
     let snapshot = snapshot.display();
     ensure!(
         sha256 == copied.sha256,
         "{snapshot} changed after the conversion; nothing was restored"
     );
     ensure!(
-        voters == 1 || found.raft_tls,
+        voters == 1 || copied.grafted,
         "{snapshot} has no Raft TLS keyring (core/raft/tls), and would destroy a cluster of \
          {voters} voters: set `include-raft-tls: true` for `copy-sealed-data` in the runbook"
     );

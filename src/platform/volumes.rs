@@ -8,9 +8,10 @@ use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 
 use super::Result;
+use crate::files::remove_file;
 use crate::journal::Armed;
 use crate::model::Meter;
-use crate::storage::{Digest, DigestList, SavedStore, SourceState};
+use crate::storage::{Digest, DigestList, SavedStore, SnapshotReader, SourceState};
 
 /// The contents of a member's data volume.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -87,6 +88,26 @@ pub trait Volumes: Send + Sync {
         to: &Path,
         meter: &dyn Meter,
     ) -> Result<Option<SavedStore>>;
+    /// Lists the values in the Raft store of a stopped server. It may use the file `scratch`.
+    #[doc(hidden)]
+    async fn list_raft_store(
+        &self,
+        member: &str,
+        scratch: &Path,
+        meter: &dyn Meter,
+    ) -> Result<DigestList> {
+        let mut list = DigestList::default();
+        if self
+            .save_raft_store(member, scratch, meter)
+            .await?
+            .is_some()
+        {
+            let snapshot = SnapshotReader::open(scratch)?;
+            remove_file(scratch)?;
+            snapshot.for_each(|key, value| list.push(key, Digest::of(value)))?;
+        }
+        Ok(list)
+    }
     /// Removes a directory of Raft files that were moved aside, one of [`Volume::raft_aside`].
     async fn remove_raft_aside(&self, member: &str, directory: &str, armed: &Armed) -> Result<()>;
 

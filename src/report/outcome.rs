@@ -8,7 +8,7 @@ use super::RunHistory;
 use super::leftovers::describe_rollback;
 use super::markdown::{code, escape, line, row, write_table};
 use super::summary::summarize;
-use crate::context::SyncedClients;
+use crate::context::{LaterChanges, SyncedClients};
 use crate::engine::fact;
 use crate::event::{RolledBack, Summary};
 use crate::journal::Record;
@@ -58,7 +58,7 @@ pub(super) fn write_outcome(out: &mut String, run: &RunHistory<'_>) {
         write_rollback(out, &end, failure);
     } else if is_ended {
         let summary = summarize(run.plan, run.state, run.path, BTreeMap::new());
-        write_summary(out, &summary);
+        write_summary(out, &summary, &fact(run.state).unwrap_or_default());
         let clients: Option<SyncedClients> = fact(run.state);
         let failures = clients.map_or_else(Vec::new, |it| it.failures);
         write_list(out, "Failures of clients", &failures);
@@ -128,9 +128,24 @@ fn write_failure(out: &mut String, failure: &Failure) {
     }
 }
 
-fn write_summary(out: &mut String, summary: &Summary) {
+fn write_changes(out: &mut String, changes: &LaterChanges) {
+    if !changes.by_mount.is_empty() {
+        line(out, "\n### Changed since the copy\n");
+        line(
+            out,
+            "| Mount | Added | Changed | Removed |\n|---|---:|---:|---:|",
+        );
+    }
+    for (mount, it) in &changes.by_mount {
+        let [added, altered, removed] = [it.added, it.changed, it.removed].map(|it| it.to_string());
+        row(out, &[&escape(mount), &added, &altered, &removed]);
+    }
+}
+
+fn write_summary(out: &mut String, summary: &Summary, changes: &LaterChanges) {
     if was_compared(summary) {
         write_comparison(out, summary);
+        write_changes(out, changes);
     } else {
         line(out, "**Done.** The data was not compared in this run.");
     }

@@ -6,7 +6,8 @@ use std::path::Path;
 use super::leftovers::list_leftovers;
 use super::report_beside;
 use crate::context::{
-    Backup, EntryComparison, KeysFingerprint, SealedCopy, Snapshot, SyncedClients,
+    Backup, EntryComparison, ExactCopy, KeysFingerprint, LaterChanges, SealedCopy, Snapshot,
+    SyncedClients,
 };
 use crate::engine::{ExecutionPlan, estimate_outage, fact, had_no_clients};
 use crate::event::{StepSummary, Summary};
@@ -52,6 +53,18 @@ pub fn summarize(
 ) -> Summary {
     if let Some(SyncedClients { summary, .. }) = fact(state) {
         facts.insert("clients".to_owned(), summary);
+    }
+    if let Some(ExactCopy { entries }) = fact(state) {
+        let found = format!("{entries} entries identical to the source, byte for byte");
+        facts.insert("before the first unseal".to_owned(), found);
+    }
+    if let Some(LaterChanges { by_index, .. }) = fact(state)
+        && !by_index.is_empty()
+    {
+        facts.insert(
+            "compared by Raft index only".to_owned(),
+            by_index.join(", "),
+        );
     }
     let compared: Option<EntryComparison> = fact(state);
     let entries = compared.as_ref().map(|compared| compared.entries);

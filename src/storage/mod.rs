@@ -14,6 +14,8 @@
 
 pub mod barrier;
 pub mod bounded;
+#[doc(hidden)]
+pub mod changes;
 pub mod convert;
 pub mod data_dir;
 pub mod digests;

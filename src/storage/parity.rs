@@ -20,6 +20,24 @@ const TABLES: [(&str, bool); 4] = [
     ("core/local-auth", true),
 ];
 
+/// The root key, and its name before OpenBao 2.3. A newer server renames it with its next keyring.
+const ROOT_KEY: &str = "core/root-key";
+const OLD_ROOT_KEY: &str = "core/master";
+/// Up to 2.4 a server writes this entry at each unseal.
+const FEATURE_FLAGS: &str = "core/cluster/feature-flags";
+/// Failed logins. A server removes those whose lockout has ended.
+const LOCKED_USERS: &str = "core/login/lockedUsers/";
+/// Directories in which an engine removes entries by itself. Keys, issuers and roles are elsewhere.
+const TIDIED: [&str; 7] = [
+    "acme/",
+    "certs/",
+    "crls/",
+    "delta-wal/",
+    "otp/",
+    "revoked/",
+    "wal/",
+];
+
 const TOKEN_ID: &str = "sys/token/id/";
 const TOKEN_ACCESSOR: &str = "sys/token/accessor/";
 const TOKEN_PARENT: &str = "sys/token/parent/";
@@ -29,14 +47,14 @@ const LEASE_BY_TOKEN: &str = "sys/expire/token/";
 /// Changes to accept in a comparison.
 #[derive(Debug, Clone, Default)]
 pub struct ParityOptions {
-    /// Prefixes below which anything may have changed, for example `logical/<uuid>/` of a database
-    /// engine.
+    /// Prefixes of engines that write by themselves, for example `logical/<uuid>/` of a database
+    /// engine. Only what such an engine tidies may be gone.
     pub volatile_prefixes: Vec<String>,
     /// `logical/<uuid>/` of the cubbyhole mounts, whose entries disappear with their tokens.
     pub cubbyholes: Vec<String>,
     /// True if clients could write. Entries that were added or changed below `logical/`, `auth/`
-    /// and `sys/policy/` then count as written. Missing entries stay findings unless a prefix
-    /// covers them, because an incomplete copy has the same effect.
+    /// and `sys/policy/` then count as written. Those that are gone count as deleted, which is
+    /// true only if the copy is known to have been complete.
     pub served: bool,
 }
 
@@ -88,6 +106,7 @@ pub fn parity(
         gone: Vec::new(),
         changed_ids: Vec::new(),
         tables: BTreeMap::new(),
+        lacks_root_key: false,
     };
     merge_digests(reference, snapshot, &mut |key, was, is| match (was, is) {
         (Some(_), None) => classifier.add_removed(key),
@@ -108,12 +127,18 @@ struct Classifier<'a> {
     changed_ids: Vec<String>,
     /// Mount tables: true if the table disappeared, and the number of its new entries.
     tables: BTreeMap<String, (bool, u64)>,
+    /// True if the root key is gone under its old name, and has not appeared under the new one.
+    lacks_root_key: bool,
 }
 
 impl Classifier<'_> {
     fn add_new(&mut self, key: &str) {
         if let Some(table) = table_of(key) {
             self.tables.entry(table.to_owned()).or_default().1 += 1;
+            self.found.rewritten.push(key.to_owned());
+        } else if key == ROOT_KEY && self.lacks_root_key {
+            self.lacks_root_key = false;
+            self.found.rewritten.push(OLD_ROOT_KEY.to_owned());
             self.found.rewritten.push(key.to_owned());
         } else if key == "core/lock"
             || key == RAFT_TLS
@@ -133,8 +158,10 @@ impl Classifier<'_> {
         if key == RAFT_TLS || key == "core/lock" {
             self.found.new.push(key.to_owned());
         // A busy server saves its keyring every few minutes. It could read the keyring, since it
-        // serves.
-        } else if matches!(key, "core/keyring" | "core/root-key" | "core/master") {
+        // serves. OpenBao 2.0 keeps its tables whole on Raft, so a new mount changes them.
+        } else if matches!(key, "core/keyring" | ROOT_KEY | OLD_ROOT_KEY)
+            || self.options.served && TABLES.iter().any(|(table, _)| *table == key)
+        {
             self.found.rewritten.push(key.to_owned());
         } else {
             self.changed_ids
@@ -146,7 +173,9 @@ impl Classifier<'_> {
     fn add_removed(&mut self, key: &str) {
         if TABLES.iter().any(|(table, _)| *table == local_key(key)) {
             self.tables.entry(key.to_owned()).or_default().0 = true;
-        } else if starts_with_any(key, &self.options.volatile_prefixes) {
+        } else if key == OLD_ROOT_KEY {
+            self.lacks_root_key = true;
+        } else if self.is_tidied(key) {
             self.add_written(key);
         // An earlier leader.
         } else if key.starts_with("core/leader/") {
@@ -168,6 +197,9 @@ impl Classifier<'_> {
             } else if gone {
                 self.found.rewritten.push(table);
             }
+        }
+        if self.lacks_root_key {
+            self.found.missing.push(OLD_ROOT_KEY.to_owned());
         }
         self.classify_gone();
         self.found
@@ -219,6 +251,14 @@ impl Classifier<'_> {
         }
     }
 
+    /// True if the server removes such an entry by itself.
+    fn is_tidied(&self, key: &str) -> bool {
+        let engines = self.options.volatile_prefixes.iter();
+        let mut within = engines.filter_map(|prefix| key.strip_prefix(prefix));
+        within.any(|rest| TIDIED.iter().any(|it| rest.starts_with(it)))
+            || local_key(key).starts_with(LOCKED_USERS)
+    }
+
     fn is_of_clients(&self, key: &str) -> bool {
         let mut written = ["logical/", "auth/", "sys/policy/"].iter();
         self.options.served && written.any(|prefix| local_key(key).starts_with(prefix))
@@ -227,6 +267,8 @@ impl Classifier<'_> {
     /// Classifies an entry that was added or changed.
     fn add_written(&mut self, key: &str) {
         let is_volatile = is_of_token(key)
+            || key == FEATURE_FLAGS
+            || local_key(key).starts_with(LOCKED_USERS)
             || starts_with_any(key, &self.options.cubbyholes)
             || starts_with_any(key, &self.options.volatile_prefixes);
         let class = if is_volatile {

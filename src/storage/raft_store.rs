@@ -8,6 +8,7 @@ use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
+use super::digests::{Digest, DigestList};
 use super::error::StorageError;
 use super::snapshot::{Meta, Written, entry_length, write};
 use crate::files::file_error;
@@ -89,6 +90,18 @@ pub fn save_store(store: &Path, out: &Path) -> Result<Option<SavedStore>, Storag
         Ok(true)
     })?;
     Ok(Some(saved))
+}
+
+/// Lists the digests of a store's values.
+#[doc(hidden)]
+pub fn list_store(store: &Path) -> Result<DigestList, StorageError> {
+    let store = Store::open(store)?;
+    let (mut entries, mut list) = (store.bucket(DATA)?, DigestList::default());
+    while let Some(entry) = entries.next()? {
+        let key = std::str::from_utf8(entry.key).map_err(|_| store.damaged("a key"))?;
+        list.push(key, Digest::of(entry.value))?;
+    }
+    Ok(list)
 }
 
 /// Returns the index of an `IndexValue`: its second field.

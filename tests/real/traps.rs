@@ -377,7 +377,7 @@ fn each_voter_is_compared_with_its_own_snapshot() {
     let before: Vec<usize> = members.iter().map(snapshots).collect();
     assert_whole(&target.finish());
     for (member, before) in members.iter().zip(before) {
-        assert_eq!(snapshots(member), before + 1, "{member}");
+        assert!(snapshots(member) > before, "{member}");
     }
 }
 

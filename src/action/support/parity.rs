@@ -1,13 +1,16 @@
 //! Compares the entries of the new cluster with those of the source.
 
-use std::io::BufReader;
+pub mod exact;
+pub mod replication;
 
+use self::exact::open_list;
+use self::replication::StoreDigests;
 use super::configuration::read_configuration;
-use super::run_files::{SealedCopyFiles, open_run_file};
+use super::run_files::SealedCopyFiles;
 use crate::action::prelude::*;
 use crate::model::ParityCounts;
-use crate::storage::snapshot::SnapshotDigests;
-use crate::storage::{self, DigestReader, Parity, ParityOptions, SnapshotReader};
+use crate::storage::changes::{Changes, MountPaths};
+use crate::storage::{self, Parity, ParityOptions};
 
 /// Engines that write to their storage by themselves: rotation, tidying, periodic work.
 const SELF_WRITING_ENGINES: [&str; 7] = [
@@ -43,26 +46,54 @@ pub async fn compare_with_source(
     configuration: &Configuration,
     served: bool,
 ) -> Result<Parity> {
-    let snapshot = ctx.file(&format!("verify-{member}.snap"));
-    ctx.meter.waiting(&format!("the snapshot of {member}"));
-    let node = ctx.node(member)?;
-    node.save_snapshot(token, &snapshot, ctx.meter.as_ref())
-        .await?;
+    let store = StoreDigests::read(ctx, ctx.node(member)?.as_ref(), token).await?;
+    classify_entries(ctx, &store, configuration, served).await
+}
+
+/// Finds the reason for each difference between the source and a store.
+pub async fn classify_entries(
+    ctx: &Context,
+    store: &StoreDigests,
+    configuration: &Configuration,
+    served: bool,
+) -> Result<Parity> {
     let options = ParityOptions {
         volatile_prefixes: configuration
             .prefixes(|_, mount| SELF_WRITING_ENGINES.contains(&mount.kind.as_str())),
         cubbyholes: configuration.prefixes(|path, _| path == "cubbyhole/"),
         served,
     };
-    let values = SealedCopyFiles::of(ctx).values;
-    blocking(move || -> Result<Parity> {
-        let mut found = SnapshotDigests(SnapshotReader::open(&snapshot)?);
-        // It stays readable while it is open, and no failure leaves it behind.
-        let _ = std::fs::remove_file(&snapshot);
-        let mut reference = DigestReader::new(BufReader::new(open_run_file(&values)?));
-        Ok(storage::parity(&mut reference, &mut found, &options)?)
-    })
-    .await
+    let (mut source, mut found) = (open_list(&SealedCopyFiles::of(ctx).values)?, store.open()?);
+    blocking(move || storage::parity(&mut source, &mut found, &options)).await
+}
+
+/// Counts the differences between the source and a store by mount.
+pub async fn count_changes(
+    ctx: &Context,
+    store: &StoreDigests,
+    configuration: &Configuration,
+) -> Result<Changes> {
+    let (mut source, mut found) = (open_list(&SealedCopyFiles::of(ctx).values)?, store.open()?);
+    let mounts = mount_paths(configuration);
+    blocking(move || Changes::find(&mut source, &mut found, &mounts, &|_| true)).await
+}
+
+/// Names the mounts and auth methods of all namespaces.
+fn mount_paths(configuration: &Configuration) -> MountPaths {
+    let mut paths = MountPaths::new();
+    for scope in configuration.scopes() {
+        for (stored, shown, table) in [("logical", "", scope.mounts), ("auth", "auth/", scope.auth)]
+        {
+            paths.extend(table.iter().map(|(path, mount)| {
+                let prefix = format!("{}{stored}/{}/", scope.prefix, mount.uuid);
+                (
+                    prefix,
+                    format!("{}{shown}{path} ({})", scope.path, mount.kind),
+                )
+            }));
+        }
+    }
+    paths
 }
 
 /// Returns the configuration of the source.

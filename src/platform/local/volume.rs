@@ -100,6 +100,16 @@ impl<T: Machine> Volumes for T {
         blocking(meter, move |_| Ok(storage::save_store(&store, &to)?)).await
     }
 
+    async fn list_raft_store(
+        &self,
+        member: &str,
+        _: &Path,
+        meter: &dyn Meter,
+    ) -> Result<DigestList> {
+        let store = self.files(member)?.data().join(RAFT[0]);
+        blocking(meter, move |_| Ok(storage::raft_store::list_store(&store)?)).await
+    }
+
     async fn remove_raft_aside(&self, member: &str, directory: &str, _armed: &Armed) -> Result<()> {
         if !directory.starts_with(ASIDE) || directory.contains('/') {
             return Err(Error::Refused(format!(

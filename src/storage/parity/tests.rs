@@ -142,8 +142,32 @@ fn changes_below_volatile_prefixes_are_accepted() {
     options.volatile_prefixes = vec![format!("logical/{ROW}/"), String::new()];
     let found = compare(was, is, &options);
     assert!(found.passed(), "{found:?}");
-    assert_eq!((found.written.total, found.volatile.total), (0, 3));
-    assert_eq!(found.volatile_by_prefix[&format!("logical/{ROW}/")], 3);
+    assert_eq!((found.written.total, found.volatile.total), (0, 2));
+    assert_eq!(found.volatile_by_prefix[&format!("logical/{ROW}/")], 2);
+}
+
+#[test]
+fn engine_removes_only_what_it_tidies() {
+    let options = ParityOptions {
+        volatile_prefixes: vec![format!("logical/{ROW}/")],
+        ..ParityOptions::default()
+    };
+    let found = compare(
+        &["logical/ROW/certs/1", "logical/ROW/config/key/1"],
+        &[],
+        &options,
+    );
+    assert_eq!(found.volatile.total, 1);
+    assert_eq!(found.missing.first, [format!("logical/{ROW}/config/key/1")]);
+}
+
+#[test]
+fn entries_of_old_servers_may_be_rewritten_but_not_lost() {
+    let was = ["core/cluster/feature-flags=1", "core/master"];
+    let found = plain(&was, &["core/cluster/feature-flags=2", "core/root-key"]);
+    assert!(found.passed(), "{found:?}");
+    assert_eq!((found.volatile.total, found.rewritten.total), (1, 2));
+    assert_eq!(plain(&was, &[]).missing.total, 2);
 }
 
 #[test]

@@ -100,13 +100,14 @@ async fn fetch_file(
             "its Job completed, but wrote no file to {directory} on its PVC"
         )));
     }
-    copy_file(shell, found, to, meter).await?;
+    copy_output(shell, r#"cat "$1""#, found, to, meter).await?;
     Ok(found.to_owned())
 }
 
-/// Copies a file from a pod into a private file, which appears whole or not at all.
-pub(super) async fn copy_file(
+/// Saves what a script prints of `path` as a private file.
+pub(super) async fn copy_output(
     shell: &Shell,
+    script: &str,
     path: &str,
     to: &Path,
     meter: &dyn Meter,
@@ -115,7 +116,7 @@ pub(super) async fn copy_file(
     let mut out = BufWriter::with_capacity(1 << 20, file.async_writer()?);
     let mut on_bytes = |piece: &[u8]| meter.advance(Unit::Bytes, piece.len() as u64);
     let exit = shell
-        .stream(r#"cat "$1""#, &[path], b"", &mut out, &mut on_bytes)
+        .stream(script, &[path], b"", &mut out, &mut on_bytes)
         .await?;
     shell.check_exit(&exit)?;
     out.flush().await.map_err(file_error("write", to))?;

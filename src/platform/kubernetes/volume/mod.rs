@@ -8,6 +8,7 @@ pub mod listing;
 pub mod migrator;
 pub mod migrator_pod;
 pub mod pebbledb;
+mod raft_store;
 pub mod tar_stream;
 
 use std::collections::BTreeMap;
@@ -20,7 +21,6 @@ use uuid::Uuid;
 
 use self::access::{DataDirectory, VolumeAccess};
 use self::helper_pod::WORK;
-use crate::files::remove_file;
 use crate::journal::Armed;
 use crate::model::{Meter, Unit};
 use crate::platform::kubernetes::KubernetesPlatform;
@@ -28,7 +28,7 @@ use crate::platform::kubernetes::api::exec::ScriptExit;
 use crate::platform::migration::{MigrationLog, PARALLEL};
 use crate::platform::{Error, Result, Servers, Volume, Volumes};
 use crate::storage::key::parent_directories;
-use crate::storage::{self, Digest, DigestList, SavedStore, SourceState};
+use crate::storage::{Digest, DigestList, SavedStore, SourceState};
 
 const OBSERVE: &str = include_str!("scripts/observe.sh");
 /// Lists the files of file storage.
@@ -181,14 +181,7 @@ impl Volumes for KubernetesPlatform {
     ) -> Result<Option<SavedStore>> {
         self.layout.ordinal(member)?;
         let data = require_data(member, self.volumes.open(member).await?)?;
-        let (store, to) = (to.with_added_extension("db"), to.to_owned());
-        let path = format!("{}/vault.db", data.path);
-        job_files::copy_file(&data.shell, &path, &store, meter).await?;
-        let file = store.clone();
-        let saved = tokio::task::spawn_blocking(move || storage::save_store(&file, &to)).await;
-        remove_file(&store)?;
-        let failed = |error| Error::Refused(format!("reading the store of {member}: {error}"));
-        Ok(saved.map_err(failed)??)
+        raft_store::save(&data, to, meter).await
     }
 
     async fn remove_raft_aside(&self, member: &str, directory: &str, armed: &Armed) -> Result<()> {

@@ -1,0 +1,91 @@
+//! Compares the new store with the sealed source, before any server is unsealed on it.
+//!
+//! Nothing can have written to either, so every difference is a defect of the copy.
+
+use std::io::BufReader;
+use std::path::Path;
+
+use super::mount_paths;
+use crate::action::prelude::*;
+use crate::action::support::run_files::{SealedCopyFiles, open_run_file};
+use crate::files::remove_file;
+use crate::storage::changes::Changes;
+use crate::storage::key::TEMP_SUFFIX;
+use crate::storage::snapshot::{RAFT_TLS, SnapshotDigests, merge_digests};
+use crate::storage::{DigestReader, DigestSource, SnapshotReader};
+
+const NEXT: &str = "No server was unsealed on it, and nothing is lost: `baoctl resume` copies the \
+                    data again, and `baoctl rollback` undoes the run";
+
+/// Refuses the Raft store of a stopped member unless it has exactly the source's entries.
+pub async fn check_migrated_store(ctx: &Context, member: &str) -> Result<ExactCopy> {
+    ctx.meter.waiting("the entries of the new store");
+    let (scratch, meter) = (ctx.file(CLUSTER_SNAPSHOT), ctx.meter.as_ref());
+    let entries = ctx
+        .platform
+        .list_raft_store(member, &scratch, meter)
+        .await?;
+    let check = prepare_check(ctx, format!("the new store of {member}"))?;
+    blocking(move || check(&mut entries.digests())).await
+}
+
+/// Refuses the snapshot to restore unless it has exactly the source's entries.
+///
+/// A server checks the sums in a snapshot before it replaces its store with the entries.
+pub async fn check_converted_snapshot(ctx: &Context) -> Result<ExactCopy> {
+    let path = SealedCopyFiles::of(ctx).snapshot;
+    let check = prepare_check(ctx, path.display().to_string())?;
+    blocking(move || check(&mut SnapshotDigests(SnapshotReader::open(&path)?))).await
+}
+
+/// Returns the comparison with the source, for a thread that may block.
+fn prepare_check(
+    ctx: &Context,
+    name: String,
+) -> Result<impl FnOnce(&mut dyn DigestSource) -> Result<ExactCopy> + use<>> {
+    let (files, copied) = (SealedCopyFiles::of(ctx), ctx.fact::<SealedCopy>()?);
+    let filter = ctx.fact::<Source>()?.entry_filter();
+    let mounts = mount_paths(&ctx.find::<Configuration>().unwrap_or_default());
+    Ok(move |found: &mut dyn DigestSource| {
+        let compared = |key: &str| filter.keeps(key) && !(copied.grafted && key == RAFT_TLS);
+        let mut compare = || {
+            if copied.manifest_digest.is_some()
+                && let Some(key) = find_unconverted(&files, &compared)?
+            {
+                bail!("{name} differs from the sealed source: {key} is missing. {NEXT}");
+            }
+            let mut source = open_list(&files.values)?;
+            let changes = Changes::find(&mut source, found, &mounts, &compared)?;
+            ensure!(
+                changes.by_mount.is_empty(),
+                "{name} differs from the sealed source: {changes}. {NEXT}"
+            );
+            let entries = changes.identical;
+            Ok(ExactCopy { entries })
+        };
+        // The defect may be in these files. The next attempt makes them again.
+        compare().inspect_err(|_| drop(remove_file(&files.snapshot)))
+    })
+}
+
+/// Finds an entry that the conversion dropped: only the manifest, made beside the data, has it.
+fn find_unconverted(
+    files: &SealedCopyFiles,
+    compared: &dyn Fn(&str) -> bool,
+) -> Result<Option<String>> {
+    let (mut manifest, mut values) = (open_list(&files.manifest)?, open_list(&files.values)?);
+    let mut dropped = None;
+    merge_digests(&mut manifest, &mut values, &mut |key, file, value| {
+        // A server reads neither an empty file nor half of a write.
+        let is_entry = file.is_some_and(|it| it.bytes > 0) && !key.ends_with(TEMP_SUFFIX);
+        if is_entry && value.is_none() && compared(key) {
+            dropped.get_or_insert_with(|| key.to_owned());
+        }
+    })?;
+    Ok(dropped)
+}
+
+/// Opens a list of digests that this run wrote.
+pub(super) fn open_list(path: &Path) -> Result<impl DigestSource + use<>> {
+    Ok(DigestReader::new(BufReader::new(open_run_file(path)?)))
+}

@@ -1,0 +1,53 @@
+//! Copies the Raft store of a stopped server from its volume.
+
+use std::fs::File;
+use std::io::{self, BufRead, BufReader};
+use std::path::Path;
+
+use flate2::bufread::GzDecoder;
+
+use super::access::DataDirectory;
+use super::job_files::copy_output;
+use crate::files::{PrivateFile, file_error, remove_file};
+use crate::model::Meter;
+use crate::platform::{Error, Result};
+use crate::storage::{self, SavedStore};
+
+/// Even an empty store has 16 MiB, an exec stream carries a few MB/s, and clients are waiting.
+const READ: &str = r#"if command -v gzip >/dev/null; then gzip -1; else cat; fi <"$1/vault.db""#;
+/// The first bytes of a gzip file. A store starts with zeros.
+const GZIP: [u8; 2] = [0x1f, 0x8b];
+
+/// Saves the store as a snapshot; `None` if it was never initialised.
+pub(super) async fn save(
+    data: &DataDirectory,
+    to: &Path,
+    meter: &dyn Meter,
+) -> Result<Option<SavedStore>> {
+    let (store, to) = (to.with_added_extension("db"), to.to_owned());
+    copy_output(&data.shell, READ, &data.path, &store, meter).await?;
+    let file = store.clone();
+    let saved = tokio::task::spawn_blocking(move || {
+        unpack(&file)?;
+        Ok(storage::save_store(&file, &to)?)
+    });
+    let saved = saved.await;
+    remove_file(&store)?;
+    let pod = data.shell.pod();
+    saved.map_err(|error| Error::Refused(format!("reading the store in pod {pod}: {error}")))?
+}
+
+/// Replaces a compressed file by its contents.
+fn unpack(path: &Path) -> Result<()> {
+    let mut packed = BufReader::new(File::open(path).map_err(file_error("open", path))?);
+    if packed
+        .fill_buf()
+        .map_err(file_error("read", path))?
+        .starts_with(&GZIP)
+    {
+        let mut file = PrivateFile::create(path)?;
+        io::copy(&mut GzDecoder::new(packed), &mut file).map_err(file_error("unpack", path))?;
+        file.publish()?;
+    }
+    Ok(())
+}
