@@ -1,10 +1,11 @@
 # Two commands do all the set-up: `make rehearse` and `make test`.
-.PHONY: conda kustomize install rehearse check test test-crashes test-servers lint deny bench generated bao e2e e2e-full cluster-up cluster-down clean
+.PHONY: postgresql conda kustomize install rehearse check test test-crashes test-servers lint deny bench generated bao e2e e2e-full cluster-up cluster-down clean
 
 BAO := .cache/bao/2.6.2/bao
 # Serves from `pebbledb`, which 2.6 does not have, and not from `file`.
 NEWER_BAO := .cache/bao/2.7.2/bao
 KUSTOMIZE := .cache/kustomize/5.8.1/bin/kustomize
+POSTGRESQL := .cache/postgresql/17/bin/postgres
 RATTLER := .cache/tools/rattler
 DENY_VERSION := 0.19.0
 DENY := .cache/tools/cargo-deny-$(DENY_VERSION)/bin/cargo-deny
@@ -42,7 +43,7 @@ check: kustomize
 	BAOCTL_CRASH_STRIDE=8 cargo test --locked --lib --bins $(QUICK_TESTS:%=--test %) --test engine $(ARGS)
 
 ## Every test that needs no cluster. The crash tests need a processor, those on real servers mostly wait: they run side by side.
-test: bao kustomize
+test: bao kustomize postgresql
 	cargo test --locked --no-run
 	$(MAKE) --no-print-directory --keep-going --output-sync=target -j2 test-crashes test-servers
 
@@ -108,6 +109,11 @@ bao: $(BAO) $(NEWER_BAO)
 kustomize: $(KUSTOMIZE)
 .cache/kustomize/%/bin/kustomize:
 	$(MAKE) --no-print-directory conda INTO=.cache/kustomize/$* PACKAGES=kustomize==$*
+
+## The database that a rehearsal must not touch in the tests, as conda-forge builds it.
+postgresql: $(POSTGRESQL)
+.cache/postgresql/%/bin/postgres:
+	$(MAKE) --no-print-directory conda INTO=$(abspath .cache/postgresql/$*) PACKAGES=postgresql=$*
 
 ## Installs PACKAGES of conda-forge below INTO.
 conda: $(RATTLER)

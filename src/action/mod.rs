@@ -56,6 +56,7 @@ pub use return_to_source::ReturnToSource;
 pub use spec::{
     ADD_MEMBERS, ActionSpec, DeclaredImpact, JOIN_CLUSTER, Key, Members, STOP_SOURCE, STORE_KEYS,
 };
+pub(crate) use support::credentials;
 pub use support::{live_copy::copy_live_data, lost_writes, program::OUTPUT_DIRECTORY};
 
 use crate::model::Impact;

@@ -12,7 +12,8 @@ use crate::event::{Event, Level, Observer};
 use crate::model::{Mode, StorageKind, quote};
 use crate::platform::Error;
 use crate::platform::local::{
-    CreateOptions, LocalPlatform, SampleOptions, copy_source, find_bao, keep_keys_of, make_source,
+    CreateOptions, LocalPlatform, Protection, SampleOptions, copy_source, find_bao, keep_keys_of,
+    make_source,
 };
 use crate::platform::prelude::*;
 use crate::runbook::Loaded;
@@ -24,8 +25,8 @@ use crate::session::{
 /// Carry out a whole migration on local servers
 ///
 /// The source has sample data, or a copy of yours. At the end every entry is compared, and the sample data is read back
-/// through every member. With your own data, run it without network access to your databases and clouds: the server revokes
-/// expired leases and rotates passwords.
+/// through every member. Servers on your own data reach nothing outside: they run in a sandbox, or else
+/// without the mounts that contact other systems.
 #[derive(Debug, clap::Args)]
 #[allow(clippy::struct_excessive_bools)] // Each is a flag of its own.
 #[command(after_help = "\
@@ -136,6 +137,15 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
 /// Creates the source, then migrates it.
 async fn rehearse(args: Args, runbook: Loaded, bao: &Path, host: &Host) -> Result<Exit> {
     let platform = create_source(&args, &runbook, bao, host).await?;
+    let protection = Protection::load(platform.work_dir());
+    if let Some(protection) =
+        protection.or_exit(Exit::Failed, &["the same command with --discard"])?
+    {
+        host.observe(&Event::Note {
+            level: Level::Info,
+            message: format!("protection: {protection}"),
+        });
+    }
     if args.source_only {
         let dir = quote(&args.work_dir.display().to_string());
         let (is_ready, command) = match &args.snapshot.from_snapshot {

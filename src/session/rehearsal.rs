@@ -13,7 +13,7 @@ use crate::engine::{ActionMeter, ExecutionPlan};
 use crate::event::{Event, Observer};
 use crate::files::write_private;
 use crate::model::{ActionStatus, Meter, SharedMeter};
-use crate::platform::local::{LocalPlatform, SampleData, verify};
+use crate::platform::local::{LocalPlatform, Protection, SampleData, verify};
 use crate::platform::prelude::*;
 use crate::platform::{Error, Result, SecretName};
 
@@ -84,7 +84,7 @@ pub(super) async fn finish_rehearsal(
         platform.kill_all().await?;
         for member in platform.members() {
             let node = platform.work_dir().join("nodes").join(&member);
-            for copy in ["data", "laid-out"] {
+            for copy in ["data", "laid-out", "tmp"] {
                 let _ = std::fs::remove_dir_all(node.join(copy));
             }
         }
@@ -108,9 +108,12 @@ async fn verify_members(
     observer: &Arc<dyn Observer>,
     plan: &ExecutionPlan,
 ) -> Result<Facts> {
+    let protection = Protection::load(platform.work_dir())?;
+    let mut facts =
+        Facts::from_iter(protection.map(|it| ("protection".to_owned(), it.to_string())));
     let new_keys = plan.has(STORE_KEYS);
     if !new_keys && !platform.sample_data_file().is_file() {
-        return Ok(Facts::new());
+        return Ok(facts);
     }
     check_all_run(platform)?;
     let (name, said) = if new_keys {
@@ -135,7 +138,8 @@ async fn verify_members(
         let said = format!("{checked} values, from every member");
         ("sample data read back with the old token", said)
     };
-    Ok(Facts::from([(name.to_owned(), said)]))
+    facts.insert(name.to_owned(), said);
+    Ok(facts)
 }
 
 /// Refuses members that do not run, for example after a reboot.

@@ -7,9 +7,13 @@
 //! Sources: `writeStoredKeys` of OpenBao's seal, `BlobInfo` of go-kms-wrapping, `keyring.go` and
 //! `barrier_aes_gcm.go`.
 
+pub(crate) mod credentials;
+pub(crate) mod offline;
+
 use std::collections::BTreeMap;
 
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
+use ring::rand::{SystemRandom, generate};
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 use thiserror::Error;
@@ -97,6 +101,25 @@ impl Barrier {
         };
         let keys = self.0.iter();
         keys.map(|(term, key)| (*term, fingerprint(key))).collect()
+    }
+
+    /// Encrypts a value for the entry `name` with the newest data key.
+    pub(crate) fn encrypt_entry(
+        &self,
+        name: &str,
+        mut value: Vec<u8>,
+    ) -> Result<Vec<u8>, BarrierError> {
+        let mut encrypt = || {
+            let (term, key) = self.0.last_key_value()?;
+            let key = Zeroizing::new(base64_simd::STANDARD.decode_to_vec(key).ok()?);
+            let key = LessSafeKey::new(UnboundKey::new(&AES_256_GCM, &key).ok()?);
+            let nonce: [u8; NONCE_LEN] = generate(&SystemRandom::new()).ok()?.expose();
+            let unique = Nonce::assume_unique_for_key(nonce);
+            key.seal_in_place_append_tag(unique, Aad::from(name), &mut value)
+                .ok()?;
+            Some([&term.to_be_bytes()[..], &[BOUND], &nonce, &value].concat())
+        };
+        encrypt().ok_or_else(|| BarrierError::UnknownFormat(KEYRING.into()))
     }
 
     /// Decrypts the value of the entry `name`.

@@ -5,6 +5,7 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use super::barrier::KEYRING;
+use super::barrier::offline::EntryEdits;
 use super::data_dir::{DataSource, DataSummary, ReadOptions, read};
 use super::digests::{Digest, DigestList, DigestWriter};
 use super::error::StorageError;
@@ -174,6 +175,22 @@ pub fn rewrite_snapshot(
         converter.add(key, value, Digest::of(value))?;
     }
     converter.finish(data, out, meter)
+}
+
+/// Writes a snapshot with the edited entries of another one.
+pub(crate) fn edit_snapshot(
+    archive: SnapshotReader<File>,
+    edits: &EntryEdits,
+    out: &Path,
+    options: &ConvertOptions<'_>,
+    meter: &dyn Meter,
+) -> Result<Conversion, StorageError> {
+    let mut converter = Converter::new(options)?;
+    archive.for_each(|key, value| {
+        let value = edits.get(key).map_or(Some(value), Option::as_deref);
+        value.map_or(Ok(()), |it| converter.add(key, it, Digest::of(it)))
+    })?;
+    converter.finish(DataSummary::default(), out, meter)
 }
 
 /// Compares files with their manifest while they are read.

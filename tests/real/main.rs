@@ -10,6 +10,7 @@
 mod behaviour;
 mod cleanup;
 mod faults;
+mod isolation;
 #[path = "../journal/common.rs"]
 mod journal;
 mod killed;
@@ -19,6 +20,7 @@ mod namespaces;
 mod operator_migrate;
 mod own_runbook;
 mod pebbledb;
+mod postgres;
 mod rescue;
 mod reseed;
 mod rollback;

@@ -4,6 +4,7 @@ pub(super) mod abandoned_data;
 pub(super) mod cluster;
 pub(super) mod cluster_copy;
 pub(super) mod configuration;
+pub(crate) mod credentials;
 pub(super) mod data_keys;
 pub(super) mod entry_paths;
 pub(super) mod jobs;

@@ -5,7 +5,10 @@ use std::fs::File;
 use super::run_files::SealedCopyFiles;
 use super::trial::raft_tls_of;
 use crate::action::prelude::*;
-use crate::files::hash_file;
+use crate::files::{hash_file, remove_file};
+use crate::platform::local::Protection;
+use crate::storage::barrier::offline::{EntryEdits, StoredCopy};
+use crate::storage::convert::edit_snapshot;
 use crate::storage::{
     self, AUDIT_TABLES, Conversion, ConvertOptions, EntryFilter, PLUGIN_CATALOG, ReadOptions,
     SnapshotReader, SourceState,
@@ -15,7 +18,22 @@ use crate::storage::{
 pub async fn prepare_snapshot(ctx: &Context) -> Result<SealedCopy> {
     let snapshot = ctx.fact::<Snapshot>()?.with_current_path(ctx);
     let raft_tls = raft_tls_of(&ctx.fact::<TrialResult>()?)?;
-    let made = convert_snapshot(ctx, Some(raft_tls), move || snapshot.open()).await?;
+    let edits = find_protecting_edits(ctx, &snapshot).await?;
+    let (edited, meter) = (ctx.file(CLUSTER_SNAPSHOT), ctx.meter.clone());
+    let scratch = ctx.platform.run_dir().to_owned();
+    let open = move || {
+        let original = snapshot.open()?;
+        if edits.is_empty() {
+            return Ok(original);
+        }
+        let options = ConvertOptions::new(ReadOptions::new(SourceState::Sealed), &scratch);
+        edit_snapshot(original, &edits, &edited, &options, meter.as_ref())?;
+        let reader = SnapshotReader::open(&edited)?;
+        // It stays readable while it is open.
+        remove_file(&edited)?;
+        Ok(reader)
+    };
+    let made = convert_snapshot(ctx, Some(raft_tls), open).await?;
     Ok(SealedCopy {
         manifest_digest: None,
         sha256: made.archive.sha256,
@@ -23,6 +41,17 @@ pub async fn prepare_snapshot(ctx: &Context) -> Result<SealedCopy> {
         entries: made.entries - 1,
         grafted: made.grafted,
     })
+}
+
+/// Returns the edits that keep the servers of a rehearsal from other systems.
+async fn find_protecting_edits(ctx: &Context, snapshot: &Snapshot) -> Result<EntryEdits> {
+    let target = ctx.platform.target();
+    if target.platform != "local" {
+        return Ok(EntryEdits::new());
+    }
+    let copy = StoredCopy::Snapshot(snapshot.path.clone());
+    let shares = Keys::find_old(ctx).await?.decode_shares();
+    blocking(move || Protection::prepare_copy(target.context.as_ref(), &copy, &shares)).await
 }
 
 /// Converts a snapshot of the source into the one that is restored, with this Raft TLS keyring.

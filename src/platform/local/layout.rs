@@ -34,6 +34,11 @@ impl NodeFiles {
         &self.directory
     }
 
+    /// The directory of all servers of the platform.
+    pub fn work_dir(&self) -> &Path {
+        self.directory.ancestors().nth(2).unwrap_or(&self.directory)
+    }
+
     pub fn config(&self) -> PathBuf {
         self.directory.join("config.hcl")
     }

@@ -11,9 +11,11 @@ mod own_process;
 mod pebbledb;
 mod platform;
 mod process;
+mod protection;
 mod relay;
 mod release;
 mod sample;
+mod sandbox;
 mod secrets;
 mod servers;
 mod topology;
@@ -25,6 +27,7 @@ pub(super) use config::RaftMember;
 pub(super) use layout::{NodeFiles, SCRATCH};
 pub(super) use machine::{Machine, Service};
 pub use platform::{CreateOptions, LocalPlatform, MemberStatus};
+pub(crate) use protection::Protection;
 pub use sample::{
     Sample, SampleData, SampleOptions, copy_source, keep_keys_of, make_source, verify,
 };

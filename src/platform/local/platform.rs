@@ -13,11 +13,11 @@ use super::layout::{NodeFiles, SCRATCH};
 use super::machine::{Machine, Service};
 use super::own_process::{OwnProcess, find_instance};
 use super::topology::{Member, Topology};
-use super::{binary, config, data_dir, pebbledb, process};
+use super::{Protection, binary, config, data_dir, pebbledb, process};
 use crate::bao::{AuditDevice, HttpNode};
 use crate::files::{self, file_error};
 use crate::journal::Armed;
-use crate::model::{Meter, StorageKind, Target};
+use crate::model::{Finding, Meter, StorageKind, Target};
 use crate::platform::{
     AutomationControl, Backups, Clients, Error, Instance, Jobs, Network, Platform, Result,
     ScratchServer, Servers,
@@ -282,6 +282,11 @@ impl Platform for LocalPlatform {
         // There is no error to return here. The first use of the directory reports it.
         let _ = files::create_private_directory(&self.run_dir);
         &self.run_dir
+    }
+
+    async fn inspect(&self) -> Result<Vec<Finding>> {
+        let pass = |it: Protection| Finding::pass("rehearsal-protection", it.to_string());
+        Ok(Vec::from_iter(Protection::load(&self.work_dir)?.map(pass)))
     }
 
     async fn leftovers(&self) -> Result<Vec<String>> {

@@ -12,8 +12,8 @@ use sysinfo::{Pid, ProcessRefreshKind, ProcessesToUpdate, System, UpdateKind};
 use tokio::process::Command;
 use tokio::time::{Instant, sleep};
 
-use super::json;
 use super::layout::NodeFiles;
+use super::{json, protection};
 use crate::files::{self, file_error};
 use crate::platform::{Error, Result};
 
@@ -50,7 +50,8 @@ pub(super) fn spawn(program: &Path, node: &NodeFiles) -> Result<()> {
     let errors = log.try_clone().map_err(file_error("open", &node.log()))?;
     json::write(&node.process(), &Record::Starting)?;
     let environment = ["PATH", "HOME"].map(|name| (name, std::env::var_os(name)));
-    let mut child = Command::new(program)
+    let mut command = Command::new(program);
+    command
         .args(arguments(node))
         .current_dir(node.directory())
         .env_clear()
@@ -63,9 +64,8 @@ pub(super) fn spawn(program: &Path, node: &NodeFiles) -> Result<()> {
         .stdout(log)
         .stderr(errors)
         // Ctrl-C in the terminal reaches the whole process group, but must not reach the servers.
-        .process_group(0)
-        .spawn()
-        .map_err(file_error("run", program))?;
+        .process_group(0);
+    let mut child = protection::spawn(&mut command, node)?;
     let pid = child.id().unwrap_or_default();
     let running = read_processes(ProcessesToUpdate::Some(&[Pid::from_u32(pid)]))
         .and_then(|system| identify(system.process(Pid::from_u32(pid))?))

@@ -14,9 +14,10 @@ use crate::journal::Armed;
 use crate::model::{Meter, SilentMeter, StorageKind, Unit};
 use crate::platform::local::machine::Machine;
 use crate::platform::local::relay::{Relay, blocking};
-use crate::platform::local::{LocalPlatform, data_dir, pebbledb, volume};
+use crate::platform::local::{LocalPlatform, Protection, data_dir, pebbledb, volume};
 use crate::platform::prelude::*;
 use crate::platform::{Error, Result, SecretName};
+use crate::storage::barrier::offline::StoredCopy;
 use crate::storage::{
     self, AUDIT_TABLES, DataSource, DigestList, ReadOptions, SourceState, StorageError,
 };
@@ -37,16 +38,29 @@ pub async fn copy_source(
     let (path, keys) = (keys, read_keys(keys)?);
     let (from, node) = (data.to_owned(), platform.files(&first)?);
     let storage = platform.topology().source();
+    Protection::establish(platform)?;
     meter.waiting("the copy of the data");
     blocking(meter, move |relay| match storage {
         StorageKind::Pebbledb => pebbledb::copy(&from, &node.store(), relay).map(drop),
         StorageKind::File | StorageKind::Raft => copy(&from, &node.data(), relay),
     })
     .await?;
+    let copied = StoredCopy::Directory(platform.data_dir(&first, meter).await?);
+    let (work_dir, shares) = (platform.work_dir().to_owned(), keys.decode_shares());
+    let prepare = move |_: &Relay| Protection::prepare_copy(&work_dir, &copied, &shares);
+    let mut edits = blocking(meter, prepare).await?;
     // A server accepts only the audit devices of its configuration, and their paths may not exist
     // on this machine.
+    edits.extend(AUDIT_TABLES.map(|table| (table.to_owned(), None)));
+    let (data, mut removed) = (platform.data_dir(&first, meter).await?, Vec::new());
+    for (key, value) in &edits {
+        match value.as_deref().map(storage::data_dir::encode) {
+            Some(file) => files::write_private(&data_dir::entry_file(&data, key)?, &file)?,
+            None => removed.push(key.as_str()),
+        }
+    }
     platform
-        .remove_before_start(&first, &AUDIT_TABLES, meter)
+        .remove_before_start(&first, &removed, meter)
         .await?;
     platform
         .write_secret(SecretName::Unseal, &keys.to_secret(), &armed)
@@ -65,10 +79,13 @@ pub async fn copy_source(
 }
 
 /// Keeps the keys in the JSON file `keys` in the release's unseal Secret.
+///
+/// The servers that open the data of these keys reach nothing outside.
 pub async fn keep_keys_of(platform: &LocalPlatform, keys: &Path) -> Result<()> {
     // No journal: a new release has no Secret to lose.
     let armed = Armed::for_own_server();
     let keys = read_keys(keys)?.to_secret();
+    Protection::establish(platform)?;
     platform
         .write_secret(SecretName::Unseal, &keys, &armed)
         .await

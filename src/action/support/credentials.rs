@@ -1,0 +1,190 @@
+//! Describes the leases and passwords that an outage or a rollback breaks, by mount.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use jiff::Timestamp;
+
+use super::lost_writes::export_new_cluster;
+use super::run_files::SealedCopyFiles;
+use super::source::read_manifest;
+use super::source_cluster::is_source_on_raft;
+use crate::action::prelude::*;
+use crate::files::remove_file;
+use crate::platform::name_some;
+use crate::storage::SourceState;
+use crate::storage::barrier::credentials::{Credentials, StoredLease, is_lease};
+use crate::storage::barrier::offline::{OfflineError, StoredCopy};
+
+/// The copy whose leases are being read. Under this name a cleanup removes it after a crash.
+const LEASES_COPY: &str = CLUSTER_SNAPSHOT;
+
+impl From<OfflineError> for Error {
+    fn from(error: OfflineError) -> Self {
+        Self::refused(error.to_string())
+    }
+}
+
+async fn read_credentials(ctx: &Context, copy: StoredCopy) -> Result<Credentials> {
+    let shares = Keys::find_old(ctx).await?.decode_shares();
+    blocking(move || Credentials::read(&copy, &shares)).await
+}
+
+/// Counts leases by mount, for example `2 in database/`; `None` if there are none.
+fn count_by_mount<'a>(leases: impl Iterator<Item = &'a StoredLease>) -> Option<String> {
+    let mut counts = BTreeMap::<&str, u64>::new();
+    for lease in leases {
+        *counts.entry(&lease.mount).or_default() += 1;
+    }
+    let describe = |(mount, count)| format!("{count} in {mount}");
+    let counts: Vec<String> = counts.into_iter().map(describe).collect();
+    (!counts.is_empty()).then(|| counts.join(", "))
+}
+
+/// Describes the leases that end within an outage of `seconds` that starts now.
+pub(crate) async fn describe_ending_leases(ctx: &Context, seconds: f64) -> Option<String> {
+    let backup = ctx.find::<Backup>().filter(|_| !ctx.adds_members)?;
+    let read = read_current_leases(ctx, backup).await;
+    let _ = remove_file(&ctx.file(LEASES_COPY));
+    let (found, at) = match read {
+        Ok(found) => found,
+        Err(why) => return Some(format!("cannot count the leases that end by then: {why}")),
+    };
+    let is_ending = |it: &&StoredLease| it.ends.duration_since(at).as_secs_f64() <= seconds;
+    let counts = count_by_mount(found.leases.values().filter(is_ending))?;
+    Some(format!(
+        "leases that end by then: {counts}. Clients cannot renew them, and the server revokes their \
+         logins and tokens at the unseal"
+    ))
+}
+
+/// Reads the source's leases, and returns the time at which it had them.
+async fn read_current_leases(ctx: &Context, backup: Backup) -> Result<(Credentials, Timestamp)> {
+    let base = backup.archive;
+    if is_source_on_raft(ctx) {
+        let saved = base.metadata().and_then(|it| it.modified()).ok();
+        let saved = saved.and_then(|it| Timestamp::try_from(it).ok());
+        let found = read_credentials(ctx, StoredCopy::Snapshot(base)).await?;
+        return Ok((found, saved.unwrap_or_else(Timestamp::now)));
+    }
+    // Clients have renewed leases since the backup, which may be hours old.
+    let (source, to) = (ctx.of_source(), ctx.file(LEASES_COPY));
+    let manifest = Arc::new(read_manifest(&source, SourceState::Live).await?);
+    let (mut key, mut has_leases) = (String::new(), false);
+    for index in 0..manifest.len() {
+        has_leases |= manifest.at(index, &mut key).is_some() && is_lease(&key);
+    }
+    if !has_leases {
+        return Ok((Credentials::default(), Timestamp::now()));
+    }
+    let (platform, first, meter) = (&source.platform, source.first()?, ctx.meter.as_ref());
+    if base.is_file() {
+        let updated = platform.update_archive(&first, &base, &manifest, &to, meter);
+        updated.await?;
+    } else {
+        platform.archive_data(&first, &to, meter).await?;
+    }
+    let at = Timestamp::now();
+    Ok((read_credentials(ctx, StoredCopy::Archive(to)).await?, at))
+}
+
+/// Describes the leases and passwords of the new cluster that a rollback breaks, one line each.
+///
+/// `is_readable` is false if the new cluster has just failed to give its entries.
+pub(crate) async fn describe_broken_credentials(ctx: &Context, is_readable: bool) -> Vec<String> {
+    let old = StoredCopy::Snapshot(SealedCopyFiles::of(ctx).snapshot);
+    let unknown = "renewed leases and rotated passwords break; baoctl cannot tell which";
+    let old = match read_credentials(ctx, old).await {
+        Ok(old) => old,
+        Err(why) => return vec![format!("{unknown}: {why}")],
+    };
+    let file = ctx.file(LEASES_COPY);
+    let new = async {
+        ensure!(is_readable, "the new cluster was not compared");
+        export_new_cluster(ctx, &file).await?;
+        read_credentials(ctx, StoredCopy::Snapshot(file.clone())).await
+    }
+    .await;
+    let _ = remove_file(&file);
+    match new {
+        Ok(new) => describe_changes(&old, &new, Timestamp::now()),
+        Err(why) => {
+            let leases = count_by_mount(old.leases.values());
+            let mut lines = vec![format!("{unknown}: {why}")];
+            lines.extend(leases.map(|it| format!("leases at risk: {it}")));
+            let accounts = group_by_mount(old.passwords.keys());
+            lines.extend(accounts.map(|(mount, it)| format!("passwords at risk in {mount}: {it}")));
+            lines
+        }
+    }
+}
+
+/// Returns each mount with some names of its accounts.
+fn group_by_mount<'a>(
+    accounts: impl Iterator<Item = &'a (String, String)>,
+) -> impl Iterator<Item = (&'a String, String)> {
+    let mut names = BTreeMap::<_, Vec<String>>::new();
+    for (mount, name) in accounts {
+        names.entry(mount).or_default().push(name.clone());
+    }
+    names.into_iter().map(|(mount, it)| (mount, name_some(&it)))
+}
+
+fn describe_changes(old: &Credentials, new: &Credentials, now: Timestamp) -> Vec<String> {
+    let mut leases = BTreeMap::<&str, Vec<&StoredLease>>::new();
+    for (key, lease) in new.leases.iter().filter(|(_, it)| it.ends > now) {
+        let fate = match old.leases.get(key).map(|it| it.ends) {
+            None => {
+                "new leases that the source can neither renew nor revoke; such tokens stop working"
+            }
+            Some(ends) if ends <= now => "renewed leases that the source revokes at once",
+            Some(ends) if ends < lease.ends => {
+                "renewed leases that end earlier than clients expect"
+            }
+            Some(_) => continue,
+        };
+        leases.entry(fate).or_default().push(lease);
+    }
+    let mut lines = Vec::new();
+    for (fate, leases) in leases {
+        lines.extend(count_by_mount(leases.into_iter()).map(|it| format!("{fate}: {it}")));
+    }
+    let accounts = new.passwords.keys();
+    let (own, of_roles): (Vec<_>, Vec<_>) = accounts
+        .filter(|it| old.passwords.get(it) != new.passwords.get(it))
+        .partition(|(_, name)| name.starts_with("config"));
+    lines.extend(group_by_mount(of_roles.into_iter()).map(|(mount, names)| {
+        format!(
+            "rotated passwords in {mount} that the source does not have: {names}. Logins fail until \
+             you rotate them again"
+        )
+    }));
+    lines.extend(group_by_mount(own.into_iter()).map(|(mount, names)| {
+        format!(
+            "{mount} loses its own password: {names}. It cannot log in until you set one at the other \
+             system and write it there"
+        )
+    }));
+    lines
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn renewed_lease_whose_old_end_has_passed_is_revoked_at_once() {
+        let at = |second| Timestamp::from_second(second).unwrap();
+        let ending = |second| {
+            let (mount, ends) = ("sales/database/".to_owned(), at(second));
+            Credentials {
+                leases: [("id".to_owned(), StoredLease { mount, ends })].into(),
+                ..Credentials::default()
+            }
+        };
+        let describe = |now| describe_changes(&ending(10), &ending(30), at(now));
+        let revoked = "renewed leases that the source revokes at once: 1 in sales/database/";
+        assert_eq!(describe(20), [revoked]);
+        assert!(describe(40).is_empty(), "it has ended on both");
+    }
+}

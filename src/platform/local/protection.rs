@@ -1,0 +1,115 @@
+//! Keeps servers on a copy of the operator's data from acting on other systems.
+//!
+//! Such a server would revoke expired leases and rotate passwords at the real databases. The work
+//! directory records its protection before it has any data, so every later command applies it too.
+
+use std::fmt;
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+use tokio::process::{Child, Command};
+
+use super::layout::NodeFiles;
+use super::{LocalPlatform, json, sandbox};
+use crate::files::{self, file_error};
+use crate::platform::{Error, Result};
+use crate::storage::barrier::offline::{EntryEdits, OfflineError, StoredCopy};
+use crate::storage::shamir::Secret;
+
+const FILE: &str = "protection.json";
+
+/// The protection of a work directory with the operator's data.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "kebab-case")]
+pub(crate) enum Protection {
+    /// The kernel lets the servers connect only to these ports, their own.
+    Sandbox { ports: Vec<u16> },
+    /// The copy lacks the mounts that contact other systems; `None` until it is made.
+    Unmounted { mounts: Option<Vec<String>> },
+}
+
+impl Protection {
+    /// Records the best protection that this machine has.
+    pub(super) fn establish(platform: &LocalPlatform) -> Result<()> {
+        let (topology, work_dir) = (platform.topology().clone(), platform.work_dir());
+        let servers = topology.members.iter().chain([&topology.scratch]);
+        let ports = servers.flat_map(|it| [it.api_port, it.cluster_port]);
+        let ports: Vec<u16> = ports.collect();
+        let protection = match sandbox::run_restricted(work_dir, &ports, || ()) {
+            Ok(()) => Self::Sandbox { ports },
+            Err(_) => Self::Unmounted { mounts: None },
+        };
+        json::write(&work_dir.join(FILE), &protection)
+    }
+
+    /// Reads the protection of a work directory; `None` if it has no copy of the operator's data.
+    pub fn load(work_dir: &Path) -> Result<Option<Self>> {
+        json::read(&work_dir.join(FILE))
+    }
+
+    /// Returns the edits that a copy needs before a server of the work directory opens it. Blocks.
+    pub fn prepare_copy(
+        work_dir: &Path,
+        copy: &StoredCopy,
+        shares: &[Secret],
+    ) -> Result<EntryEdits> {
+        let Some(Self::Unmounted { .. }) = Self::load(work_dir)? else {
+            return Ok(EntryEdits::new());
+        };
+        let refuse = |error: OfflineError| {
+            Error::Refused(format!(
+                "{error}. No server has opened this data: without a sandbox, baoctl must first \
+                 remove the mounts that contact other systems"
+            ))
+        };
+        let open = copy.open(shares).map_err(refuse)?;
+        let mounts = Some(open.list_outside_mounts());
+        json::write(&work_dir.join(FILE), &Self::Unmounted { mounts })?;
+        open.unmount_outside().map_err(refuse)
+    }
+}
+
+impl fmt::Display for Protection {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self::Unmounted { mounts } = self else {
+            return formatter.write_str(
+                "sandbox (Landlock and seccomp): the servers connect only to each other, and write \
+                 only to their own directories",
+            );
+        };
+        formatter.write_str(
+            "unmounting (no sandbox without Landlock of Linux 6.7): the servers run without the \
+             mounts that contact other systems",
+        )?;
+        match mounts.as_deref() {
+            None => Ok(()),
+            Some([]) => formatter.write_str(": this data has none"),
+            Some(mounts) => write!(formatter, ": {}", mounts.join(", ")),
+        }
+    }
+}
+
+/// Starts a server, in the sandbox if its work directory has that protection.
+pub(super) fn spawn(command: &mut Command, node: &NodeFiles) -> Result<Child> {
+    let failed = file_error("run", Path::new(command.as_std().get_program()));
+    let Some(Protection::Sandbox { ports }) = Protection::load(node.work_dir())? else {
+        return Ok(command.spawn().map_err(failed)?);
+    };
+    // The server unpacks snapshots there.
+    let temporary = node.directory().join("tmp");
+    files::remove_directory(&temporary)?;
+    files::create_private_directory(&temporary)?;
+    command.env("TMPDIR", temporary);
+    let runtime = tokio::runtime::Handle::current();
+    let started = sandbox::run_restricted(node.directory(), &ports, || {
+        let _entered = runtime.enter();
+        command.spawn()
+    });
+    let started = started.map_err(|error| {
+        Error::Refused(format!(
+            "servers on this copy of your data start only in a sandbox, which this machine no longer \
+             has ({error}): repeat `baoctl rehearse` with --discard"
+        ))
+    })?;
+    Ok(started.map_err(failed)?)
+}

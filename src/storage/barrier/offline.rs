@@ -1,0 +1,230 @@
+//! Reads the mounts and entries of a copy with the unseal shares, without a server.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::path::PathBuf;
+
+use flate2::read::GzDecoder;
+use serde_json::Value;
+
+use super::{Barrier, BarrierError, KEYRING, UNSEAL_KEYS};
+use crate::files::file_error;
+use crate::model::SilentMeter;
+use crate::storage::shamir::Secret;
+use crate::storage::{
+    DataSource, ReadOptions, SnapshotReader, SourceState, StorageError, data_dir,
+};
+
+const SEAL: &str = "core/seal-config";
+/// The rows of a namespace's children.
+const CHILDREN: &str = "core/namespaces/";
+/// Types of mounts that contact no other system, also with `ns_` in front.
+const SELF_CONTAINED: [&str; 12] = [
+    "agent_registry",
+    "approle",
+    "cubbyhole",
+    "generic",
+    "identity",
+    "kv",
+    "ssh",
+    "system",
+    "token",
+    "totp",
+    "transit",
+    "userpass",
+];
+
+/// A copy that cannot be read or decrypted.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum OfflineError {
+    #[error(transparent)]
+    Storage(#[from] StorageError),
+    #[error(transparent)]
+    Barrier(#[from] BarrierError),
+}
+
+pub(crate) type Result<T> = std::result::Result<T, OfflineError>;
+/// New values by key; `None` removes the entry.
+pub(crate) type EntryEdits = BTreeMap<String, Option<Vec<u8>>>;
+
+/// A copy of a server's entries on this machine.
+#[derive(Debug, Clone)]
+pub(crate) enum StoredCopy {
+    Directory(PathBuf),
+    Archive(PathBuf),
+    Snapshot(PathBuf),
+}
+
+impl StoredCopy {
+    /// Calls `each` with every key and encrypted value, until it fails.
+    pub fn for_each(&self, mut each: impl FnMut(&str, &[u8]) -> Result<()>) -> Result<()> {
+        let source = match self {
+            Self::Snapshot(path) => {
+                let mut reader = SnapshotReader::open(path)?;
+                while let Some((key, value)) = reader.next_entry()? {
+                    each(key, value)?;
+                }
+                return Ok(());
+            }
+            Self::Directory(path) => DataSource::Directory(path),
+            Self::Archive(path) => {
+                let file = File::open(path).map_err(file_error("open", path));
+                DataSource::Tar(Box::new(file.map_err(StorageError::from)?))
+            }
+        };
+        let (options, mut outcome) = (ReadOptions::new(SourceState::Live), Ok(()));
+        data_dir::read(source, &options, false, &SilentMeter, &mut |entry| {
+            if let (Ok(()), Ok((value, _))) = (&outcome, entry.value) {
+                outcome = each(entry.key, value);
+            }
+            Ok(())
+        })?;
+        outcome
+    }
+
+    /// Decrypts the data keys and the mount tables of all namespaces.
+    pub fn open(&self, shares: &[Secret]) -> Result<OpenCopy> {
+        let mut core = BTreeMap::new();
+        self.for_each(|key, value| {
+            if split_namespace(key).1.starts_with("core/") {
+                core.insert(key.to_owned(), value.to_vec());
+            }
+            Ok(())
+        })?;
+        let keyring = core.get(KEYRING).ok_or(StorageError::NoKeyring)?;
+        let entry = |key: &str| core.get(key).map(Vec::as_slice).unwrap_or_default();
+        let threshold = decode(SEAL, entry(SEAL))?["secret_threshold"].take();
+        let threshold = serde_json::from_value(threshold).map_err(|_| unknown_format(SEAL))?;
+        let barrier = Barrier::open(shares, threshold, entry(UNSEAL_KEYS), keyring)?;
+        let (mut tables, mut namespaces) = (BTreeMap::new(), BTreeMap::new());
+        for (key, value) in &core {
+            let read = || decode(key, &barrier.decrypt_entry(key, value)?);
+            if let Some(uuid) = split_namespace(key).1.strip_prefix(CHILDREN) {
+                let path = text(&read()?, "path").to_owned();
+                namespaces.insert(format!("namespaces/{uuid}/"), path);
+            } else if let "mounts" | "auth" = table_name(key) {
+                tables.insert(key.clone(), read()?);
+            }
+        }
+        let mut mounts = Vec::new();
+        for (key, table) in &tables {
+            let rows = match table.get("entries") {
+                Some(rows) => rows.as_array().map(Vec::as_slice).unwrap_or_default(),
+                None => std::slice::from_ref(table),
+            };
+            mounts.extend(rows.iter().map(|it| StoredMount::new(key, it, &namespaces)));
+        }
+        Ok(OpenCopy {
+            barrier,
+            mounts,
+            tables,
+            core_keys: core.into_keys().collect(),
+        })
+    }
+}
+
+/// A secrets engine or an auth method.
+pub(crate) struct StoredMount {
+    /// Its path with its namespace's, for example `sales/auth/oidc/`.
+    pub path: String,
+    /// The prefix of its entries.
+    pub entries: String,
+    /// The prefix of its leases.
+    pub leases: String,
+    /// True if it may contact other systems.
+    pub reaches_outside: bool,
+}
+
+impl StoredMount {
+    fn new(table: &str, row: &Value, namespaces: &BTreeMap<String, String>) -> Self {
+        let prefix = split_namespace(table).0;
+        let namespace = namespaces.get(prefix).map_or(prefix, String::as_str);
+        let (directory, path) = match table_name(table) {
+            "auth" => ("auth", format!("auth/{}", text(row, "path"))),
+            _ => ("logical", text(row, "path").to_owned()),
+        };
+        Self {
+            entries: format!("{prefix}{directory}/{}/", text(row, "uuid")),
+            leases: format!("{prefix}sys/expire/id/{path}"),
+            path: format!("{namespace}{path}"),
+            reaches_outside: !is_self_contained(row),
+        }
+    }
+}
+
+/// The data keys and mounts of a copy.
+pub(crate) struct OpenCopy {
+    pub barrier: Barrier,
+    pub mounts: Vec<StoredMount>,
+    /// By key: whole tables as file storage has them, or single rows as Raft does.
+    tables: BTreeMap<String, Value>,
+    core_keys: Vec<String>,
+}
+
+impl OpenCopy {
+    /// Returns the sorted paths of the mounts that may contact other systems.
+    pub fn list_outside_mounts(&self) -> Vec<String> {
+        let found = self.mounts.iter().filter(|it| it.reaches_outside);
+        let mut paths: Vec<String> = found.map(|it| it.path.clone()).collect();
+        paths.sort();
+        paths
+    }
+
+    /// Returns the edits after which a server on this copy contacts no other system.
+    ///
+    /// They remove such mounts from the tables, the audit devices, and the address of the old leader.
+    /// The mounts' entries and leases stay: without its engine a lease cannot be revoked.
+    pub fn unmount_outside(&self) -> Result<EntryEdits> {
+        let keys = self.core_keys.iter();
+        let removed = keys.filter(|key| matches!(table_name(key), "audit" | "lock" | "leader"));
+        let mut edits: EntryEdits = removed.map(|key| (key.clone(), None)).collect();
+        for (key, before) in &self.tables {
+            let mut table = before.clone();
+            match table.get_mut("entries") {
+                Some(Value::Array(rows)) => rows.retain(is_self_contained),
+                None if !is_self_contained(before) => drop(edits.insert(key.clone(), None)),
+                _ => {}
+            }
+            if table != *before {
+                let plain = table.to_string().into_bytes();
+                edits.insert(key.clone(), Some(self.barrier.encrypt_entry(key, plain)?));
+            }
+        }
+        Ok(edits)
+    }
+}
+
+/// Splits a key into the prefix of its namespace, which is empty for the root, and the rest.
+pub(crate) fn split_namespace(key: &str) -> (&str, &str) {
+    let end = key.match_indices('/').nth(1);
+    let end = end.filter(|_| key.starts_with("namespaces/"));
+    key.split_at(end.map_or(0, |(slash, _)| slash + 1))
+}
+
+/// Returns the table of a key below `core/`, for example `auth` for `core/local-auth/UUID`.
+fn table_name(key: &str) -> &str {
+    let name = split_namespace(key).1.split('/').nth(1).unwrap_or_default();
+    name.trim_start_matches("local-")
+}
+
+fn is_self_contained(row: &Value) -> bool {
+    SELF_CONTAINED.contains(&text(row, "type").trim_start_matches("ns_"))
+}
+
+fn text<'row>(row: &'row Value, field: &str) -> &'row str {
+    row[field].as_str().unwrap_or_default()
+}
+
+/// Decodes a JSON object, which may be compressed with gzip behind a `G`.
+fn decode(key: &str, plain: &[u8]) -> Result<Value> {
+    let fields = match plain.strip_prefix(b"G") {
+        Some(packed) => serde_json::from_reader(GzDecoder::new(packed)),
+        None => serde_json::from_slice(plain),
+    };
+    fields.map(Value::Object).map_err(|_| unknown_format(key))
+}
+
+/// Replaces the error of a parser, which could quote a secret.
+pub(super) fn unknown_format(key: &str) -> OfflineError {
+    BarrierError::UnknownFormat(key.to_owned()).into()
+}
