@@ -1,11 +1,14 @@
 //! Backups of the source's volume by Velero, a CSI driver or a `CronJob`.
 
+mod velero;
+
 use std::path::Path;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use k8s_openapi::api::storage::v1::StorageClass;
+use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
 use kube::api::{Api, ApiResource, DynamicObject, PostParams};
 use serde_json::{Value, json};
@@ -19,38 +22,20 @@ use crate::journal::Armed;
 use crate::model::Meter;
 use crate::platform::{BackupSystem, Backups, JobState, Jobs, Result, Servers};
 
-const VELERO_GROUP: &str = "velero.io";
 const SNAPSHOT_GROUP: &str = "snapshot.storage.k8s.io";
+/// Time in which the controller may repeat a snapshot that it could not take.
+const RETRY_LIMIT: SignedDuration = SignedDuration::from_mins(5);
 
-/// Judges a Velero backup. One without volumes has no data of the server.
-fn velero_state(status: &Value, volumes: usize) -> JobState {
-    let phase = status["phase"].as_str().unwrap_or("New");
-    let count = |name: &str| status[name].as_u64().unwrap_or_default();
-    let snapshots = |what: &str| {
-        count(&format!("volumeSnapshots{what}")) + count(&format!("csiVolumeSnapshots{what}"))
-    };
-    match phase {
-        "Completed" if volumes as u64 + snapshots("Completed") == 0 => {
-            JobState::Failed("it has no volume, so no data of the server".to_owned())
-        }
-        "Completed" if snapshots("Completed") < snapshots("Attempted") => {
-            JobState::Failed("a snapshot of a volume failed".to_owned())
-        }
-        "Completed" => JobState::Complete,
-        "Failed" | "PartiallyFailed" | "FailedValidation" | "Deleting" => {
-            JobState::Failed(format!("{phase}, with {} errors", count("errors")))
-        }
-        phase => JobState::Running(phase.to_owned()),
-    }
-}
-
-fn snapshot_state(status: &Value) -> JobState {
+/// Judges a `VolumeSnapshot` of this age. Its controller retries after an error, and then clears it.
+fn snapshot_state(status: &Value, age: SignedDuration) -> JobState {
     if status["readyToUse"] == true {
         JobState::Complete
-    } else if status["error"].is_object() {
-        JobState::Failed("the driver reports an error".to_owned())
-    } else {
+    } else if !status["error"].is_object() {
         JobState::Running("not ready to use".to_owned())
+    } else if age < RETRY_LIMIT || status["creationTime"].is_string() {
+        JobState::Running("retrying after an error of the driver".to_owned())
+    } else {
+        JobState::Failed("the driver keeps reporting an error".to_owned())
     }
 }
 
@@ -99,7 +84,7 @@ impl KubernetesPlatform {
         system: &BackupSystem,
     ) -> Result<Option<(Api<DynamicObject>, ApiResource)>> {
         let (group, kind, namespace) = match system {
-            BackupSystem::Velero(namespace) => (VELERO_GROUP, "Backup", namespace),
+            BackupSystem::Velero(namespace) => (velero::GROUP, "Backup", namespace),
             BackupSystem::VolumeSnapshots(_) => {
                 (SNAPSHOT_GROUP, "VolumeSnapshot", &self.options.namespace)
             }
@@ -132,23 +117,15 @@ impl KubernetesPlatform {
     }
 
     async fn state_of(&self, system: &BackupSystem, backup: &DynamicObject) -> Result<JobState> {
-        let status = &backup.data["status"];
-        if !matches!(system, BackupSystem::Velero(_)) {
-            return Ok(snapshot_state(status));
+        if matches!(system, BackupSystem::Velero(_)) {
+            return self.velero_state(backup).await;
         }
-        let listed = self
-            .cluster
-            .list_everywhere(VELERO_GROUP, "PodVolumeBackup")
-            .await;
-        // Without the right to see them, the backup may have volumes.
-        let volumes = unless_forbidden(listed)?.map_or(1, |all| {
-            let is_of_run = |it: &&DynamicObject| {
-                it.labels().get("velero.io/backup-name") == backup.metadata.name.as_ref()
-                    && it.data["status"]["phase"] == "Completed"
-            };
-            all.iter().flatten().filter(is_of_run).count()
-        });
-        Ok(velero_state(status, volumes))
+        let now = Timestamp::now();
+        let created = backup.creation_timestamp().map_or(now, |it| it.0);
+        Ok(snapshot_state(
+            &backup.data["status"],
+            now.duration_since(created),
+        ))
     }
 }
 
@@ -156,12 +133,7 @@ impl KubernetesPlatform {
 impl Backups for KubernetesPlatform {
     async fn backup_systems(&self) -> Result<Vec<BackupSystem>> {
         let mut found = Vec::new();
-        let locations = self
-            .cluster
-            .list_optional(VELERO_GROUP, "BackupStorageLocation")
-            .await?;
-        let is_usable = |it: &&DynamicObject| it.data["status"]["phase"] == "Available";
-        if let Some(location) = locations.iter().find(is_usable) {
+        if let Some(location) = self.velero_locations().await?.first() {
             let namespace = location.namespace().unwrap_or_default();
             found.push(BackupSystem::Velero(namespace));
         }
@@ -215,9 +187,8 @@ impl Backups for KubernetesPlatform {
             let source = json!({"persistentVolumeClaimName": self.source_pvc()});
             json!({"volumeSnapshotClassName": class, "source": source})
         } else {
-            // The unseal keys must not be beside the data that they open.
-            let kinds = ["pods", "persistentvolumeclaims", "persistentvolumes"];
-            json!({"includedNamespaces": [self.options.namespace], "includedResources": kinds})
+            self.velero_spec(api.namespace().unwrap_or_default())
+                .await?
         };
         let mut object = DynamicObject::new(&name, &resource);
         object.metadata.labels = Some(labels(&self.options.release));
@@ -257,37 +228,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn backup_without_volumes_or_with_errors_is_none() {
-        let of = |status: Value, volumes| velero_state(&status, volumes);
-        let complete = json!({"phase": "Completed", "csiVolumeSnapshotsAttempted": 1, "csiVolumeSnapshotsCompleted": 1});
-        assert_eq!(of(complete, 0), JobState::Complete);
-        assert_eq!(of(json!({"phase": "Completed"}), 1), JobState::Complete);
+    fn snapshot_outlasts_a_passing_error_and_counts_once_it_is_ready() {
+        let after = |minutes, status| snapshot_state(&status, SignedDuration::from_mins(minutes));
+        assert_eq!(after(1, json!({"readyToUse": true})), JobState::Complete);
+        for running in [
+            after(9, json!({"readyToUse": false})),
+            after(1, json!({"error": {}})),
+            after(
+                9,
+                json!({"error": {}, "creationTime": "2026-01-01T10:00:00Z"}),
+            ),
+        ] {
+            assert!(matches!(running, JobState::Running(_)), "{running:?}");
+        }
         assert!(matches!(
-            of(json!({"phase": "Completed"}), 0),
-            JobState::Failed(_)
-        ));
-        let partly = json!({"phase": "Completed", "volumeSnapshotsAttempted": 2, "volumeSnapshotsCompleted": 1});
-        assert!(matches!(of(partly, 0), JobState::Failed(_)));
-        let failed = json!({"phase": "PartiallyFailed", "errors": 2});
-        assert_eq!(
-            of(failed, 1),
-            JobState::Failed("PartiallyFailed, with 2 errors".to_owned())
-        );
-        assert!(matches!(of(json!({}), 0), JobState::Running(_)));
-    }
-
-    #[test]
-    fn snapshot_counts_once_it_is_ready_to_use() {
-        assert_eq!(
-            snapshot_state(&json!({"readyToUse": true})),
-            JobState::Complete
-        );
-        assert!(matches!(
-            snapshot_state(&json!({"readyToUse": false})),
-            JobState::Running(_)
-        ));
-        assert!(matches!(
-            snapshot_state(&json!({"error": {}})),
+            after(9, json!({"error": {}})),
             JobState::Failed(_)
         ));
     }
