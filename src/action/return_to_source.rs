@@ -34,8 +34,16 @@ impl Action for ReturnToSource {
             return Ok(Observation::NotApplicable(why.to_owned()));
         }
         let is_returned = !all.iter().any(|it| it.suspended == Some(SuspendedBy::Run));
-        let summary = format!("active: {}", join_names(&all));
-        Ok(Observation::done_if(is_returned, summary))
+        let (active, left): (Vec<_>, Vec<_>) = all.iter().partition(|it| it.suspended.is_none());
+        let groups = [
+            ("active", active),
+            ("suspended by others, so not resumed", left),
+        ];
+        let groups = groups.into_iter().filter(|(_, all)| !all.is_empty());
+        let summary: Vec<String> = groups
+            .map(|(state, all)| format!("{state}: {}", join_names(all)))
+            .collect();
+        Ok(Observation::done_if(is_returned, summary.join("; ")))
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {

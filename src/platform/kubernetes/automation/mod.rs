@@ -2,6 +2,7 @@
 
 pub(super) mod backup_jobs;
 mod jobs;
+mod marks;
 pub(super) mod owners;
 mod source;
 mod suspend;

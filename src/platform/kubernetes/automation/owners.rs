@@ -129,19 +129,42 @@ pub(super) fn find_resource<'a>(
     })
 }
 
-/// True if an `ApplicationSet` leaves the sync policy of its Applications as it is.
-fn keeps_sync_policy(set: &Value) -> bool {
+/// True if an `ApplicationSet` leaves the sync policy of this Application as it is.
+///
+/// Its `applicationsSync` proves nothing: the controller's `--policy` overrules it.
+fn keeps_sync_policy(set: &Value, application: &str) -> bool {
     let ignored = set["spec"]["ignoreApplicationDifferences"].as_array();
-    let mut paths = ignored.into_iter().flatten().flat_map(|it| {
-        let lists = [&it["jsonPointers"], &it["jqPathExpressions"]];
-        lists.into_iter().filter_map(Value::as_array).flatten()
-    });
-    let policy = &set["spec"]["syncPolicy"]["applicationsSync"];
-    matches!(policy.as_str(), Some("create-only" | "create-delete"))
-        || paths.any(|it| {
-            let path = it.as_str().unwrap_or_default().replace('.', "/");
-            matches!(&*path, "/spec/syncPolicy" | "/spec/syncPolicy/automated")
-        })
+    let applies =
+        |it: &&Value| ["", application].contains(&it["name"].as_str().unwrap_or_default());
+    let mut paths = ignored
+        .into_iter()
+        .flatten()
+        .filter(applies)
+        .flat_map(|it| {
+            let lists = [&it["jsonPointers"], &it["jqPathExpressions"]];
+            lists.into_iter().filter_map(Value::as_array).flatten()
+        });
+    paths.any(|it| {
+        let path = it.as_str().unwrap_or_default().replace('.', "/");
+        matches!(&*path, "/spec/syncPolicy" | "/spec/syncPolicy/automated")
+    })
+}
+
+/// Describes a `ResourceSet` of the Flux Operator that would end the object's suspension.
+///
+/// No annotation exempts an object from it, but it restores only the fields that it applies.
+pub(super) fn find_resource_set(metadata: &ObjectMeta) -> Option<String> {
+    let labels = metadata.labels.as_ref()?;
+    let label = |field: &str| labels.get(&format!("resourceset.fluxcd.controlplane.io/{field}"));
+    let (namespace, name) = (label("namespace")?, label("name")?);
+    let managers = metadata.managed_fields.iter().flatten();
+    let applied = managers.filter(|it| it.operation.as_deref() == Some("Apply"));
+    let mut fields = applied.filter_map(|it| it.fields_v1.as_ref());
+    fields.find(|it| it.0["f:spec"]["f:suspend"].is_object())?;
+    Some(format!(
+        "ResourceSet {namespace}/{name} would resume it. Remove `suspend: false` from its template, in \
+         Git if it comes from there, and wait until that is applied"
+    ))
 }
 
 impl KubernetesPlatform {
@@ -230,7 +253,7 @@ impl KubernetesPlatform {
         let Some(set) = self.find_object(&id).await? else {
             return Ok(None);
         };
-        if keeps_sync_policy(&set.data) {
+        if keeps_sync_policy(&set.data, &application.name_any()) {
             return Ok(None);
         }
         let mut ignored = set.data["spec"]["ignoreApplicationDifferences"].clone();
@@ -410,16 +433,22 @@ mod tests {
     fn application_set_that_ignores_the_sync_policy_is_no_obstacle() {
         let set = |spec: Value| json!({"spec": spec});
         let ignoring = |it: Value| set(json!({"ignoreApplicationDifferences": [it]}));
-        assert!(!keeps_sync_policy(&set(json!({}))));
-        assert!(!keeps_sync_policy(&ignoring(
-            json!({"jsonPointers": ["/spec/source"]})
-        )));
+        let named =
+            |name: &str| ignoring(json!({"name": name, "jsonPointers": ["/spec/syncPolicy"]}));
+        for it in [
+            set(json!({})),
+            set(json!({"syncPolicy": {"applicationsSync": "create-only"}})),
+            ignoring(json!({"jsonPointers": ["/spec/source"]})),
+            named("shop"),
+        ] {
+            assert!(!keeps_sync_policy(&it, "bao"), "{it}");
+        }
         for it in [
             ignoring(json!({"jsonPointers": ["/spec/syncPolicy"]})),
             ignoring(json!({"jqPathExpressions": [".spec.syncPolicy.automated"]})),
-            set(json!({"syncPolicy": {"applicationsSync": "create-only"}})),
+            named("bao"),
         ] {
-            assert!(keeps_sync_policy(&it), "{it}");
+            assert!(keeps_sync_policy(&it, "bao"), "{it}");
         }
     }
 }

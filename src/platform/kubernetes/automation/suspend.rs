@@ -10,7 +10,7 @@ use k8s_openapi::api::core::v1::Secret;
 use kube::api::{Api, ApiResource, DynamicObject, GroupVersionKind, ListParams};
 use serde_json::{Value, json};
 
-use super::owners::{APPLICATION, ObjectId, Owner, RECONCILERS, patch_command};
+use super::owners::{APPLICATION, ObjectId, RECONCILERS, find_resource_set, patch_command};
 use crate::journal::Armed;
 use crate::model::Meter;
 use crate::platform::kubernetes::KubernetesPlatform;
@@ -21,9 +21,9 @@ use crate::platform::{
 };
 
 /// The annotation on what a run suspended; its value is the release.
-const SUSPENDED: &str = "baoctl/suspended";
+pub(super) const SUSPENDED: &str = "baoctl/suspended";
 /// The annotation with the merge patch that resumes it.
-const RESUME: &str = "baoctl/resume";
+pub(super) const RESUME: &str = "baoctl/resume";
 /// The annotation that keeps a Kustomization from changing the object.
 pub(super) const EXEMPT: &str = "kustomize.toolkit.fluxcd.io/reconcile";
 const BATCH: &str = "batch";
@@ -112,7 +112,7 @@ fn describe_automation(
             id.kind == "Job" && object.data["status"][it].as_u64().unwrap_or_default() > 0
         }) || object.data["status"]["operationState"]["phase"] == "Running",
         reconciles: id.group != BATCH,
-        obstacle,
+        obstacle: obstacle.or_else(|| find_resource_set(&object.metadata)),
         patch,
         command,
     }
@@ -162,9 +162,16 @@ impl AutomationControl for KubernetesPlatform {
                 objects.push((id, object.metadata.clone()));
             }
         }
-        let owners = self.find_owners(objects).await?;
-        let describe = |it: Owner| describe_automation(target, &it.id, &it.object, it.obstacle);
-        Ok(owners.into_iter().map(describe).chain(found).collect())
+        let mut owners = Vec::new();
+        for mut owner in self.find_owners(objects).await? {
+            let removal = self.load_marks(&mut owner).await?;
+            let mut it = describe_automation(target, &owner.id, &owner.object, owner.obstacle);
+            if let (Some(removal), Some(SuspendedBy::Run)) = (removal, it.suspended) {
+                it.command = format!("{} && {removal}", it.command);
+            }
+            owners.push(it);
+        }
+        Ok(owners.into_iter().chain(found).collect())
     }
 
     async fn find_maker(&self) -> Result<Option<ReleaseMaker>> {
@@ -196,12 +203,20 @@ impl AutomationControl for KubernetesPlatform {
         };
         let doing = format!("{doing} {automation}");
         let (name, patch) = (&automation.name, &automation.patch);
+        let (has_marks, resumes) = (
+            automation.kind == APPLICATION,
+            automation.suspended.is_some(),
+        );
+        if has_marks && !resumes {
+            self.save_marks(automation, armed).await?;
+        }
         match ignore_missing(merge_patch(&api, name, patch, doing, armed).await) {
             Err(Error::Cluster {
                 status: Some(403), ..
             }) => Err(Error::Refused(format!(
                 "no permission to change {automation}: grant it (see docs/rbac.yaml), or have an administrator run `{command}`; then resume"
             ))),
+            Ok(_) if has_marks && resumes => self.remove_marks(automation, armed).await,
             patched => patched.map(drop),
         }
     }
@@ -307,6 +322,24 @@ mod tests {
         assert_eq!(of(&by_hand).suspended, Some(SuspendedBy::Others));
         let terminating = of(&job("bao", json!({"terminating": 1})));
         assert!(terminating.acts() && !of(&by_hand).busy);
+    }
+
+    #[test]
+    fn resource_set_is_an_obstacle_only_if_it_applies_suspend() {
+        let obstacle = |field: &str| {
+            let release = object(json!({"metadata": {
+                "labels": {"resourceset.fluxcd.controlplane.io/name": "apps",
+                    "resourceset.fluxcd.controlplane.io/namespace": "flux"},
+                "managedFields": [{"manager": "flux-operator", "operation": "Apply",
+                    "fieldsV1": {"f:spec": {field: {}}}}]}, "spec": {"suspend": false}}));
+            describe("helm.toolkit.fluxcd.io", "HelmRelease", &release).obstacle
+        };
+        assert_eq!(obstacle("f:values"), None);
+        assert!(
+            obstacle("f:suspend")
+                .unwrap()
+                .contains("ResourceSet flux/apps")
+        );
     }
 
     #[test]
