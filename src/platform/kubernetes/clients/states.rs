@@ -43,13 +43,21 @@ pub(super) fn synced_client(kind: &str, object: &DynamicObject) -> Client {
     }
 }
 
-/// True if the controller repeats the sync.
+/// True if a forced sync only does what the controller may do at any time.
 ///
-/// Otherwise a forced one would replace a value that was meant to stay, such as a generated password.
+/// Otherwise it would replace a value that was meant to stay: it runs each generator again, and
+/// ignores sync windows.
 fn syncs_again(spec: &Value) -> bool {
     let interval = spec["refreshInterval"].as_str().unwrap_or("1h");
     let policy = spec["refreshPolicy"].as_str().unwrap_or("Periodic");
-    let is_fixed = spec["target"]["immutable"] == true;
+    let lists = [&spec["data"], &spec["dataFrom"]].into_iter();
+    let sources = lists.filter_map(Value::as_array).flatten();
+    let mut sources = sources
+        .map(|it| &it["sourceRef"])
+        .chain([&spec["selector"]]);
+    let is_fixed = spec["target"]["immutable"] == true
+        || spec["syncWindows"].is_object()
+        || sources.any(|it| it["generatorRef"].is_object());
     interval.contains(|it| matches!(it, '1'..='9')) && policy == "Periodic" && !is_fixed
 }
 
@@ -325,6 +333,21 @@ mod tests {
             json!({"refreshInterval": "0s"}),
             json!({"refreshInterval": "1h", "refreshPolicy": "CreatedOnce"}),
             json!({"refreshInterval": "1h", "target": {"immutable": true}}),
+        ] {
+            assert!(!syncs_again(&spec), "{spec}");
+        }
+    }
+
+    #[test]
+    fn generated_value_is_not_synced_again() {
+        let generator = json!({"generatorRef": {"kind": "Password", "name": "db"}});
+        let stored = json!({"sourceRef": {"storeRef": {"name": "openbao"}}});
+        assert!(syncs_again(&json!({"dataFrom": [stored]})));
+        for spec in [
+            json!({"refreshInterval": "8760h", "dataFrom": [stored, {"sourceRef": generator}]}),
+            json!({"data": [{"sourceRef": generator}]}),
+            json!({"selector": generator}),
+            json!({"syncWindows": {"kind": "allow"}}),
         ] {
             assert!(!syncs_again(&spec), "{spec}");
         }
