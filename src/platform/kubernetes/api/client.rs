@@ -11,6 +11,7 @@ use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Api, Client, Config, Resource};
 use secrecy::ExposeSecret;
 
+use super::proxy::set_proxy;
 use crate::bao::install_crypto;
 use crate::journal::Armed;
 use crate::model::kubectl;
@@ -46,8 +47,8 @@ impl fmt::Debug for Cluster {
 impl Cluster {
     /// Connects by a kubeconfig and one of its contexts.
     ///
-    /// The defaults are the kubeconfig of `kubectl` and its current context. It uses a proxy only
-    /// if the kubeconfig's cluster names one, never because of the environment.
+    /// The defaults are the kubeconfig of `kubectl` and its current context. The proxy is that of the
+    /// kubeconfig's cluster, or else `HTTPS_PROXY` with the exceptions in `NO_PROXY`.
     pub async fn connect(
         kubeconfig: Option<&Path>,
         context: Option<&str>,
@@ -78,7 +79,7 @@ impl Cluster {
         };
         let settings = named.context.clone().unwrap_or_default();
         let expires = settings.user.and_then(|user| token_expiry(&file, &user));
-        let has_proxy = has_proxy(&file, &settings.cluster);
+        let proxy = find_proxy(&file, &settings.cluster);
         let options = KubeConfigOptions {
             context: Some(context.clone()),
             ..KubeConfigOptions::default()
@@ -93,9 +94,7 @@ impl Cluster {
             })?;
         config.default_retry = false;
         config.connect_timeout = Some(CONNECT);
-        if !has_proxy {
-            config.proxy_url = None;
-        }
+        set_proxy(&mut config, proxy, |name| std::env::var(name).ok())?;
         let client = Client::try_from(config)
             .map_err(|error| api_error(&format!("connecting to context {context:?}"), &error))?;
         Ok(Self {
@@ -178,12 +177,12 @@ fn token_expiry(file: &Kubeconfig, user: &str) -> Option<Timestamp> {
     Timestamp::from_second(claims["exp"].as_i64()?).ok()
 }
 
-/// True if the kubeconfig names a proxy for a cluster.
-fn has_proxy(file: &Kubeconfig, cluster: &str) -> bool {
+/// Returns the proxy that the kubeconfig names for a cluster.
+fn find_proxy(file: &Kubeconfig, cluster: &str) -> Option<String> {
     let named = file.clusters.iter().filter(|it| it.name == cluster);
     named
-        .filter_map(|it| it.cluster.as_ref()?.proxy_url.as_deref())
-        .any(|url| !url.is_empty())
+        .filter_map(|it| it.cluster.as_ref()?.proxy_url.clone())
+        .find(|url| !url.is_empty())
 }
 
 /// Makes one call to the API within 20 s. `doing` names it in errors: `reading Pod openbao-0`.
