@@ -87,7 +87,17 @@ pub fn open_policies(checkout: &Checkout, release: &Release, found: &Values<'_>)
         ports[0], ports[1]
     );
     let mut part = Part::new(title, Vec::new());
-    let members = members_of(checkout, release, ports);
+    let account = &found.server()["serviceAccount"];
+    let unnamed = if account["create"] == false {
+        "default"
+    } else {
+        &found.fullname
+    };
+    let account = account["name"].as_str().filter(|it| !it.is_empty());
+    let members = Members {
+        service_account: Some(account.unwrap_or(unnamed).to_owned()),
+        ..members_of(checkout, release, ports)
+    };
     let is_near = |it: &&Document| match it.kind() {
         CLUSTERWIDE => true,
         CILIUM | PLAIN => found.is_near(it, release),
@@ -189,6 +199,7 @@ pub fn members_of(checkout: &Checkout, release: &Release, [api, raft]: [u16; 2])
         ]),
         namespace: release.namespace.clone(),
         namespace_labels,
+        service_account: None,
         ports: [("http", api), ("https", api), ("https-internal", raft)]
             .map(|(name, port)| (name.to_owned(), port))
             .into(),

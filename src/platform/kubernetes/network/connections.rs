@@ -235,6 +235,8 @@ fn test_pod(
     }
     let spec = pod.spec.get_or_insert_default();
     spec.node_name = node.cloned();
+    // Policies may select by it. Its token is not mounted.
+    spec.service_account_name.clone_from(&test.service_account);
     spec.active_deadline_seconds = Some(LIFETIME_SECONDS);
     let resources = set.spec.as_ref().and_then(|it| limits_of(&it.template));
     let settings = [("BAO_CLIENT_TIMEOUT", "2s"), ("BAO_MAX_RETRIES", "0")];
@@ -301,6 +303,7 @@ mod tests {
         .unwrap();
         let test = Members {
             labels: [("app".to_owned(), "bao".to_owned())].into(),
+            service_account: Some("bao".to_owned()),
             ..Members::default()
         };
         let node = "n1".to_owned();
@@ -308,6 +311,8 @@ mod tests {
         assert_eq!(pod.metadata.labels.unwrap()["app"], "bao");
         let spec = pod.spec.unwrap();
         assert_eq!(spec.node_name, Some(node));
+        assert_eq!(spec.service_account_name, test.service_account);
+        assert_eq!(spec.automount_service_account_token, Some(false));
         // The server itself may run beside it.
         let resources = spec.containers[0].resources.clone().unwrap();
         assert_eq!(resources.requests.unwrap()["memory"].0, "32Mi");

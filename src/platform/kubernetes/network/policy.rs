@@ -14,6 +14,8 @@ pub const CLUSTERWIDE: &str = "CiliumClusterwideNetworkPolicy";
 pub const CILIUM_GROUP: &str = "cilium.io";
 /// The label with the name of a pod's namespace, as Cilium sees it.
 const NAMESPACE: &str = "io.kubernetes.pod.namespace";
+/// The label with the name of a pod's service account, as Cilium sees it.
+const SERVICE_ACCOUNT: &str = "io.cilium.k8s.policy.serviceaccount";
 /// The beginning of Cilium's labels of a pod's namespace.
 const OF_NAMESPACE: &str = "io.cilium.k8s.namespace.labels.";
 
@@ -64,6 +66,8 @@ pub struct Members {
     pub labels: BTreeMap<String, String>,
     /// Their namespace.
     pub namespace: String,
+    /// Their service account, if it is known.
+    pub service_account: Option<String>,
     /// The labels of the namespace.
     pub namespace_labels: BTreeMap<String, String>,
     /// The numbers of named ports.
@@ -178,6 +182,7 @@ impl Members {
             match name.strip_prefix(OF_NAMESPACE) {
                 Some(name) => self.namespace_labels.get(name),
                 None if name == NAMESPACE => Some(&self.namespace),
+                None if name == SERVICE_ACCOUNT => self.service_account.as_ref(),
                 None => self.labels.get(name),
             }
         };
@@ -240,6 +245,7 @@ mod tests {
                 ("component", "server"),
             ]),
             namespace: "vault".to_owned(),
+            service_account: Some("bao".to_owned()),
             namespace_labels: labels(&[
                 ("kubernetes.io/metadata.name", "vault"),
                 ("team", "platform"),
@@ -354,6 +360,20 @@ mod tests {
             ingress:
               - toPorts: [{ports: [{port: "0"}], rules: {http: [{method: GET}]}}]"#;
         assert_eq!(effects(CILIUM, spec), [[Closes, Nothing]; 2]);
+    }
+
+    #[test]
+    fn cilium_selects_by_service_account() {
+        let of = |selected: &str, peer: &str| {
+            let by = |name| format!("{{matchLabels: {{k8s:{SERVICE_ACCOUNT}: {name}}}}}");
+            let (selected, peer) = (by(selected), by(peer));
+            let spec =
+                format!("endpointSelector: {selected}\ningress: [{{fromEndpoints: [{peer}]}}]");
+            effects(CILIUM, &spec)[1][0]
+        };
+        assert_eq!(of("bao", "shop"), Closes);
+        assert_eq!(of("bao", "bao"), Allows);
+        assert_eq!(of("shop", "bao"), Nothing);
     }
 
     #[test]

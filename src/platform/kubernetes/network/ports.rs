@@ -184,7 +184,9 @@ impl KubernetesPlatform {
             .flat_map(|it| it.ports.iter().flatten());
         let ports =
             ports.filter_map(|it| Some((it.name.clone()?, it.container_port.try_into().ok()?)));
+        let account = pod.and_then(|it| it.service_account_name.as_deref());
         Ok(Members {
+            service_account: Some(account.unwrap_or("default").to_owned()),
             labels: template
                 .and_then(|it| it.metadata.as_ref()?.labels.clone())
                 .unwrap_or_default(),
