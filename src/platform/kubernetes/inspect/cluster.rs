@@ -19,6 +19,7 @@ use crate::platform::kubernetes::api::client::{Cluster, call};
 use crate::platform::kubernetes::network::policy::selects;
 use crate::platform::kubernetes::pods::probe::{spec_image, template_image};
 use crate::platform::kubernetes::pods::status::{container_status, instance_of};
+use crate::platform::kubernetes::volume::access::IMAGE_HINT;
 use crate::platform::{Error, Release, ReleaseControl, Result};
 
 type Labels = BTreeMap<String, String>;
@@ -29,6 +30,10 @@ pub(crate) async fn check_image(
     set: &StatefulSet,
 ) -> Result<Finding> {
     let (first, container) = (platform.layout.member(0), &platform.layout.container);
+    // Without the right to ask, `cluster-permissions` fails.
+    if let Ok(Some(why)) = platform.volumes.find_missing_programs(&first).await {
+        return Ok(fail(why, IMAGE_HINT));
+    }
     let (pod, wanted) = (platform.pod(&first).await?, template_image(set));
     match pod.filter(|pod| instance_of(pod, container).is_some()) {
         Some(pod) => Ok(compare_images(

@@ -34,6 +34,8 @@ const PROGRAMS: [&str; 9] = [
     "head",
     "sync",
 ];
+/// The advice where one of them is missing, as `tar` is in the UBI image.
+pub(crate) const IMAGE_HINT: &str = "name an image that has them with --helper-image, for example OpenBao's Alpine image of the same version";
 /// Shell functions for scripts that change a data directory.
 pub(crate) const FUNCTIONS: &str = include_str!("scripts/functions.sh");
 /// Time for a helper pod to start. Its image may have to be pulled.
@@ -152,10 +154,7 @@ impl VolumeAccess {
                 ));
             }
             let why = if server.is_some() {
-                format!(
-                    "the image of pod {member} has no shell with {}",
-                    PROGRAMS.join(", ")
-                )
+                describe_lack(member)
             } else {
                 format!("pod {member} is not running")
             };
@@ -319,7 +318,31 @@ impl VolumeAccess {
         }
         let container = self.await_container(&name, pvc).await?;
         let container = container.map_err(|why| self.helper_error(&name, &why))?;
+        if !self.is_image_tested() && !self.has_programs(&name, &container).await? {
+            // Otherwise a command with another image would use it again.
+            self.delete(&name).await?;
+            return Err(Error::Refused(format!(
+                "{}: {IMAGE_HINT}",
+                describe_lack(&name)
+            )));
+        }
         Ok(self.directory(&name, &container))
+    }
+
+    /// True if a container with the image of helper pods had the programs.
+    fn is_image_tested(&self) -> bool {
+        let known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        self.options.helper_image.is_none() && known.values().any(|has| *has)
+    }
+
+    /// Describes what a running member's image lacks, if helper pods would have that image too.
+    pub(crate) async fn find_missing_programs(&self, member: &str) -> Result<Option<String>> {
+        let pod = self.cluster.find::<Pod>(member).await?;
+        let server = pod.and_then(|pod| helper_pod::container_with(&pod, &self.pvc(member)));
+        let Some(server) = server.filter(|_| self.options.helper_image.is_none()) else {
+            return Ok(None);
+        };
+        Ok((!self.has_programs(member, &server).await?).then(|| describe_lack(member)))
     }
 
     async fn build_helper(&self, member: &str, node: Option<&str>) -> Result<Pod> {
@@ -438,6 +461,13 @@ impl VolumeAccess {
         }
         Ok(())
     }
+}
+
+fn describe_lack(pod: &str) -> String {
+    format!(
+        "the image of pod {pod} has no shell with {}",
+        PROGRAMS.join(", ")
+    )
 }
 
 fn dry_run_error(member: &str, why: &str) -> Error {
