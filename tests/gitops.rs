@@ -510,6 +510,46 @@ fn pull_request_is_opened_only_from_a_current_checkout() {
 }
 
 #[test]
+fn request_goes_to_the_host_of_origin_and_the_followed_branch() {
+    let repository = Repository::new();
+    let origin = repository.add_origin();
+    repository.git(&["push", "--quiet", "--set-upstream", "origin", "main:prod"]);
+    // Only the name of the host is read. Pushes stay on this machine.
+    repository.git(&[
+        "config",
+        "remote.origin.pushurl",
+        origin.path().to_str().unwrap(),
+    ]);
+    let land = [
+        "--network-only",
+        "--pull-request",
+        "--cluster-dir=clusters/prod",
+    ];
+    let gitlab = ["opened mr create", "--target-branch prod"];
+    for (remote, gh, words) in [
+        ("git@gitlab.test:github/apps", "/bin/echo", gitlab),
+        ("https://git.test/apps", "/bin/false", gitlab),
+        (
+            "https://github.test/gitlab",
+            "/bin/echo",
+            ["opened pr create", "--base prod"],
+        ),
+    ] {
+        repository.git(&["config", "remote.origin.url", remote]);
+        let programs = tempfile::tempdir().unwrap();
+        for (name, program) in [("gh", gh), ("glab", "/bin/echo")] {
+            std::os::unix::fs::symlink(program, programs.path().join(name)).unwrap();
+        }
+        let path = format!(
+            "{}:{}",
+            programs.path().display(),
+            std::env::var("PATH").unwrap()
+        );
+        Repository::expect_output(&repository.land_with_path(&land, path.as_ref()), 0, &words);
+    }
+}
+
+#[test]
 fn only_addresses_and_commands_count_in_the_script_of_a_job() {
     let repository = Repository::new();
     let job = "bases/infrastructure/vault-config/job.yaml";

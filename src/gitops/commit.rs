@@ -1,11 +1,11 @@
 //! Puts changed files on a branch of their own.
 
 use std::path::Path;
-use std::process::Command;
 
 use uuid::Uuid;
 
 use super::checkout::git;
+use super::pull_request::open_request;
 use super::{Change, Error, Release, Result};
 use crate::files::file_error;
 
@@ -134,7 +134,7 @@ pub fn commit(root: &Path, change: &Change, branch: &Branch) -> Result<String> {
         git(root, &["push", "--set-upstream", "origin", name])?;
     }
     if branch.pull_request {
-        return request(root, branch);
+        return open_request(root, branch);
     }
     let done = if branch.push {
         "pushed"
@@ -190,46 +190,4 @@ fn create(root: &Path, change: &Change, branch: &Branch) -> Result<()> {
 
 fn git_with_index(root: &Path, index: &Path, arguments: &[&str]) -> Result<String> {
     super::checkout::run("git", root, arguments, &[("GIT_INDEX_FILE", index)])
-}
-
-/// Opens a pull request with the first program that is installed.
-fn request(root: &Path, branch: &Branch) -> Result<String> {
-    let is_installed = |program: &&str| {
-        let version = Command::new(program).arg("--version").output();
-        version.is_ok_and(|it| it.status.success())
-    };
-    let Some(program) = ["gh", "glab"].into_iter().find(|it| is_installed(it)) else {
-        return Err(Error::Refused(format!(
-            "branch {} is pushed. Open the pull request yourself: neither `gh` nor `glab` is installed",
-            branch.name
-        )));
-    };
-    let (title, body) = branch
-        .message
-        .split_once("\n\n")
-        .unwrap_or((&branch.message, ""));
-    let arguments = match program {
-        "gh" => [
-            "pr",
-            "create",
-            "--head",
-            &branch.name,
-            "--title",
-            title,
-            "--body",
-            body,
-        ],
-        _ => [
-            "mr",
-            "create",
-            "--source-branch",
-            &branch.name,
-            "--title",
-            title,
-            "--description",
-            body,
-        ],
-    };
-    let printed = super::checkout::run(program, root, &arguments, &[])?;
-    Ok(format!("opened {}", printed.trim()))
 }

@@ -40,6 +40,7 @@ mod monitoring;
 mod namespaces;
 mod network;
 mod outdated;
+mod pull_request;
 mod render;
 mod replicas;
 mod routes;
