@@ -135,7 +135,7 @@ impl Action for PreviewSwitch {
     async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
         Ok(match tidy_up_release(ctx, &armed).await {
             Some(step) => format!("to do: {step}"),
-            None => "nothing of the switch is left in the release".to_owned(),
+            None => "the release has its previous configuration".to_owned(),
         })
     }
 }
