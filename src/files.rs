@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use sha2::{Digest as _, Sha256};
 use tempfile::{NamedTempFile, TempPath};
 
+pub(crate) use ownership::{copy_access, prepare_content};
 pub use ownership::{copy_owner, replace_content};
 
 /// The result of a file operation.
@@ -162,7 +163,8 @@ pub fn remove_directory(path: &Path) -> Result<()> {
 
 /// True if there was something to remove.
 fn remove_entry(path: &Path, remove: impl Fn(&Path) -> io::Result<()>) -> io::Result<bool> {
-    match remove(path) {
+    // A read-only file system refuses also to remove what does not exist.
+    match path.symlink_metadata().and_then(|_| remove(path)) {
         Ok(()) => Ok(true),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
         Err(error) => Err(error),

@@ -5,6 +5,7 @@
 
 use super::prelude::*;
 use super::support::cluster::unseal_node;
+use super::support::release::start_dependents;
 use super::support::voters::{advance_index, await_applied_index, find_remaining_members};
 use crate::bao::{self, Node, RaftServer, Tunnel};
 use crate::platform::{PreviousRelease, RaftSwitch};
@@ -185,6 +186,7 @@ impl Action for JoinCluster {
             start_member(ctx, &keys, &armed).await?;
         }
         ensure_own_reads(ctx, &keys, &armed).await?;
+        start_dependents(ctx, &armed).await?;
         let what = "this server to vote, which takes some 15 s";
         let (limit, pause) = (Duration::from_mins(3), Duration::from_millis(250));
         let observe = async || observe_member(ctx).await;
@@ -220,6 +222,7 @@ impl Action for JoinCluster {
         platform.switch_back(&before, meter, &armed).await?;
         if ctx.fact::<JoiningServer>()?.was_running {
             platform.start_server(&first, &armed).await?;
+            start_dependents(ctx, &armed).await?;
         }
         Ok(format!(
             "{first} is no member of the cluster, and as before"

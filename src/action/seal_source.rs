@@ -9,7 +9,7 @@ use super::support::cluster::{
 };
 use super::support::configuration::read_configuration;
 use super::support::entry_paths::VersionedSecrets;
-use super::support::release::check_automation_is_suspended;
+use super::support::release::{check_automation_is_suspended, start_dependents};
 use super::support::sealed_copy::copy_before_seal;
 use super::support::source::{find_source_obstacle, is_data_as_copied};
 use super::support::source_cluster::{
@@ -286,7 +286,12 @@ impl Action for SealSource {
                 served = format!("{served}; its {entries} entries are unchanged since the seal");
             }
             ctx.platform.start_server(&first, &armed).await?;
+        } else if ctx.platform.stops_sealed_source() && node.seal_status().await.is_err() {
+            // Something else has started it, perhaps while it could not run.
+            ctx.platform.restart_server(&first, &armed).await?;
         }
+        // A container gets another address with each start.
+        node = ctx.node(&first)?;
         let members = source_members(ctx)?;
         let end = outage_end_mark(ctx, &members, Some(&source.cluster_id)).await?;
         if on_raft {
@@ -308,6 +313,7 @@ impl Action for SealSource {
         if ctx.state.is_in_outage() {
             ctx.mark(end).await?;
         }
+        start_dependents(ctx, &armed).await?;
         // Those of a source in another release hold its data.
         if ctx.source.is_none() && ctx.state.count_intents("switch-to-raft") > 0 {
             clear_followers(ctx, &ctx.followers(), &armed).await;

@@ -10,6 +10,7 @@ use super::support::cluster::{
     await_active_member, list_unsealed_members, outage_end_mark, start_and_unseal, start_members,
 };
 use super::support::release::check_automation_is_suspended;
+use super::support::release::start_dependents;
 use super::support::source_cluster::save_newest_store;
 use super::support::trial::check_trial_age;
 use crate::context::sealed_data::{SALT, read_value};
@@ -218,6 +219,7 @@ impl Action for StopOtherCluster {
         }
         if ctx.other_cluster() != Some(OtherCluster::Serving) {
             start_members(ctx, &members, &armed).await?;
+            start_dependents(ctx, &armed).await?;
             return Ok("the other cluster is as before the run".to_owned());
         }
         let end = outage_end_mark(ctx, &members, None).await?;
@@ -237,6 +239,7 @@ impl Action for StopOtherCluster {
         if ctx.state.is_in_outage() {
             ctx.mark(end).await?;
         }
+        start_dependents(ctx, &armed).await?;
         Ok("the other cluster serves its data again".to_owned())
     }
 }

@@ -6,6 +6,7 @@ use super::support::cluster::{
     voter_processes,
 };
 use super::support::keys::{check_old_key_is_stashed, current_keys};
+use super::support::release::start_dependents;
 use super::support::source::check_copy_is_newest;
 use super::{Key, Members};
 use crate::bao::SealStatus;
@@ -171,6 +172,9 @@ impl Action for Unseal {
             Key::Temporary => self.unseal_temporary_cluster(ctx, &armed).await?,
             Key::Old => self.unseal_restored_cluster(ctx, &armed).await?,
             Key::New => self.unseal_new_cluster(ctx, &armed).await?,
+        }
+        if self.serves_clients() {
+            start_dependents(ctx, &armed).await?;
         }
         Ok(self.evidence(ctx).await?.into())
     }

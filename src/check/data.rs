@@ -69,13 +69,19 @@ pub(super) async fn check(
     if locked.is_none() {
         findings.pass("data-migration-lock", "no other migration is running");
     } else {
+        // Beside Raft files it is that of a finished migration, also if the release was set back.
+        let storage = if ctx.platform.volume(&first).await?.raft_files {
+            StorageKind::Raft
+        } else {
+            ctx.platform.release().await?.storage
+        };
         findings.fail(
             "data-migration-lock",
             format!(
                 "the data directory has the migration lock `{}`",
                 migration_lock::KEY
             ),
-            migration_lock_hint(ctx.platform.release().await?.storage),
+            migration_lock_hint(storage),
         );
     }
     Ok(statistics.check_sizes(findings))

@@ -48,7 +48,8 @@ pub(super) async fn check(
         let hint = if is_on_raft {
             "the running release uses them: leave them in place"
         } else {
-            "the old unseal key would start a second cluster from them: move `vault.db` and `raft/` away"
+            "if a server ever served from them, they hold the newest data: configure it for Raft again. Only if none did, \
+             move `vault.db` and `raft/` away: the old unseal key would start a second cluster from them"
         };
         findings.fail(
             id,

@@ -35,7 +35,8 @@ pub struct Args {
     pub(super) run: ReopenArgs,
 }
 
-pub(super) async fn run(args: Args) -> Result<Exit> {
+pub(super) async fn run(mut args: Args) -> Result<Exit> {
+    args.run.target.accepts_set_back = args.lose_writes;
     let command = RunCommand::RollBack(RollbackOptions {
         dry_run: args.dry_run,
         lose_writes: args.lose_writes,

@@ -99,7 +99,7 @@ impl StartArgs {
 #[derive(Debug, clap::Args)]
 pub struct ReopenArgs {
     #[command(flatten)]
-    target: TargetArgs,
+    pub(super) target: TargetArgs,
     /// Take over a run that was started on another machine, with the journal copy in the Kubernetes cluster
     #[arg(long)]
     from_cluster: bool,

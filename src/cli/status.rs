@@ -46,7 +46,8 @@ struct Status {
     lacks_file_storage: bool,
 }
 
-pub(super) async fn run(args: Args) -> Result<Exit> {
+pub(super) async fn run(mut args: Args) -> Result<Exit> {
+    args.target.accepts_set_back = true;
     let target = args.target.open(true, None).await?;
     let (state, journal_error) = match journal::read(&target.journal) {
         Ok(state) => (Some(state), None),

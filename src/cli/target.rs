@@ -105,6 +105,9 @@ pub struct TargetArgs {
     /// Release of the HashiCorp Vault whose data moves to the target.
     #[arg(skip)]
     pub vault: Option<String>,
+    /// True if a host's configuration that was set back to its old storage only causes a warning.
+    #[arg(skip)]
+    pub(super) accepts_set_back: bool,
 }
 
 impl ValueEnum for DriverKind {
@@ -151,7 +154,7 @@ impl TargetArgs {
 
     /// Returns the journal and the flags of the target, without connecting to it.
     pub(super) fn find_journal(&self) -> Result<(PathBuf, TargetFlags)> {
-        if let Some(target) = self.open_machine(None)? {
+        if let Some(target) = self.open_machine(None, true)? {
             return Ok((target.journal, target.flags));
         }
         let own = self.run_dir()?.join(JOURNAL);
@@ -161,7 +164,7 @@ impl TargetArgs {
 
     /// Returns the run directory and the flags of the target, without connecting to it.
     pub(super) fn find_run_dir(&self) -> Result<(PathBuf, TargetFlags)> {
-        if let Some(target) = self.open_machine(None)? {
+        if let Some(target) = self.open_machine(None, true)? {
             return Ok((target.platform.run_dir().to_owned(), target.flags));
         }
         Ok((self.run_dir()?, self.cluster_flags()?))
@@ -195,7 +198,7 @@ impl TargetArgs {
         wanted: impl Fn(&State) -> bool,
         voters: Option<u32>,
     ) -> Result<OpenTarget> {
-        match self.open_machine(voters)? {
+        match self.open_machine(voters, self.accepts_set_back)? {
             Some(_) if self.vault.is_some() => {
                 let why = "baoctl finds a release of HashiCorp Vault only on Kubernetes";
                 Err(CommandError::new(Exit::Usage, why)
@@ -208,10 +211,14 @@ impl TargetArgs {
     }
 
     /// Opens a server on this machine; `None` for a release on Kubernetes.
-    fn open_machine(&self, voters: Option<u32>) -> Result<Option<OpenTarget>> {
+    fn open_machine(
+        &self,
+        voters: Option<u32>,
+        accepts_set_back: bool,
+    ) -> Result<Option<OpenTarget>> {
         Ok(match self.kind() {
             PlatformKind::Kubernetes => None,
-            PlatformKind::Host => Some(self.open_host()?),
+            PlatformKind::Host => Some(self.open_host(accepts_set_back)?),
             PlatformKind::Local => Some(self.open_local(voters)?),
         })
     }

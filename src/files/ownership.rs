@@ -42,23 +42,31 @@ pub fn copy_owner(model: &Path, to: &Path) -> Result<()> {
 
 /// Replaces the contents of a file at once. Its owner, mode, ACLs and labels stay.
 pub fn replace_content(path: &Path, content: &[u8]) -> Result<()> {
+    prepare_content(path, content)?.publish()
+}
+
+/// Writes the file that [`replace_content`] puts in place of `path`.
+pub(crate) fn prepare_content(path: &Path, content: &[u8]) -> Result<PrivateFile> {
     // A symbolic link stays one.
     let path = &path.canonicalize().map_err(file_error("resolve", path))?;
-    let before = metadata(path)?;
     let mut file = PrivateFile::create(path)?;
-    let copied = file.write_all(content).and_then(|()| {
-        let new = file.path();
-        give_owner(new, &new.symlink_metadata()?, &before)?;
-        fs::set_permissions(new, before.permissions())?;
-        for name in list_attributes(path)? {
-            if let Some(value) = read_attribute(path, &name)? {
-                write_attribute(new, &name, &value)?;
-            }
-        }
-        Ok(())
-    });
+    let written = file.write_all(content).and_then(|()| file.flush());
+    let copied = written.and_then(|()| copy_access(path, file.path()));
     copied.map_err(file_error("write", path))?;
-    file.publish()
+    Ok(file)
+}
+
+/// Gives a file or directory the owner, mode, ACLs and labels of `model`.
+pub(crate) fn copy_access(model: &Path, to: &Path) -> io::Result<()> {
+    let wanted = model.symlink_metadata()?;
+    give_owner(to, &to.symlink_metadata()?, &wanted)?;
+    fs::set_permissions(to, wanted.permissions())?;
+    for name in list_attributes(model)? {
+        if let Some(value) = read_attribute(model, &name)? {
+            write_attribute(to, &name, &value)?;
+        }
+    }
+    Ok(())
 }
 
 fn metadata(path: &Path) -> Result<Metadata> {

@@ -14,6 +14,7 @@ use crate::event::RolledBack;
 use crate::journal::State;
 use crate::model::{Mode, StorageKind};
 use crate::platform::PEBBLEDB_LOCK;
+use crate::platform::host::find_changed_file;
 use crate::runbook::{Loaded, Step};
 
 /// True if the run adds members to a cluster.
@@ -146,6 +147,10 @@ fn list_migration_leftovers(state: &State, platform: &str) -> Vec<String> {
         .filter_map(|step| step.instruction(platform))
         .map(|instruction| format!("to do: {instruction}"))
         .collect();
+    let previous = fact(state).filter(|_| platform == "host");
+    leftovers.extend(previous.as_ref().and_then(find_changed_file).map(|file| {
+        format!("to do: put the changed {file} into its source (Git, Ansible, a template): with the old file the server does not find its data")
+    }));
     let downgrade = fact::<Source>(state).and_then(|it| it.downgrade);
     leftovers.extend(downgrade.map(|version| {
         format!("to do: the release now runs OpenBao {version}. Read docs/guide/rescue.md before you upgrade it again")

@@ -7,12 +7,13 @@ use std::path::Path;
 use serde_json::Value;
 
 use crate::machine::{
-    BAOCTL, Container, LIMITS, NEWER_BAO, attempt, image, kill_in_each_step, outage, run, run_until,
+    BAOCTL, Container, LIMITS, NEWER_BAO, assert_ends, attempt, image, kill_in_each_step, outage,
+    run, run_until,
 };
 
 /// The user of the server, who exists only in the container.
-const USER: u32 = 5100;
-const CONFIG: &str = r#"# Kept.
+pub const USER: u32 = 5100;
+pub const CONFIG: &str = r#"# Kept.
 ui = false
 storage "file" {
   path = "/openbao/file"
@@ -24,10 +25,10 @@ listener "tcp" {
 "#;
 
 /// A directory with the files of a server in a container.
-struct Files(tempfile::TempDir);
+pub struct Files(tempfile::TempDir);
 
 impl Files {
-    fn new() -> Self {
+    pub fn new() -> Self {
         let files = Self(tempfile::tempdir().unwrap());
         fs::create_dir(files.path("data")).unwrap();
         fs::write(files.path("openbao.hcl"), CONFIG).unwrap();
@@ -35,28 +36,27 @@ impl Files {
         files
     }
 
-    fn path(&self, name: &str) -> String {
+    pub fn path(&self, name: &str) -> String {
         self.0.path().join(name).display().to_string()
     }
 
     /// Starts a container with its data and these options, of which the last is the image.
-    fn start(&self, name: String, options: &[&str]) -> Container {
+    pub fn start(&self, name: String, options: &[&str]) -> Container {
+        let data = format!("--volume={}:/openbao/file", self.path("data"));
+        self.start_without_data(name, &[&[&*data], options].concat())
+    }
+
+    pub fn start_without_data(&self, name: String, options: &[&str]) -> Container {
         let user = format!("--user={USER}:{USER}");
-        let volumes = [
-            format!("--volume={}:/openbao/file", self.path("data")),
-            format!(
-                "--volume={}:/openbao/config/openbao.hcl:ro",
-                self.path("openbao.hcl")
-            ),
-        ];
-        let volumes = volumes.each_ref().map(String::as_str);
+        let config = self.path("openbao.hcl");
+        let config = format!("--volume={config}:/openbao/config/openbao.hcl:ro");
         let own = ["podman", "run", "--detach", "--name", &name, &user];
-        run(&[&own[..], &LIMITS, &volumes, options].concat());
+        run(&[&own[..], &LIMITS, &[&config], options].concat());
         Container(name)
     }
 
     /// Initialises and unseals the server, and writes a secret.
-    fn fill(&self, container: &Container) {
+    pub fn fill(&self, container: &Container) {
         let init = "until bao status -format=json | grep -q initialized; do sleep 0.2; done
             bao operator init -key-shares=1 -key-threshold=1 -format=json";
         let keys = container.shell(&format!("export BAO_ADDR=http://127.0.0.1:8200\n{init}"));
@@ -68,13 +68,13 @@ impl Files {
     }
 
     /// Runs a script with the address and the token of the server.
-    fn shell(&self, container: &Container, script: &str) -> String {
+    pub fn shell(&self, container: &Container, script: &str) -> String {
         let token = self.key("root_token");
         let environment = format!("export BAO_ADDR=http://127.0.0.1:8200 BAO_TOKEN={token}");
         container.shell(&format!("{environment}\n{script}"))
     }
 
-    fn key(&self, field: &str) -> String {
+    pub fn key(&self, field: &str) -> String {
         let keys: Value =
             serde_json::from_slice(&fs::read(self.path("keys.json")).unwrap()).unwrap();
         let found = keys[field].get(0).unwrap_or(&keys[field]);
@@ -82,27 +82,45 @@ impl Files {
     }
 
     /// Reads the secret, and returns it with the server's storage.
-    fn read(&self, container: &Container) -> String {
+    pub fn read(&self, container: &Container) -> String {
         let secret = "bao kv get -mount=secret -field=password app; echo";
         let storage = "bao status | sed -n 's/Storage Type *//p'";
         self.shell(container, &format!("{secret}\n{storage}"))
     }
 
+    /// Unseals a server that was started again, and waits until it serves.
+    pub fn unseal(&self, container: &Container) {
+        let unseal = format!(
+            "until bao operator unseal {}; do sleep 0.2; done
+             until bao read sys/health; do sleep 0.2; done",
+            self.key("unseal_keys_b64")
+        );
+        self.shell(container, &unseal);
+    }
+
+    /// Returns a command of `baoctl` on the container, with the keys and answers that it takes.
+    pub fn command(&self, container: &Container, words: &[&str]) -> Vec<String> {
+        let (name, work, keys) = (&container.0, self.path("work"), self.path("keys.json"));
+        let target = ["--container", name, "--work-dir", &work];
+        let more: &[&str] = match words[0] {
+            "status" => &[],
+            "check" => &["--keys-file", &keys],
+            _ => &["--keys-file", &keys, "--yes", "--confirm-outage", name],
+        };
+        let command = [&[BAOCTL], words, &target, more].concat();
+        command.into_iter().map(str::to_owned).collect()
+    }
+
+    /// Runs `baoctl` on the container: see [`assert_ends`].
+    #[track_caller]
+    pub fn assert_ends(&self, on: &Container, words: &[&str], code: i32, texts: &[&str]) -> String {
+        assert_ends(&self.command(on, words), code, texts)
+    }
+
     /// Runs `baoctl` on the container, and kills it as soon as this step begins.
     fn run_until(&self, container: &Container, words: &[&str], step: Option<&str>) -> Vec<Value> {
-        let name = &container.0;
-        let confirm = format!("--confirm-outage={name}");
-        let (work, keys) = (self.path("work"), self.path("keys.json"));
-        let own = [
-            "--container",
-            name,
-            "--work-dir",
-            &work,
-            "--keys-file",
-            &keys,
-        ];
-        let answers = ["--yes", "--json", &confirm];
-        let command = [&[BAOCTL], words, &own, &answers].concat();
+        let command = self.command(container, &[words, &["--json"]].concat());
+        let command: Vec<&str> = command.iter().map(String::as_str).collect();
         run_until(&command, step, &[])
     }
 
@@ -117,7 +135,7 @@ impl Files {
 
     /// Rolls the container back, and compares its configuration with what it was.
     #[track_caller]
-    fn roll_back(&self, container: &Container) {
+    pub fn roll_back(&self, container: &Container) {
         self.baoctl(container, &["rollback", "--lose-writes"]);
         let config = fs::read_to_string(self.path("openbao.hcl")).unwrap();
         assert_eq!(config, CONFIG);
@@ -206,12 +224,7 @@ fn migrate_compose_project(name: &str, port: u16, migrate: impl Fn(&Files, &Cont
     migrate(&files, &container);
     assert_eq!(files.read(&container), "kept\nraft\n");
     run(&[&up[..], &["--force-recreate"]].concat());
-    let unseal = format!(
-        "until bao operator unseal {}; do sleep 0.2; done
-         until bao read sys/health; do sleep 0.2; done",
-        files.key("unseal_keys_b64")
-    );
-    files.shell(&container, &unseal);
+    files.unseal(&container);
     assert_eq!(files.read(&container), "kept\nraft\n");
 
     files.roll_back(&container);

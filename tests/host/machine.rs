@@ -1,7 +1,7 @@
 //! Machines and commands of the tests.
 
 use std::io::{BufRead, BufReader, Write};
-use std::process::{Command, Stdio};
+use std::process::{Child, Command, Stdio};
 
 use serde_json::Value;
 
@@ -48,6 +48,34 @@ pub fn attempt(words: &[&str], input: &str) -> (i32, String, String) {
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     let code = output.status.code().unwrap_or(-1);
     (code, text(&output.stdout), text(&output.stderr))
+}
+
+/// Runs a command that must end with this code and say these texts. Returns all that it said.
+#[track_caller]
+pub fn assert_ends(words: &[impl AsRef<str>], code: i32, texts: &[&str]) -> String {
+    let words: Vec<&str> = words.iter().map(AsRef::as_ref).collect();
+    let (found, output, errors) = attempt(&words, "");
+    let said = output + &errors;
+    assert_eq!(found, code, "{}\n{said}", words.join(" "));
+    let unwrapped = said.split_whitespace().collect::<Vec<_>>().join(" ");
+    for text in texts {
+        assert!(unwrapped.contains(text), "no {text:?} in\n{said}");
+    }
+    said
+}
+
+/// Returns a name that no other process uses.
+pub fn unique(name: &str) -> String {
+    format!("baoctl-test-{name}-{}", std::process::id())
+}
+
+/// A process that is killed when it is dropped.
+pub struct Process(pub Child);
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        let _ = self.0.kill().and_then(|()| self.0.wait());
+    }
 }
 
 /// Kills a run at the beginning of each step of `migrate-host`.
@@ -120,10 +148,17 @@ impl Container {
 
     /// Starts a machine with a server, as the Linux packages install it. An empty one is not initialised.
     pub fn start(name: &str, hostname: &str, empty: bool) -> Self {
-        let name = format!("baoctl-{name}-{}", std::process::id());
-        let hostname = format!("--hostname={hostname}");
+        let host = Self::boot(name, &[&format!("--hostname={hostname}")]);
+        let empty = if empty { "EMPTY=1\n" } else { "" };
+        host.shell(&format!("{empty}{}", include_str!("install.sh")));
+        host
+    }
+
+    /// Starts a machine without a server, with these options of `podman run`.
+    pub fn boot(name: &str, options: &[&str]) -> Self {
+        let name = unique(name);
         let baoctl = format!("--volume={BAOCTL}:/usr/local/bin/baoctl:ro");
-        let own = ["podman", "run", "--detach", "--systemd=always", &hostname];
+        let own = ["podman", "run", "--detach", "--systemd=always"];
         let more = [
             "--entrypoint=/lib/systemd/systemd",
             &baoctl,
@@ -131,11 +166,9 @@ impl Container {
             &name,
             &image(),
         ];
-        run(&[&own[..], &LIMITS, &more].concat());
+        run(&[&own[..], &LIMITS, options, &more].concat());
         let host = Self(name);
         host.shell("until systemctl is-system-running --wait | grep -E 'running|degraded'; do sleep 0.2; done");
-        let empty = if empty { "EMPTY=1\n" } else { "" };
-        host.shell(&format!("{empty}{}", include_str!("install.sh")));
         host
     }
 

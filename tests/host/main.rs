@@ -5,5 +5,7 @@
 
 mod cluster;
 mod container;
+mod container_faults;
 mod machine;
 mod unit;
+mod unit_faults;

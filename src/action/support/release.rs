@@ -111,3 +111,21 @@ pub async fn keep_reconcilers_suspended(ctx: &Context, armed: &Armed) -> Result<
     }
     Ok(())
 }
+
+/// Starts the units and containers that stopped with the server of a host, after its unseal.
+///
+/// A failure is a warning here: clients are served. `resume-automation` tries again, and fails.
+pub async fn start_dependents(ctx: &Context, armed: &Armed) -> Result<()> {
+    // Automation that was suspended before the seal stays so until the end of the run.
+    if ctx.platform.has_automation() || !ctx.platform.stops_sealed_source() {
+        return Ok(());
+    }
+    for stopped in ctx.platform.find_automation().await? {
+        let (name, command) = (&stopped.name, &stopped.command);
+        match ctx.platform.toggle(&stopped, armed).await {
+            Ok(()) => ctx.note(Level::Info, format!("started {name} again")),
+            Err(error) => ctx.note(Level::Warn, format!("to do: `{command}`: {error}")),
+        }
+    }
+    Ok(())
+}

@@ -5,16 +5,20 @@ use std::sync::Arc;
 
 use super::TargetArgs;
 use crate::attach::is_run_process;
+use crate::context::Source;
+use crate::engine::fact;
+use crate::journal::Phase;
 use crate::model::quote;
 use crate::platform::{Error, host::HostPlatform};
 use crate::session::{CommandError, Exit, OpenTarget, Result, TargetFlags, join_flags};
+use crate::ui;
 
 /// Commands that show the servers of this machine.
 const HINTS: [&str; 2] = ["systemctl list-units --type=service", "podman ps --all"];
 
 impl TargetArgs {
     /// Opens the server that this machine runs as a service.
-    pub(super) fn open_host(&self) -> Result<OpenTarget> {
+    pub(super) fn open_host(&self, accepts_set_back: bool) -> Result<OpenTarget> {
         if !rustix::process::geteuid().is_root() {
             let why = "only root may stop the server of this machine and read its data";
             // The process of a run has a name of its own.
@@ -36,12 +40,28 @@ impl TargetArgs {
             ("journal", path(&self.journal)),
         ];
         let flags = TargetFlags(format!(" {}{}", platform.flag(), join_flags(more)));
-        let mut target = OpenTarget::new(Arc::new(platform), flags);
+        let platform = Arc::new(platform);
+        let mut target = OpenTarget::new(platform.clone(), flags);
         if let Some(journal) = &self.journal {
             target.journal.clone_from(journal);
         }
+        if let Some((why, next)) = find_set_back(&platform, &target) {
+            if !accepts_set_back {
+                let error = CommandError::new(Exit::Preflight, why);
+                return Err(CommandError { next, ..error });
+            }
+            ui::print_note(&format!("warning: {why}:\n  {}", next.join("\n  ")));
+        }
         Ok(target)
     }
+}
+
+/// Describes a configuration that has its old storage again after clients were served from Raft.
+fn find_set_back(platform: &HostPlatform, target: &OpenTarget) -> Option<(String, Vec<String>)> {
+    let state = target.state().filter(|it| it.phase() == Phase::Serving)?;
+    let size = fact::<Source>(&state).and_then(|it| it.max_entry_size);
+    // The command itself reports a configuration that cannot be read.
+    platform.describe_set_back(size).ok()?
 }
 
 /// Returns the arguments of this process as they were typed.

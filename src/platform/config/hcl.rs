@@ -78,6 +78,16 @@ impl Object {
         })
     }
 
+    /// Returns the attributes and blocks with this name, in order.
+    pub(in crate::platform) fn items<'a>(
+        &'a self,
+        name: &'a str,
+    ) -> impl Iterator<Item = &'a Item> {
+        self.0
+            .iter()
+            .filter(|it| it.keys[0].eq_ignore_ascii_case(name))
+    }
+
     /// Returns the last value of an attribute, which is the one that counts.
     pub(in crate::platform) fn attribute(&self, name: &str) -> Option<&Value> {
         let is_named =

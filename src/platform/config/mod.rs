@@ -17,7 +17,7 @@ const API_PORT: u16 = 8200;
 /// The address of a listener that names none, or all.
 const LOOPBACK: &str = "127.0.0.1";
 /// Names of the storage stanza.
-const STORAGE: [&str; 2] = ["storage", "backend"];
+pub(in crate::platform) const STORAGE: [&str; 2] = ["storage", "backend"];
 /// Stanzas that bind the data to something else, or initialise the server by themselves.
 const FOREIGN: [&str; 3] = ["seal", "initialize", "ha_storage"];
 

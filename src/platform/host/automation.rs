@@ -1,10 +1,14 @@
-//! Finds what unseals the server by itself, and names it.
+//! Checks the server's service and volume, and names what unseals it or stops with it.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use super::companions::Companions;
+use super::configuration::Configuration;
 use super::container::Container;
 use super::installation::{Installation, Runner};
+use super::supervisor::find_supervisors;
+use super::trial::{self, PLAIN_TRIAL};
 use crate::model::Finding;
 use crate::platform::Result;
 
@@ -48,6 +52,8 @@ pub(super) fn inspect(installation: &Installation) -> Result<Vec<Finding>> {
                      start on file storage",
                 )
             });
+            findings.extend(check_volume(installation, container)?);
+            findings.extend(check_supervisors(container)?);
             let others = Container::find_all(None)?.into_iter();
             let others = others.filter(Container::may_unseal);
             found.extend(others.map(|it| format!("the container {}", it.name())));
@@ -67,7 +73,50 @@ pub(super) fn inspect(installation: &Installation) -> Result<Vec<Finding>> {
              a key beside the data protects nothing, for example in a backup of both",
         )
     });
+    let all = Companions::find(&installation.runner)?;
+    let all = [all.supervisors, all.units, all.containers];
+    let names: Vec<String> = all.into_iter().flatten().collect();
+    if !names.is_empty() {
+        let message = format!("restarted together with {name}: {}", names.join(", "));
+        findings.push(Finding::pass("host-dependents", message));
+    }
+    if trial::is_plain() {
+        findings.push(Finding::warn(
+            "host-trial",
+            format!("{PLAIN_TRIAL} is set: the trial runs only the program of {name}"),
+            "a fault of its unit, container or configuration shows in the outage: use --max-outage",
+        ));
+    }
     Ok(findings)
+}
+
+/// Refuses data that the next container would not get.
+fn check_volume(installation: &Installation, container: &Container) -> Result<Option<Finding>> {
+    let data = Configuration::read(installation)?.parsed.path;
+    let anonymous = container.find_anonymous_volume(Path::new(&data));
+    Ok(anonymous.map(|(volume, hint)| {
+        let why = format!(
+            "{data} is in the anonymous volume {volume}: a new container, for example of OpenBao \
+             2.7, would start without the data"
+        );
+        Finding::fail("host-volume", why, hint)
+    }))
+}
+
+/// Refuses a unit that cannot be stopped without losing the container.
+fn check_supervisors(container: &Container) -> Result<Option<Finding>> {
+    let mut units = find_supervisors(container)?.into_iter();
+    Ok(units.find(|it| it.removes_container).map(|unit| {
+        Finding::fail(
+            "host-supervisor",
+            format!("{} removes {} when it stops", unit.id, container.name()),
+            format!(
+                "until the data has moved, empty `ExecStop=` and `ExecStopPost=` with `systemctl \
+                 edit --runtime {}`",
+                unit.id
+            ),
+        )
+    }))
 }
 
 /// True for an image with a version or a digest.
@@ -95,11 +144,18 @@ fn find_files() -> Vec<String> {
 }
 
 fn has_unseal_command(path: &Path) -> bool {
+    read_short_file(path)
+        .to_ascii_lowercase()
+        .contains("unseal")
+}
+
+/// Returns the text of a script or a unit; empty for any other file.
+pub(super) fn read_short_file(path: &Path) -> String {
     let is_short = path
         .metadata()
         .is_ok_and(|it| it.is_file() && it.len() <= MAX_BYTES);
     let text = is_short.then(|| fs::read_to_string(path).unwrap_or_default());
-    text.is_some_and(|text| text.to_ascii_lowercase().contains("unseal"))
+    text.unwrap_or_default()
 }
 
 #[cfg(test)]

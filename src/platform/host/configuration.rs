@@ -1,18 +1,21 @@
 //! The server's configuration: one or several files, of which one has the storage stanza.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use sha2::{Digest, Sha256};
 
+use super::edit::repair_for_raft;
 use super::installation::{Installation, Runner};
 use crate::files::{self, file_error};
 use crate::model::ClusterAddress;
 use crate::platform::config::hcl::Object;
 use crate::platform::config::{self, RaftPeers, ServerConfig};
-use crate::platform::local::NODE_ID;
+use crate::platform::local::{NODE_ID, RaftMember};
 use crate::platform::{Error, RaftSwitch, Result};
 
 /// The server's configuration as its files are now.
+#[derive(Clone)]
 pub(super) struct Configuration {
     /// The file with the storage stanza.
     pub file: PathBuf,
@@ -22,12 +25,15 @@ pub(super) struct Configuration {
     pub parsed: ServerConfig,
     /// The rest of the configuration: the other files.
     others: Vec<Object>,
+    /// The texts of the other files.
+    other_texts: BTreeMap<PathBuf, String>,
 }
 
 impl Configuration {
     /// Reads every file that the server reads.
     pub fn read(installation: &Installation) -> Result<Self> {
         let (mut storage, mut others) = (None, Vec::new());
+        let mut other_texts = BTreeMap::new();
         for path in list_files(installation)? {
             let Some(bytes) = files::read_if_exists(&path)? else {
                 continue;
@@ -46,6 +52,7 @@ impl Configuration {
                 }
             } else {
                 others.push(object);
+                other_texts.insert(path, text);
             }
         }
         if let Some(text) = &installation.inline_config {
@@ -56,7 +63,7 @@ impl Configuration {
         };
         let mut parsed = merge(&object, &others)?;
         if parsed.storage == "raft" && parsed.node_id.is_none() {
-            let name = installation.locate(Path::new(&parsed.path))?.join(NODE_ID);
+            let name = installation.locate_data(&parsed.path)?.join(NODE_ID);
             let name = files::read_if_exists(&name)?;
             parsed.node_id = name.map(|it| String::from_utf8_lossy(&it).trim().to_owned());
         }
@@ -65,6 +72,41 @@ impl Configuration {
             text,
             parsed,
             others,
+            other_texts,
+        })
+    }
+
+    /// Returns the configuration with another text in the file with the storage stanza.
+    pub fn with_text(&self, text: String) -> Result<Self> {
+        let mut changed = self.clone();
+        if text != self.text {
+            changed.parsed = merge(&Object::parse(&text)?, &self.others)?;
+            changed.text = text;
+        }
+        Ok(changed)
+    }
+
+    /// Returns the text of each file.
+    pub fn texts(&self) -> BTreeMap<PathBuf, String> {
+        let mut texts = self.other_texts.clone();
+        texts.insert(self.file.clone(), self.text.clone());
+        texts
+    }
+
+    /// Returns the identity of a server on Raft.
+    pub fn raft_member(&self, member: &str) -> Result<RaftMember> {
+        let parsed = self.parsed.clone();
+        let (Some(node_id), Some(cluster_address)) = (parsed.node_id, parsed.cluster_addr) else {
+            let file = self.file.display();
+            return Err(Error::Refused(format!(
+                "{file} names no `node_id` or no `cluster_addr`, which {member} needs on Raft"
+            )));
+        };
+        Ok(RaftMember {
+            node_id,
+            cluster_address,
+            max_entry_size: parsed.max_entry_size,
+            performance_multiplier: 1,
         })
     }
 
@@ -127,7 +169,11 @@ impl Configuration {
             attributes: missing.map(|(name, _, value)| (name, value)).collect(),
             ..RaftPeers::default()
         };
-        let text = config::switch_to_raft(&self.text, switch, &peers)?;
+        let mut text = config::switch_to_raft(&self.text, switch, &peers)?;
+        // A file that is on Raft already is never written.
+        if text != self.text {
+            text = repair_for_raft(&text, host)?;
+        }
         let after = merge(&Object::parse(&text)?, &self.others)?;
         let problems = now.unexpected_changes(&after);
         if problems.is_empty() {

@@ -1,12 +1,18 @@
 //! Servers in containers of Podman or Docker.
 
-use std::collections::BTreeMap;
+mod twin;
+mod volume;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::process::Command;
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use async_trait::async_trait;
 use serde::Deserialize;
+use serde_json::Value;
 
+use super::companions::Companions;
 use super::installation::{Installation, Runner, config_arguments, is_bao};
 use super::program::{blocking, output, run};
 use crate::bao::null_as_default;
@@ -24,14 +30,20 @@ const INLINE_CONFIG: &str = "BAO_LOCAL_CONFIG";
 const PROGRAMS: [&str; 3] = ["/bin/bao", "/usr/bin/bao", "/usr/local/bin/bao"];
 /// The label with the name that other containers of a Compose project use.
 const COMPOSE_SERVICE: &str = "com.docker.compose.service";
+/// The label with the directory of a Compose project.
+const COMPOSE_DIRECTORY: &str = "com.docker.compose.project.working_dir";
+/// Attempts to stop a container that its engine starts again and again.
+const STOP_ATTEMPTS: u32 = 50;
 
 /// A container, as the engine describes it.
 #[derive(Debug, Clone)]
 pub(super) struct Container {
-    engine: &'static str,
+    pub engine: &'static str,
     found: Arc<Inspected>,
     /// Its own address since its last start, if it was needed.
     address: Arc<Mutex<Option<String>>>,
+    /// What stops together with it. The search takes too long to repeat it in the outage.
+    pub companions: Arc<OnceLock<Companions>>,
 }
 
 /// The output of `inspect`, which Podman and Docker have in common.
@@ -42,6 +54,7 @@ struct Inspected {
     name: String,
     image: String,
     path: String,
+    process_label: String,
     #[serde(deserialize_with = "null_as_default")]
     args: Vec<String>,
     state: ContainerState,
@@ -56,6 +69,8 @@ struct Inspected {
 #[serde(rename_all = "PascalCase", default)]
 struct ContainerState {
     running: bool,
+    restarting: bool,
+    status: String,
     started_at: String,
 }
 
@@ -67,13 +82,20 @@ struct ContainerConfig {
     env: Vec<String>,
     #[serde(deserialize_with = "null_as_default")]
     labels: BTreeMap<String, String>,
+    #[serde(flatten)]
+    more: Value,
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
-struct Mount {
-    source: PathBuf,
-    destination: PathBuf,
+pub(super) struct Mount {
+    #[serde(rename = "Type")]
+    kind: String,
+    name: String,
+    pub source: PathBuf,
+    pub destination: PathBuf,
+    #[serde(rename = "RW")]
+    pub is_writable: bool,
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -83,6 +105,8 @@ struct HostConfig {
     network_mode: String,
     #[serde(deserialize_with = "null_as_default")]
     port_bindings: BTreeMap<String, Option<Vec<PortBinding>>>,
+    #[serde(flatten)]
+    more: Value,
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -106,6 +130,16 @@ struct NetworkSettings {
 struct Network {
     #[serde(rename = "IPAddress")]
     ip_address: String,
+}
+
+impl Inspected {
+    /// Returns the container's own address; `None` while it does not run.
+    fn find_address(&self) -> Option<String> {
+        let networks = self.network_settings.networks.values();
+        let own = [&self.network_settings.ip_address].into_iter();
+        let mut addresses = own.chain(networks.map(|it| &it.ip_address));
+        addresses.find(|it| !it.is_empty()).cloned()
+    }
 }
 
 impl Container {
@@ -157,6 +191,7 @@ impl Container {
         let found = found.into_iter().map(|found| Self {
             engine,
             found: Arc::new(found),
+            companions: Arc::default(),
             address: Arc::default(),
         });
         Ok(found.collect())
@@ -251,14 +286,48 @@ impl Container {
         })
     }
 
+    /// Returns the directory of its Compose project.
+    pub fn project_directory(&self) -> Option<&str> {
+        self.found
+            .config
+            .labels
+            .get(COMPOSE_DIRECTORY)
+            .map(String::as_str)
+    }
+
+    /// Returns the names of the running containers that use its network namespace.
+    pub fn find_network_sharers(&self) -> Result<BTreeSet<String>> {
+        let ids = run(self.engine, &["ps", "--quiet"])?;
+        let format = "--format={{.Name}} {{.HostConfig.NetworkMode}}";
+        let mut inspect = Command::new(self.engine);
+        inspect
+            .args(["container", "inspect", format])
+            .args(ids.lines());
+        // It fails if one of them is gone meanwhile, and still shows the others.
+        let shown = output(&mut inspect)?.stdout;
+        let shown = String::from_utf8_lossy(&shown);
+        let sharers = shown.lines().filter_map(|it| it.split_once(" container:"));
+        let sharers = sharers.filter(|(_, owner)| self.has_name(owner));
+        Ok(sharers.map(|(name, _)| name.replace('/', "")).collect())
+    }
+
+    /// Iterates over the mounts of this machine's files and directories.
+    pub fn file_mounts(&self) -> impl Iterator<Item = &Mount> {
+        self.found.mounts.iter().filter(|it| it.kind != "tmpfs")
+    }
+
+    fn find_mount(&self, path: &Path) -> Option<&Mount> {
+        let mounts = self
+            .file_mounts()
+            .filter(|it| path.starts_with(&it.destination));
+        mounts.max_by_key(|it| it.destination.as_os_str().len())
+    }
+
     /// Returns the path on this machine of a file in one of its volumes.
     pub fn locate(&self, path: &Path) -> Result<PathBuf> {
-        let mounts = self.found.mounts.iter().filter_map(|mount| {
-            let rest = path.strip_prefix(&mount.destination).ok()?;
-            Some((mount, rest))
-        });
-        let (mount, rest) = mounts
-            .max_by_key(|(mount, _)| mount.destination.as_os_str().len())
+        let (mount, rest) = self
+            .find_mount(path)
+            .and_then(|mount| Some((mount, path.strip_prefix(&mount.destination).ok()?)))
             .ok_or_else(|| {
                 Error::Refused(format!(
                     "{} is inside the container {}, and is lost with it: put it into a volume \
@@ -300,15 +369,11 @@ impl Container {
         }
         let mut known = self.address.lock().unwrap_or_else(PoisonError::into_inner);
         if known.is_none() {
-            let now = self.read_again()?;
-            let networks = now.network_settings.networks.values();
-            let own = [&now.network_settings.ip_address].into_iter();
-            let mut addresses = own.chain(networks.map(|it| &it.ip_address));
-            *known = addresses.find(|it| !it.is_empty()).cloned();
+            *known = self.read_again()?.find_address();
         }
-        // A container that does not run has no address, and answers nowhere.
-        let address = known.clone().unwrap_or_else(|| "127.0.0.1".to_owned());
-        Ok((address, port.to_string()))
+        // A container that does not run has no address, and nothing answers on port 0.
+        let own = known.clone().map(|address| (address, port.to_string()));
+        Ok(own.unwrap_or_else(|| local("0".to_owned())))
     }
 
     /// Copies the server's program out of its image.
@@ -350,23 +415,51 @@ impl Service for Container {
     async fn instance(&self) -> Result<Option<Instance>> {
         let container = self.clone();
         let now = blocking(move || container.read_again()).await?;
-        Ok(now.state.running.then(|| Instance {
+        *self.address.lock().unwrap_or_else(PoisonError::into_inner) = now.find_address();
+        // For Docker it also runs while it waits for its next start.
+        let runs = now.state.running && !now.state.restarting;
+        Ok(runs.then(|| Instance {
             id: format!("{:.12}-{}", now.id, now.state.started_at),
             restarts: 0,
         }))
     }
 
     async fn start(&self) -> Result<()> {
-        self.manage("start").await
+        let started = self.manage("start").await;
+        started.map_err(|error| Error::DidNotStart {
+            member: self.name().to_owned(),
+            why: error.to_string(),
+            log: Vec::new(),
+        })
     }
 
     async fn stop(&self) -> Result<()> {
-        self.manage("stop").await
+        let policy = self.found.host_config.more["RestartPolicy"]["Name"].as_str();
+        if matches!(policy, None | Some("" | "no")) {
+            return self.manage("stop").await;
+        }
+        // Podman ignores a stop between the end of a process and its restart.
+        let mut stopped = Ok(());
+        for _ in 0..STOP_ATTEMPTS {
+            stopped = self.manage("stop").await;
+            let container = self.clone();
+            let now = blocking(move || container.read_again()).await?;
+            if ["exited", "created", "configured", "dead"].contains(&&*now.state.status) {
+                return Ok(());
+            }
+        }
+        stopped?;
+        Err(Error::Refused(format!(
+            "{} runs again after each stop: stop what starts it",
+            self.name()
+        )))
     }
 
     async fn log_tail(&self, lines: usize) -> Result<Vec<String>> {
         let (engine, name) = (self.engine, self.name().to_owned());
-        let read = move || output(engine, &["logs", "--tail", &lines.to_string(), &name]);
+        let read = move || {
+            output(Command::new(engine).args(["logs", "--tail", &lines.to_string(), &name]))
+        };
         // The server's errors are in the other stream.
         let read = blocking(read).await?;
         let text = [read.stdout, read.stderr].concat();
@@ -395,6 +488,7 @@ mod tests {
             let container = Container {
                 engine: ENGINES[0],
                 found: Arc::new(serde_json::from_value(found).unwrap()),
+                companions: Arc::default(),
                 address: Arc::default(),
             };
             container.is_server()

@@ -3,7 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use super::container::Container;
-use super::unit::Unit;
+use super::trial;
+use super::unit::{SYSTEMCTL, Unit};
 use crate::platform::local::Service;
 use crate::platform::{Error, Result};
 
@@ -52,6 +53,7 @@ impl Installation {
         let containers = containers.filter(Container::is_server);
         let mut found: Vec<Runner> = units.into_iter().map(Runner::Unit).collect();
         found.extend(containers.map(Runner::Container));
+        found.retain(|it| !it.flag().contains(trial::PREFIX));
         let flags: Vec<String> = found.iter().map(Runner::flag).collect();
         match (found.pop(), found.is_empty()) {
             (Some(Runner::Unit(unit)), true) => unit.describe(),
@@ -74,6 +76,17 @@ impl Installation {
         }
     }
 
+    /// Returns the path on this machine of the server's data directory.
+    pub fn locate_data(&self, path: &str) -> Result<PathBuf> {
+        let path = Path::new(path);
+        self.locate(path).map_err(|error| match &self.runner {
+            Runner::Container(it) if path.is_absolute() => {
+                it.describe_lost_volumes(path).map_or(error, Error::Refused)
+            }
+            _ => error,
+        })
+    }
+
     /// Returns the path on this machine of a file that the server names.
     pub fn locate(&self, path: &Path) -> Result<PathBuf> {
         if !path.is_absolute() {
@@ -90,6 +103,14 @@ impl Installation {
 }
 
 impl Runner {
+    /// Returns the program that starts and stops the server.
+    pub fn manager(&self) -> &'static str {
+        match self {
+            Self::Unit(_) => SYSTEMCTL,
+            Self::Container(container) => container.engine,
+        }
+    }
+
     /// Returns the flag that names the server.
     pub fn flag(&self) -> String {
         match self {

@@ -1,12 +1,19 @@
 //! The host platform: the one server that this machine runs as a systemd unit or a container.
 
 mod automation;
+mod companions;
 mod configuration;
 mod container;
+mod edit;
 mod installation;
 mod platform;
 mod program;
 mod release;
+mod start;
+mod supervisor;
+mod trial;
 mod unit;
+mod writable;
 
 pub use platform::HostPlatform;
+pub(crate) use release::find_changed_file;

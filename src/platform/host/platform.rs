@@ -1,11 +1,13 @@
 //! The host platform: a server of this machine, and the directory with the runs' own files.
 
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use async_trait::async_trait;
 use sysinfo::System;
 use tokio::sync::OnceCell;
 
+use super::companions::HostService;
 use super::configuration::Configuration;
 use super::installation::{Installation, Runner};
 use super::program::blocking;
@@ -17,9 +19,7 @@ use crate::model::{ClusterAddress, Finding, Target};
 use crate::platform::local::{
     Machine, Member, NodeFiles, RaftMember, SCRATCH, Service, version_of,
 };
-use crate::platform::{
-    AutomationControl, Backups, Clients, Error, Jobs, Network, Platform, Result, ScratchServer,
-};
+use crate::platform::{Backups, Clients, Jobs, Network, Platform, Result, ScratchServer};
 
 /// The directory for the runs' files, below which each server has its own.
 const WORK: &str = "/var/lib/baoctl";
@@ -61,6 +61,11 @@ impl HostPlatform {
     /// Reads the server's configuration.
     pub(super) fn configuration(&self) -> Result<Configuration> {
         Configuration::read(&self.installation)
+    }
+
+    /// Returns an empty file that belongs to the user of the trial's server.
+    pub(super) fn owner_file(&self) -> PathBuf {
+        self.run_dir().join("server-user")
     }
 
     /// Returns the version of the server's program.
@@ -125,7 +130,7 @@ impl Machine for HostPlatform {
             return Ok(files);
         }
         let data = self.configuration()?.parsed.path;
-        Ok(files.with_data(self.installation.locate(Path::new(&data))?))
+        Ok(files.with_data(self.installation.locate_data(&data)?))
     }
 
     fn address_of(&self, _member: &str) -> Result<String> {
@@ -152,7 +157,25 @@ impl Machine for HostPlatform {
     }
 
     fn service(&self, _member: &str) -> Result<Box<dyn Service>> {
-        Ok(self.installation.service())
+        Ok(Box::new(HostService {
+            server: self.installation.service(),
+            runner: self.installation.runner.clone(),
+            file: self.companions_file(),
+        }))
+    }
+
+    async fn start(&self, _member: &str) -> Result<()> {
+        self.start_twice().await
+    }
+
+    fn owner_model(&self, member: &str) -> Result<PathBuf> {
+        let data = self.files(member)?.data();
+        let keyring = data.join("core/_keyring");
+        // A file that others may read too says nothing about the server's user.
+        let is_private = keyring.metadata().is_ok_and(|it| it.mode() & 0o044 == 0);
+        let tried = (!is_private).then(|| self.owner_file());
+        let mut models = tried.into_iter().chain([keyring]);
+        Ok(models.find(|it| it.exists()).unwrap_or(data))
     }
 
     fn scratch(&self) -> Result<Member> {
@@ -160,21 +183,7 @@ impl Machine for HostPlatform {
     }
 
     fn raft_member(&self, member: &str) -> Result<RaftMember> {
-        let config = self.configuration()?;
-        let (Some(node_id), Some(cluster_address)) =
-            (config.parsed.node_id, config.parsed.cluster_addr)
-        else {
-            let file = config.file.display();
-            return Err(Error::Refused(format!(
-                "{file} names no `node_id` or no `cluster_addr`, which {member} needs on Raft"
-            )));
-        };
-        Ok(RaftMember {
-            node_id,
-            cluster_address,
-            max_entry_size: config.parsed.max_entry_size,
-            performance_multiplier: 1,
-        })
+        self.configuration()?.raft_member(member)
     }
 }
 
@@ -231,8 +240,6 @@ impl Platform for HostPlatform {
         self.discard_scratch(armed).await
     }
 }
-
-impl AutomationControl for HostPlatform {}
 
 impl Jobs for HostPlatform {}
 

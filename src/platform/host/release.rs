@@ -4,21 +4,32 @@ use std::fs::DirEntry;
 use std::path::PathBuf;
 
 use async_trait::async_trait;
+use serde_json::json;
 use similar::TextDiff;
 
-use super::configuration::{Configuration, revision};
+use super::configuration::Configuration;
+use super::edit::undo_switch;
+use super::installation::Runner;
 use super::platform::HostPlatform;
+use super::writable::check_replaceable;
 use crate::files;
 use crate::journal::Armed;
-use crate::model::{Meter, StorageKind};
+use crate::model::{Meter, StorageKind, quote};
 use crate::platform::local::Machine;
 use crate::platform::prelude::*;
-use crate::platform::{Error, PreviousRelease, RaftSwitch, Release, Result, SwitchPlan};
+use crate::platform::{
+    Error, PreviousRelease, RaftSwitch, Release, ReleaseChange, Result, SwitchPlan,
+};
 
 /// The beginning of the names of replaced configuration files.
 const SAVED: &str = "configuration-";
 /// Variables that would overrule the configuration on Raft.
 const VARIABLES: [&str; 3] = ["RAFT_PATH", "RAFT_NODE_ID", "CLUSTER_ADDR"];
+
+/// Returns the configuration file that a run on a host changes.
+pub(crate) fn find_changed_file(previous: &PreviousRelease) -> Option<&str> {
+    previous.content.as_ref()?["file"].as_str()
+}
 
 #[async_trait]
 impl ReleaseControl for HostPlatform {
@@ -40,16 +51,40 @@ impl ReleaseControl for HostPlatform {
         Ok(named.unwrap_or_else(|| self.installation.host.clone()))
     }
 
+    async fn previous_release(&self) -> Result<PreviousRelease> {
+        let config = self.configuration()?;
+        let is_changed = kind_of(&config)? != StorageKind::Raft;
+        Ok(PreviousRelease {
+            revision: config.revision(),
+            content: is_changed.then(|| json!({"file": config.file.to_string_lossy()})),
+        })
+    }
+
+    async fn switch_calls(&self, _: &RaftSwitch) -> Result<Vec<String>> {
+        let (file, name) = (self.configuration()?.file, &self.installation.name);
+        Ok(vec![
+            format!("write {}: storage raft", file.display()),
+            format!("leave {name} as it is until its next restart"),
+        ])
+    }
+
     async fn preview_switch(&self, switch: &RaftSwitch) -> Result<SwitchPlan> {
         let config = self.configuration()?;
         let text = self.edit(&config, switch)?;
+        if text != config.text {
+            check_replaceable(&config.file)?;
+            if let Runner::Unit(unit) = &self.installation.runner
+                && unit.writes_at_start(&config.file)
+            {
+                let why = self.describe_overwrite(&config.file);
+                return Err(Error::Refused(format!(
+                    "{why}. If the step is gone, or keeps the storage stanza, `touch` the file"
+                )));
+            }
+        }
         let file = config.file.display().to_string();
-        let name = &self.installation.name;
         Ok(SwitchPlan {
-            calls: vec![
-                format!("write {file}: storage raft"),
-                format!("leave {name} as it is until its next restart"),
-            ],
+            calls: self.switch_calls(switch).await?,
             diff: TextDiff::from_lines(&config.text, &text)
                 .unified_diff()
                 .header(&format!("{file} (now)"), &format!("{file} (raft)"))
@@ -70,39 +105,74 @@ impl ReleaseControl for HostPlatform {
             return Ok(());
         }
         let text = self.edit(&config, switch)?;
+        files::remove_file(&self.fallback_file())?;
         // A rollback needs the file as it is now.
         files::write_private(&self.saved(&previous.revision), config.text.as_bytes())?;
         Ok(files::replace_content(&config.file, text.as_bytes())?)
+    }
+
+    async fn check_previous(&self, previous: &PreviousRelease) -> Result<()> {
+        let config = self.configuration()?;
+        if self.plan_return(&config, previous)?.is_some() {
+            check_replaceable(&config.file)?;
+        } else if kind_of(&config)? == StorageKind::Raft {
+            return Ok(());
+        }
+        let (name, version) = (&self.installation.name, self.version().await?);
+        if StorageKind::File.is_served_by(version) {
+            return Ok(());
+        }
+        Err(Error::Refused(format!(
+            "{name} would start as OpenBao {version}, and from 2.7 on there is no file storage. \
+             Return to the package or image of 2.6, unseal the server, then roll back again"
+        )))
+    }
+
+    async fn manual_instructions(
+        &self,
+        change: ReleaseChange<'_>,
+        previous: &PreviousRelease,
+    ) -> Result<Option<String>> {
+        if !matches!(change, ReleaseChange::SwitchBack) {
+            return Ok(None);
+        }
+        let config = self.configuration()?;
+        let edited = self
+            .plan_return(&config, previous)?
+            .filter(|it| it.is_edited);
+        Ok(edited.map(|_| {
+            format!(
+                "{} was edited after the switch. The edits outside its storage stanza stay, unless \
+                 the server does not start with them. Compare it afterwards with its copy {}",
+                config.file.display(),
+                self.saved(&config.revision()).display()
+            )
+        }))
     }
 
     async fn switch_back(
         &self,
         previous: &PreviousRelease,
         _meter: &dyn Meter,
-        _armed: &Armed,
+        armed: &Armed,
     ) -> Result<()> {
         let config = self.configuration()?;
-        if kind_of(&config)? != StorageKind::Raft || config.revision() == previous.revision {
+        if let Some(plan) = self.plan_return(&config, previous)? {
+            files::write_private(&self.saved(&config.revision()), config.text.as_bytes())?;
+            if plan.is_edited {
+                files::write_private(&self.fallback_file(), plan.old.as_bytes())?;
+            }
+            files::replace_content(&config.file, plan.text.as_bytes())?;
+        } else {
             // A run that was killed may have left a file that it did not finish.
             let unfinished = config.file.canonicalize();
             let unfinished = unfinished.map_err(files::file_error("resolve", &config.file))?;
-            return Ok(files::remove_file(
-                &unfinished.with_added_extension("temp"),
-            )?);
+            files::remove_file(&unfinished.with_added_extension("temp"))?;
         }
-        let saved = self.saved(&previous.revision);
-        let Some(text) = files::read_if_exists(&saved)? else {
-            return Err(Error::Refused(format!(
-                "{} is gone, the copy of {} before the switch: write the old storage stanza into \
-                 that file by hand, then roll back again",
-                saved.display(),
-                config.file.display()
-            )));
-        };
-        // It may have edits that were made since.
-        let replaced = config.text.as_bytes();
-        files::write_private(&self.saved(&revision(replaced)), replaced)?;
-        Ok(files::replace_content(&config.file, &text)?)
+        if self.saved(&previous.revision).exists() {
+            self.end_empty_server(armed).await?;
+        }
+        Ok(())
     }
 
     async fn isolation_obstacle(&self) -> Result<Option<String>> {
@@ -116,7 +186,103 @@ impl ReleaseControl for HostPlatform {
     }
 }
 
+/// The configuration file of a rollback.
+struct ReturnedFile {
+    /// Its text before the switch.
+    old: String,
+    /// That text with the edits that were made since.
+    text: String,
+    is_edited: bool,
+}
+
 impl HostPlatform {
+    /// Returns what a rollback writes; `None` if the file needs no change.
+    fn plan_return(
+        &self,
+        config: &Configuration,
+        previous: &PreviousRelease,
+    ) -> Result<Option<ReturnedFile>> {
+        if kind_of(config)? != StorageKind::Raft || config.revision() == previous.revision {
+            return Ok(None);
+        }
+        let saved = self.saved(&previous.revision);
+        let Some(old) = files::read_if_exists(&saved)? else {
+            return Err(Error::Refused(format!(
+                "{} is gone, the copy of {} before the switch: write the file with its old storage \
+                 stanza there, then roll back again",
+                saved.display(),
+                config.file.display()
+            )));
+        };
+        let old = config.with_text(String::from_utf8_lossy(&old).into_owned())?;
+        let switch = RaftSwitch::new(1, config.parsed.max_entry_size);
+        let switched = old.on_raft(&switch, &self.installation)?;
+        Ok(Some(ReturnedFile {
+            text: undo_switch(&old.text, &switched, &config.text)?,
+            is_edited: switched != config.text,
+            old: old.text,
+        }))
+    }
+
+    /// Stops a server that something else started while the configuration was on Raft.
+    async fn end_empty_server(&self, armed: &Armed) -> Result<()> {
+        let name = &self.installation.name;
+        if kind_of(&self.configuration()?)? == StorageKind::Raft {
+            return Ok(());
+        }
+        let is_needed = if self.instance(name).await?.is_some() {
+            let status = self.node(name)?.seal_status().await;
+            !status.is_ok_and(|it| it.storage_type == StorageKind::File.name())
+        } else {
+            self.volume(name).await?.raft_files
+        };
+        if is_needed {
+            self.stop_and_move_raft_aside(&self.members(), "started-by-others", armed)
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// Describes a configuration that has lost its switch to Raft, with the commands that repair it.
+    ///
+    /// It is for a server that has served from Raft. The repaired text goes into a file of the run.
+    pub(crate) fn describe_set_back(
+        &self,
+        max_entry_size: Option<u64>,
+    ) -> Result<Option<(String, Vec<String>)>> {
+        let (config, name) = (self.configuration()?, &self.installation.name);
+        let store = self.files(name)?.data().join("vault.db");
+        if config.parsed.storage == StorageKind::Raft.name() || !store.exists() {
+            return Ok(None);
+        }
+        let text = config.on_raft(&RaftSwitch::new(1, max_entry_size), &self.installation)?;
+        let repaired = self.saved("on-raft");
+        files::write_private(&repaired, text.as_bytes())?;
+        let why = format!(
+            "{} was set back to {} storage after the migration. The current data is in {}: leave \
+             it there. Switch the file to Raft again, also in Git or whatever wrote it",
+            config.file.display(),
+            config.parsed.storage,
+            store.display()
+        );
+        let [from, to] = [&repaired, &config.file].map(|it| quote(&it.to_string_lossy()));
+        let restart = format!(
+            "{} restart {}",
+            self.installation.runner.manager(),
+            quote(name)
+        );
+        let next = [
+            format!("cp {from} {to}"),
+            format!("{restart}    # unless it still serves from Raft; then unseal it"),
+        ];
+        Ok(Some((why, next.into())))
+    }
+
+    /// Returns the text from before the switch, from a rollback that kept edits to the next start.
+    pub(super) fn fallback_file(&self) -> PathBuf {
+        self.saved("without-edits")
+    }
+
     /// Returns the copy of a configuration file that a switch replaced.
     fn saved(&self, revision: &str) -> PathBuf {
         self.run_dir().join(format!("{SAVED}{revision}"))

@@ -1,6 +1,8 @@
 //! Servers that systemd runs.
 
+use std::collections::BTreeSet;
 use std::path::Path;
+use std::time::{Duration, SystemTime};
 
 use async_trait::async_trait;
 use sysinfo::System;
@@ -10,18 +12,36 @@ use super::program::{blocking, run};
 use crate::platform::local::Service;
 use crate::platform::{Error, Instance, Result};
 
-const SYSTEMCTL: &str = "systemctl";
+pub(super) const SYSTEMCTL: &str = "systemctl";
 const SUFFIX: &str = ".service";
+
+/// Runs `systemctl`, and returns its output.
+pub(super) fn systemctl(args: &[&str]) -> Result<String> {
+    run(SYSTEMCTL, args)
+}
+
+/// Returns these properties of each unit, one on a line.
+pub(super) fn show_units(properties: &str, names: &BTreeSet<String>) -> Result<Vec<String>> {
+    let mut args = vec!["show", "--property", properties, "--"];
+    args.extend(names.iter().map(String::as_str));
+    Ok(systemctl(&args)?.split("\n\n").map(str::to_owned).collect())
+}
+
+/// Finds a value in the output of `systemctl show`; empty if it is missing.
+pub(super) fn find_property<'a>(shown: &'a str, name: &str) -> &'a str {
+    let value = |line: &'a str| line.strip_prefix(name)?.strip_prefix('=');
+    shown.lines().find_map(value).unwrap_or_default()
+}
 
 /// A systemd unit that runs `bao server`.
 #[derive(Debug, Clone)]
 pub(super) struct Unit {
     /// Its name, with `.service`.
-    id: String,
+    pub id: String,
     /// The server's program.
     pub program: String,
     /// The server's arguments.
-    arguments: Vec<String>,
+    pub arguments: Vec<String>,
 }
 
 impl Unit {
@@ -37,10 +57,8 @@ impl Unit {
         let names = files.lines().filter_map(|it| it.split_whitespace().next());
         // A template has no properties.
         let names = names.filter(|name| !name.contains("@."));
-        let mut args = vec!["show", "--property=Id,ExecStart", "--"];
-        args.extend(names);
-        let shown = run(SYSTEMCTL, &args)?;
-        Ok(shown.split("\n\n").filter_map(Self::parse).collect())
+        let shown = show_units("Id,ExecStart", &names.map(str::to_owned).collect())?;
+        Ok(shown.iter().filter_map(|it| Self::parse(it)).collect())
     }
 
     /// Finds a unit by its name, with or without `.service`.
@@ -131,7 +149,44 @@ impl Unit {
         Ok(program.map(|it| Path::new(it).display().to_string()))
     }
 
-    fn show(&self, properties: &str) -> Result<String> {
+    /// True if a command of the unit wrote this file at its last start, before the server ran.
+    ///
+    /// The trial runs no such command. False if systemd is too old to tell microseconds.
+    pub fn writes_at_start(&self, file: &Path) -> bool {
+        let asked = "--property=ExecStartPre,InactiveExitTimestamp,ExecMainStartTimestamp";
+        let shown = systemctl(&["show", "--timestamp=us+utc", asked, "--", &self.id]);
+        let shown = shown.unwrap_or_default();
+        let time = |name| {
+            // `Fri 2026-01-02 03:04:05.678901 UTC`
+            let text = find_property(&shown, name).split_once(' ')?.1;
+            let time: jiff::Timestamp = text.replace(" UTC", "Z").parse().ok()?;
+            SystemTime::try_from(time).ok()
+        };
+        // The clock of files is up to one tick behind.
+        let from = time("InactiveExitTimestamp").map(|it| it - Duration::from_millis(10));
+        let written = file.metadata().and_then(|it| it.modified()).ok();
+        !find_property(&shown, "ExecStartPre").is_empty()
+            && from.is_some()
+            && (from..=time("ExecMainStartTimestamp")).contains(&written)
+    }
+
+    /// Waits for the end of a start. A command after it may wait long for a server that has ended.
+    async fn await_start(&self) -> Result<()> {
+        loop {
+            let unit = self.clone();
+            let shown = blocking(move || unit.show("Job,MainPID,SubState")).await?;
+            let value = |name| find_property(&shown, name);
+            let has_ended = value("MainPID") == "0" && value("SubState") == "start-post";
+            if has_ended || matches!(value("Job"), "" | "0") || value("SubState") == "auto-restart"
+            {
+                return Ok(());
+            }
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    }
+
+    /// Returns these properties, one on a line.
+    pub fn show(&self, properties: &str) -> Result<String> {
         let properties = format!("--property={properties}");
         run(SYSTEMCTL, &["show", &properties, "--", &self.id])
     }
@@ -156,8 +211,8 @@ impl Service for Unit {
     async fn start(&self) -> Result<()> {
         // Repeated starts count as failures, after which systemd refuses to start the unit.
         let _ = self.manage("reset-failed").await;
-        let Err(error) = self.manage("start").await else {
-            return Ok(());
+        let Err(error) = systemctl(&["start", "--no-block", "--", &self.id]) else {
+            return self.await_start().await;
         };
         Err(Error::DidNotStart {
             member: self.id.clone(),

@@ -1,15 +1,16 @@
 //! What platforms share whose servers run on this machine: all roles but the release.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use tokio::time::Instant;
 
 use super::config::RaftMember;
-use super::data_dir;
 use super::layout::NodeFiles;
 use super::topology::Member;
+use super::{data_dir, migrate, servers};
 use crate::bao::{HttpNode, Node};
 use crate::model::Meter;
 use crate::platform::{Error, Instance, Result};
@@ -23,7 +24,7 @@ const ERROR_LINES: usize = 15;
 ///
 /// `Servers`, `Volumes`, `Secrets` and `ScratchServer` follow from it.
 #[async_trait]
-pub(in crate::platform) trait Machine: Send + Sync {
+pub(in crate::platform) trait Machine: Send + Sync + Sized {
     /// Returns the members' names. The first is the source.
     fn names(&self) -> Vec<String>;
     /// Returns the absolute directory with the platform's own files.
@@ -45,6 +46,28 @@ pub(in crate::platform) trait Machine: Send + Sync {
     /// Returns the identity of a member in its Raft files.
     fn raft_member(&self, member: &str) -> Result<RaftMember>;
 
+    /// Starts a member's server, and waits until its API answers.
+    async fn start(&self, member: &str) -> Result<()> {
+        let service = self.service(member)?;
+        service.start().await?;
+        service.await_api(&self.connect(member)?).await
+    }
+    /// Starts the scratch server as a process with a configuration of its own.
+    async fn start_own_scratch(&self) -> Result<Arc<dyn Node>> {
+        servers::start_own_scratch(self).await
+    }
+    /// Stops that process, and removes the directory of the scratch server.
+    async fn discard_own_scratch(&self) -> Result<()> {
+        servers::discard_own_scratch(self).await
+    }
+    /// Tries `bao operator migrate` beside a member's data.
+    async fn try_migrate(&self, member: &str, identity: &RaftMember) -> Result<()> {
+        migrate::try_migrate(self, member, identity).await
+    }
+    /// Returns a file with the owner and the label that new files of a member's server need.
+    fn owner_model(&self, member: &str) -> Result<PathBuf> {
+        Ok(self.files(member)?.data())
+    }
     /// Returns the directory with a member's data as files of `storage "file"`.
     async fn data_dir(&self, member: &str, _: &dyn Meter) -> Result<PathBuf> {
         Ok(self.files(member)?.data())
@@ -72,26 +95,29 @@ pub(in crate::platform) trait Service: Send + Sync {
     async fn log_tail(&self, lines: usize) -> Result<Vec<String>>;
     /// Says where its log is.
     fn log_hint(&self) -> String;
-}
 
-/// Waits until a started server's API answers or the server has ended.
-pub(super) async fn await_api(service: &dyn Service, api: &HttpNode) -> Result<()> {
-    let deadline = Instant::now() + START_TIMEOUT;
-    while api.seal_status().await.is_err() {
-        let why = if service.instance().await?.is_none() {
-            "the process ended".to_owned()
-        } else if Instant::now() >= deadline {
-            let seconds = START_TIMEOUT.as_secs();
-            format!("its API does not answer after {seconds} s")
-        } else {
-            tokio::time::sleep(Duration::from_millis(50)).await;
-            continue;
-        };
-        return Err(Error::DidNotStart {
-            member: api.name().to_owned(),
-            why,
-            log: service.log_tail(ERROR_LINES).await.unwrap_or_default(),
-        });
+    /// Waits until a started server's API answers or the server has ended.
+    async fn await_api(&self, api: &HttpNode) -> Result<()> {
+        let deadline = Instant::now() + START_TIMEOUT;
+        let mut first = None;
+        while api.seal_status().await.is_err() {
+            let now = self.instance().await?;
+            // One that is started again at once may run whenever it is observed.
+            let why = if now.is_none() || *first.get_or_insert_with(|| now.clone()) != now {
+                "the process ended".to_owned()
+            } else if Instant::now() >= deadline {
+                let seconds = START_TIMEOUT.as_secs();
+                format!("its API does not answer after {seconds} s")
+            } else {
+                tokio::time::sleep(Duration::from_millis(50)).await;
+                continue;
+            };
+            return Err(Error::DidNotStart {
+                member: api.name().to_owned(),
+                why,
+                log: self.log_tail(ERROR_LINES).await.unwrap_or_default(),
+            });
+        }
+        Ok(())
     }
-    Ok(())
 }

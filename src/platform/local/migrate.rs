@@ -10,13 +10,14 @@ use tokio::process::{Child, Command};
 use tokio::time::timeout;
 use uuid::Uuid;
 
+use super::config::RaftMember;
 use super::machine::Machine;
 use super::volume::{self, RAFT};
 use super::{binary, config, data_dir};
 use crate::files::{self, file_error};
-use crate::model::Meter;
-use crate::platform::Result;
+use crate::model::{Meter, SilentMeter};
 use crate::platform::migration::{MigrationLog, PARALLEL, SILENCE_TIMEOUT};
+use crate::platform::{Error, Result};
 
 /// Migrates the data of a member that does not run.
 pub(super) async fn migrate(
@@ -36,7 +37,7 @@ pub(super) async fn migrate(
     let text = config::migrate_to_raft(&machine.raft_member(member)?, &source, &output);
     run(&machine.program(), &directory, &text, meter).await?;
 
-    files::copy_owner(&node.data(), &output)?;
+    files::copy_owner(&machine.owner_model(member)?, &output)?;
     volume::move_raft_aside(&node.data(), label)?;
     for name in RAFT {
         let from = output.join(name);
@@ -44,6 +45,34 @@ pub(super) async fn migrate(
     }
     files::sync_directory(&node.data())?;
     Ok(files::remove_directory(&node.migration())?)
+}
+
+/// Migrates one made-up entry as [`migrate`] will the data: same program, identity and place.
+pub(super) async fn try_migrate(
+    machine: &impl Machine,
+    member: &str,
+    identity: &RaftMember,
+) -> Result<()> {
+    let node = machine.files(member)?;
+    let directory = node.migration().join(Uuid::new_v4().to_string());
+    let [data, source, output] = ["data", "source", "store"].map(|it| directory.join(it));
+    let tried = async {
+        // The migration lock is written there.
+        let core = node.data().join("core");
+        let access = rustix::fs::access(&core, rustix::fs::Access::WRITE_OK);
+        access.map_err(|error| file_error("write to", &core)(error.into()))?;
+        files::create_private_directory(&output)?;
+        files::create_private_directory(&data.join("core"))?;
+        let entry = crate::storage::data_dir::encode(b"trial");
+        files::write_private(&data.join("core/_trial"), &entry)?;
+        link_data_dir(&data, &source)?;
+        let text = config::migrate_to_raft(identity, &source, &output);
+        run(&machine.program(), &directory, &text, &SilentMeter).await?;
+        Ok::<_, Error>(files::copy_owner(&machine.owner_model(member)?, &output)?)
+    };
+    let tried = tried.await;
+    files::remove_directory(&node.migration())?;
+    tried
 }
 
 /// Runs `bao operator migrate` in a directory, with this configuration.

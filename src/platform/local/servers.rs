@@ -6,9 +6,11 @@ use async_trait::async_trait;
 
 use super::config;
 use super::layout::{NodeFiles, SCRATCH};
-use super::machine::{Machine, Service, await_api};
+use super::machine::{Machine, Service};
 use super::own_process::OwnProcess;
+use super::platform::LocalPlatform;
 use super::process;
+use super::volume::move_raft_aside;
 use crate::bao::{HttpNode, Node};
 use crate::files;
 use crate::journal::Armed;
@@ -51,10 +53,21 @@ impl<T: Machine> Servers for T {
 
     async fn restart_server(&self, member: &str, armed: &Armed) -> Result<()> {
         self.stop_server(member, armed).await?;
-        let service = self.service(member)?;
-        service.start().await?;
-        // The server may have another address than the one before it.
-        await_api(service.as_ref(), &self.connect(member)?).await
+        self.start(member).await
+    }
+
+    async fn stop_and_move_raft_aside(
+        &self,
+        members: &[String],
+        label: &str,
+        armed: &Armed,
+    ) -> Result<()> {
+        for member in self.names().iter().skip_while(|it| !members.contains(it)) {
+            self.stop_server(member, armed).await?;
+        }
+        // A supervisor that has started one again must not hold up a rollback.
+        let move_files = |it: &String| move_raft_aside(&self.files(it)?.data(), label);
+        members.iter().try_for_each(move_files)
     }
 
     async fn force_restart(&self, member: &str, armed: &Armed) -> Result<bool> {
@@ -67,26 +80,36 @@ impl<T: Machine> Servers for T {
 }
 
 #[async_trait]
-impl<T: Machine> ScratchServer for T {
+impl ScratchServer for LocalPlatform {
     async fn start_scratch(&self, _: Option<&str>, armed: &Armed) -> Result<Arc<dyn Node>> {
         self.discard_scratch(armed).await?;
-        let files = NodeFiles::new(self.directory(), SCRATCH);
-        let member = self.scratch()?;
-        let api = HttpNode::new(SCRATCH, &member.api())?;
-        let server = OwnProcess {
-            program: self.program(),
-            config: config::scratch(&member, &files),
-            member,
-            files,
-        };
-        server.start().await?;
-        await_api(&server, &api).await?;
-        Ok(Arc::new(api))
+        start_own_scratch(self).await
     }
 
-    async fn discard_scratch(&self, _armed: &Armed) -> Result<()> {
-        let files = NodeFiles::new(self.directory(), SCRATCH);
-        process::stop(&files).await?;
-        Ok(files::remove_directory(files.directory())?)
+    async fn discard_scratch(&self, _: &Armed) -> Result<()> {
+        discard_own_scratch(self).await
     }
+}
+
+/// Starts the scratch server as a process with a configuration of its own.
+pub(super) async fn start_own_scratch(machine: &impl Machine) -> Result<Arc<dyn Node>> {
+    let files = NodeFiles::new(machine.directory(), SCRATCH);
+    let member = machine.scratch()?;
+    let api = HttpNode::new(SCRATCH, &member.api())?;
+    let server = OwnProcess {
+        program: machine.program(),
+        config: config::scratch(&member, &files),
+        member,
+        files,
+    };
+    server.start().await?;
+    server.await_api(&api).await?;
+    Ok(Arc::new(api))
+}
+
+/// Stops that process, and removes the directory of the scratch server.
+pub(super) async fn discard_own_scratch(machine: &impl Machine) -> Result<()> {
+    let files = NodeFiles::new(machine.directory(), SCRATCH);
+    process::stop(&files).await?;
+    Ok(files::remove_directory(files.directory())?)
 }

@@ -67,7 +67,7 @@ impl<T: Machine> Volumes for T {
             files::create_private_directory(directory)?;
         }
         files::write_private(&path, file)?;
-        Ok(files::copy_owner(&self.files(member)?.data(), &path)?)
+        Ok(files::copy_owner(&self.owner_model(member)?, &path)?)
     }
 
     async fn remove_entry(&self, member: &str, key: &str, _armed: &Armed) -> Result<()> {

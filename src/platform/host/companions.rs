@@ -1,0 +1,233 @@
+//! Units and containers that stop together with the server, and have to run again after it.
+//!
+//! Their names are in a file of the run before they stop, so that a later process finds them.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use async_trait::async_trait;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use tokio::time::Instant;
+
+use super::installation::Runner;
+use super::platform::HostPlatform;
+use super::program::{blocking, run};
+use super::supervisor::find_supervisors;
+use super::unit::{find_property, show_units, systemctl};
+use crate::files;
+use crate::journal::Armed;
+use crate::model::quote;
+use crate::platform::local::Service;
+use crate::platform::{
+    Automation, AutomationControl, Error, Instance, Platform, Result, SuspendedBy,
+};
+
+/// The relations along which systemd passes a stop on.
+const STOPPED_WITH: &str = "RequiredBy,RequisiteOf,BoundBy,ConsistsOf,PropagatesStopTo";
+/// Time for a unit to start, or to start its container.
+const START_LIMIT: Duration = Duration::from_secs(15);
+const PAUSE: Duration = Duration::from_millis(100);
+const UNIT: &str = "unit";
+
+/// The names of what stops together with the server.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Companions {
+    /// Units that would start the server's container again.
+    pub supervisors: BTreeSet<String>,
+    /// Units that depend on the server's unit, or on a supervisor.
+    pub units: BTreeSet<String>,
+    /// Containers in the network namespace of the server's, which ends with it.
+    pub containers: BTreeSet<String>,
+}
+
+impl Companions {
+    /// Finds those that run; for a container, those that ran at the first call.
+    pub fn find(runner: &Runner) -> Result<Self> {
+        let Runner::Container(container) = runner else {
+            return Self::search(runner);
+        };
+        let known = container.companions.get().cloned();
+        let found = known.map_or_else(|| Self::search(runner), Ok)?;
+        Ok(container.companions.get_or_init(|| found).clone())
+    }
+
+    fn search(runner: &Runner) -> Result<Self> {
+        let mut found = Self::default();
+        let mut next = match runner {
+            Runner::Unit(unit) => BTreeSet::from([unit.id.clone()]),
+            Runner::Container(container) => {
+                found.containers = container.find_network_sharers()?;
+                let supervisors = find_supervisors(container)?.into_iter();
+                found.supervisors = supervisors.map(|it| it.id).collect();
+                found.supervisors.clone()
+            }
+        };
+        let (stopped, mut seen) = (next.clone(), BTreeSet::new());
+        while !next.is_empty() {
+            seen.extend(next.iter().cloned());
+            let properties = format!("Id,ActiveState,{STOPPED_WITH}");
+            for unit in show_units(&properties, &std::mem::take(&mut next))? {
+                let value = |name| find_property(&unit, name);
+                let runs = matches!(value("ActiveState"), "active" | "activating" | "reloading");
+                if runs && !stopped.contains(value("Id")) {
+                    found.units.insert(value("Id").to_owned());
+                }
+                let others = STOPPED_WITH
+                    .split(',')
+                    .filter_map(|it| shlex::split(value(it)));
+                next.extend(others.flatten().filter(|it| !seen.contains(it)));
+            }
+        }
+        Ok(found)
+    }
+
+    fn read(file: &Path) -> Result<Self> {
+        let read = files::read_if_exists(file)?.map(|it| serde_json::from_slice(&it));
+        let read = read.transpose().map(Option::unwrap_or_default);
+        read.map_err(|error| Error::Refused(format!("cannot read {}: {error}", file.display())))
+    }
+
+    /// Changes those in the file, and returns them.
+    fn update(file: &Path, change: impl FnOnce(&mut Self)) -> Result<Self> {
+        let mut all = Self::read(file)?;
+        change(&mut all);
+        if all == Self::default() {
+            files::remove_file(file)?;
+        } else {
+            files::write_private(file, json!(all).to_string().as_bytes())?;
+        }
+        Ok(all)
+    }
+}
+
+/// The server's unit or container, together with its companions.
+pub(super) struct HostService {
+    pub server: Box<dyn Service>,
+    pub runner: Runner,
+    /// The file with the companions that are stopped.
+    pub file: PathBuf,
+}
+
+#[async_trait]
+impl Service for HostService {
+    async fn instance(&self) -> Result<Option<Instance>> {
+        self.server.instance().await
+    }
+
+    async fn start(&self) -> Result<()> {
+        for unit in Companions::read(&self.file)?.supervisors {
+            // If it fails, clients still get their server, and the run tries it again afterwards.
+            let is_started = start_unit(&unit).await.is_ok();
+            let deadline = Instant::now() + START_LIMIT;
+            // It may create the container again, which is missing meanwhile.
+            while is_started && Instant::now() < deadline {
+                if let Ok(Some(_)) = self.instance().await {
+                    return Ok(());
+                }
+                tokio::time::sleep(PAUSE).await;
+            }
+        }
+        self.server.start().await
+    }
+
+    async fn stop(&self) -> Result<()> {
+        let (runner, file) = (self.runner.clone(), self.file.clone());
+        blocking(move || {
+            let found = Companions::find(&runner)?;
+            let all = Companions::update(&file, |all| {
+                all.supervisors.extend(found.supervisors);
+                all.units.extend(found.units);
+                all.containers.extend(found.containers);
+            })?;
+            let stop = |unit: &String| systemctl(&["stop", "--", unit]).map(drop);
+            all.supervisors.iter().try_for_each(stop)
+        })
+        .await?;
+        self.server.stop().await
+    }
+
+    async fn log_tail(&self, lines: usize) -> Result<Vec<String>> {
+        self.server.log_tail(lines).await
+    }
+
+    fn log_hint(&self) -> String {
+        self.server.log_hint()
+    }
+}
+
+/// Starts a unit, unless it is masked or gone. One that takes long is left to systemd.
+async fn start_unit(unit: &str) -> Result<()> {
+    let show = || systemctl(&["show", "--property=LoadState,ActiveState,Job", "--", unit]);
+    if matches!(find_property(&show()?, "LoadState"), "masked" | "not-found") {
+        return Ok(());
+    }
+    // Repeated starts count as failures, after which systemd refuses to start the unit.
+    let _ = systemctl(&["reset-failed", "--", unit]);
+    systemctl(&["start", "--no-block", "--", unit])?;
+    let deadline = Instant::now() + START_LIMIT;
+    while !matches!(find_property(&show()?, "Job"), "" | "0") && Instant::now() < deadline {
+        tokio::time::sleep(PAUSE).await;
+    }
+    if find_property(&show()?, "ActiveState") == "failed" {
+        return Err(Error::Refused(format!(
+            "{unit} stopped with the server and fails to start: `journalctl --unit {}` shows why. \
+             Repair or mask it",
+            quote(unit)
+        )));
+    }
+    Ok(())
+}
+
+impl HostPlatform {
+    /// Returns the file with the companions that are stopped.
+    pub(super) fn companions_file(&self) -> PathBuf {
+        self.run_dir().join("stopped-with-server.json")
+    }
+}
+
+/// Only stopped companions count: those that run need no suspension before the seal.
+#[async_trait]
+impl AutomationControl for HostPlatform {
+    async fn find_automation(&self) -> Result<Vec<Automation>> {
+        let all = Companions::read(&self.companions_file())?;
+        let describe = |kind: &str, verb: &str, name: &String| Automation {
+            kind: kind.to_owned(),
+            namespace: self.installation.host.clone(),
+            name: name.clone(),
+            suspended: Some(SuspendedBy::Run),
+            busy: false,
+            reconciles: false,
+            obstacle: None,
+            patch: json!({}),
+            command: format!("{verb} {}", quote(name)),
+        };
+        let restart = format!("{} restart", self.installation.runner.manager());
+        let units = all.supervisors.iter().chain(&all.units);
+        let units = units.map(|it| describe(UNIT, "systemctl start", it));
+        let containers = all
+            .containers
+            .iter()
+            .map(|it| describe("container", &restart, it));
+        Ok(units.chain(containers).collect())
+    }
+
+    async fn toggle(&self, stopped: &Automation, _: &Armed) -> Result<()> {
+        let (name, engine) = (stopped.name.clone(), self.installation.runner.manager());
+        if stopped.kind == UNIT {
+            start_unit(&name).await?;
+        } else if run(engine, &["ps", "--all", "--format={{.Names}}"])?
+            .lines()
+            .any(|it| it == name)
+        {
+            blocking(move || run(engine, &["restart", &name])).await?;
+        }
+        let forget = |all: &mut Companions| {
+            for names in [&mut all.supervisors, &mut all.units, &mut all.containers] {
+                names.remove(&stopped.name);
+            }
+        };
+        Companions::update(&self.companions_file(), forget).map(drop)
+    }
+}

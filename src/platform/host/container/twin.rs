@@ -1,0 +1,144 @@
+//! A second container like the server's, without its network, its volumes and its labels.
+
+use std::fmt::Write;
+use std::path::Path;
+use std::process::Command;
+
+use serde_json::Value;
+
+use super::Container;
+use crate::files;
+use crate::platform::host::program::{run, run_command};
+use crate::platform::{Error, Result};
+
+/// Fields of `HostConfig` that the twin shares, each with its flag.
+const SHARED: [(&str, &str); 12] = [
+    ("CapAdd", "cap-add"),
+    ("CapDrop", "cap-drop"),
+    ("CpuPeriod", "cpu-period"),
+    ("CpuQuota", "cpu-quota"),
+    ("CpusetCpus", "cpuset-cpus"),
+    ("GroupAdd", "group-add"),
+    ("Init", "init"),
+    ("Memory", "memory"),
+    ("MemorySwap", "memory-swap"),
+    ("PidsLimit", "pids-limit"),
+    ("ReadonlyRootfs", "read-only"),
+    ("SecurityOpt", "security-opt"),
+];
+
+/// Returns the values of a field as a flag takes them; none if it is not set.
+fn list_values(field: &Value) -> Vec<String> {
+    match field {
+        Value::Array(list) => list.iter().flat_map(list_values).collect(),
+        Value::String(text) if !text.is_empty() => vec![text.clone()],
+        Value::Bool(true) | Value::Number(_) if *field != 0 => vec![field.to_string()],
+        _ => Vec::new(),
+    }
+}
+
+impl Container {
+    /// Creates a container with its image, command, user, variables and limits.
+    ///
+    /// `volumes` are values of `--volume`. `directory` is private.
+    pub fn create_twin(&self, name: &str, volumes: &[String], directory: &Path) -> Result<Self> {
+        let mut create = Command::new(self.engine);
+        create.args(["create", "--name", name, "--network=none"]);
+        create
+            .arg("--no-healthcheck")
+            .args(self.list_shared_flags());
+        create.args(volumes.iter().map(|it| format!("--volume={it}")));
+        let (file, mut lines) = (directory.join("variables"), String::new());
+        for (name, value) in self
+            .found
+            .config
+            .env
+            .iter()
+            .filter_map(|it| it.split_once('='))
+        {
+            if value.contains('\n') {
+                // The file has one line for each variable, and every user can read arguments.
+                create.env(name, value).arg(format!("--env={name}"));
+            } else if !["BAO_REDIRECT_INTERFACE", "BAO_CLUSTER_INTERFACE"].contains(&name) {
+                let _ = writeln!(lines, "{name}={value}");
+            }
+        }
+        files::write_private(&file, lines.as_bytes())?;
+        create.arg("--env-file").arg(&file);
+        let mut command: Vec<&str> = self.command().map(String::as_str).collect();
+        match command[..] {
+            // Podman lists its own `--init`, and a command of one word twice.
+            [init, "--", _, ..] if init.ends_with("/podman-init") => drop(command.drain(..2)),
+            [first, second] if first == second => command.truncate(1),
+            _ => {}
+        }
+        create.args(["--entrypoint", command[0], &self.found.image]);
+        let shown = format!("{} create --name {name} …", self.engine);
+        let created = run_command(create.args(&command[1..]), &shown);
+        files::remove_file(&file)?;
+        created?;
+        let twin = Self::inspect(self.engine, &[name])?.pop();
+        twin.ok_or_else(|| Error::Refused(format!("the container {name} is gone")))
+    }
+
+    /// Removes the twin, if there is one.
+    pub fn remove_twin(&self, name: &str) -> Result<()> {
+        if Self::list(self.engine, Some(name))?
+            .iter()
+            .any(|it| it.has_name(name))
+        {
+            // Podman would wait 10 s for a script that ignores signals. It fails if none runs.
+            let _ = run(self.engine, &["kill", name]);
+            run(self.engine, &["rm", "--force", "--volumes", name])?;
+        }
+        Ok(())
+    }
+
+    fn list_shared_flags(&self) -> Vec<String> {
+        let (config, host) = (&self.found.config.more, &self.found.host_config.more);
+        let own = [
+            ("User", "user"),
+            ("WorkingDir", "workdir"),
+            ("Hostname", "hostname"),
+        ];
+        let own = own.map(|(field, flag)| (&config[field], flag));
+        let mut flags = Vec::new();
+        for (field, flag) in own
+            .into_iter()
+            .chain(SHARED.map(|(it, flag)| (&host[it], flag)))
+        {
+            flags.extend(list_values(field).iter().map(|it| format!("--{flag}={it}")));
+        }
+        // Docker shows the text of a profile, and takes only its file.
+        flags.retain(|it| !it.starts_with("--security-opt=seccomp={"));
+        let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+        for limit in host["Ulimits"].as_array().into_iter().flatten() {
+            let name = text(&limit["Name"]).to_lowercase().replace("rlimit_", "");
+            let [soft, hard] = ["Soft", "Hard"].map(|it| limit[it].as_i64().unwrap_or(-1));
+            flags.push(format!("--ulimit={name}={soft}:{hard}"));
+        }
+        // Podman shows this limit in both forms, and takes only one.
+        if let Some(cpus) = host["NanoCpus"]
+            .as_f64()
+            .filter(|it| *it > 0.0 && host["CpuQuota"] == 0)
+        {
+            flags.push(format!("--cpus={}", cpus / 1e9));
+        }
+        for (path, options) in host["Tmpfs"].as_object().into_iter().flatten() {
+            flags.push(format!("--tmpfs={path}:{}", text(options)));
+        }
+        let in_memory = self.found.mounts.iter().filter(|it| it.kind == "tmpfs");
+        flags.extend(in_memory.map(|it| format!("--tmpfs={}", it.destination.display())));
+        // Only the command that made a container of Podman has the targets of its secrets.
+        let words = list_values(&config["CreateCommand"]);
+        for (before, word) in words.iter().zip(words.iter().skip(1)) {
+            let secret = (before == "--secret").then_some(word.as_str());
+            let secret = secret.or(word.strip_prefix("--secret="));
+            flags.extend(secret.map(|it| format!("--secret={it}")));
+        }
+        // With SELinux only this level opens the files of its volumes.
+        let level = self.found.process_label.splitn(4, ':').nth(3);
+        flags.extend(level.map(|it| format!("--security-opt=label=level:{it}")));
+        flags
+    }
+}

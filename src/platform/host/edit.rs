@@ -1,0 +1,130 @@
+//! Edits of a configuration's text, in HCL or JSON. All else stays byte for byte.
+
+use std::ops::Range;
+
+use crate::platform::Result;
+use crate::platform::config::hcl::{Block, Object, is_json, is_true};
+use crate::platform::config::{STORAGE, quote};
+
+const CLUSTER_ADDR: &str = "cluster_addr";
+const DISABLE_CLUSTERING: &str = "disable_clustering";
+
+/// Replacements in a text, at places that do not overlap.
+pub(super) struct TextEdits<'a> {
+    text: &'a str,
+    list: Vec<(Range<usize>, String)>,
+}
+
+impl<'a> TextEdits<'a> {
+    pub fn new(text: &'a str) -> Self {
+        let list = Vec::new();
+        Self { text, list }
+    }
+
+    pub fn replace(&mut self, place: &Range<usize>, new: impl Into<String>) {
+        self.list.push((place.clone(), new.into()));
+    }
+
+    /// Sets an attribute of a block to a string.
+    pub fn set(&mut self, block: &Block<'_>, name: &str, value: &str) {
+        let value = quote(value);
+        if let Some(old) = block.object.attribute(name) {
+            return self.replace(&old.span, value);
+        }
+        let brace = self.text[block.body.clone()].find('{').unwrap_or_default();
+        let at = block.body.start + brace + 1;
+        let sign = if is_json(self.text) { ":" } else { " =" };
+        self.replace(&(at..at), format!("\"{name}\"{sign} {value}, "));
+    }
+
+    /// Gives the items of this name another one, which the server ignores.
+    pub fn disable(&mut self, object: &Object, name: &str) {
+        for item in object.items(name) {
+            let start = item.span.start;
+            let at = start + usize::from(self.text[start..].starts_with('"'));
+            self.replace(&(at..at), "disabled_");
+        }
+    }
+
+    pub fn apply(mut self) -> String {
+        self.list.sort_by_key(|(place, _)| place.start);
+        // In JSON several blocks share one name.
+        self.list.dedup();
+        let mut text = self.text.to_owned();
+        for (place, new) in self.list.into_iter().rev() {
+            text.replace_range(place, &new);
+        }
+        text
+    }
+}
+
+/// Replaces settings that file storage ignores and Raft refuses. `host` is the server's name.
+pub(super) fn repair_for_raft(text: &str, host: &str) -> Result<String> {
+    let (body, mut edits) = (Object::parse(text)?, TextEdits::new(text));
+    for object in body.blocks(&STORAGE).map(|it| it.object).chain([&body]) {
+        let find = |name| object.attribute(name).zip(object.text(name));
+        if let Some((value, _)) = find(DISABLE_CLUSTERING).filter(|(_, it)| is_true(it)) {
+            edits.replace(&value.span, "\"false\"");
+        }
+        if let Some((value, address)) = find(CLUSTER_ADDR) {
+            let any = ["//0.0.0.0", "//[::]"].into_iter();
+            for any in any.filter(|any| address.contains(any)) {
+                let usable = address.replace(any, &format!("//{host}"));
+                edits.replace(&value.span, quote(&usable));
+            }
+        }
+    }
+    Ok(edits.apply())
+}
+
+/// Undoes in `now` the switch that made `switched` of `old`, and keeps what was edited since.
+pub(super) fn undo_switch(old: &str, switched: &str, now: &str) -> Result<String> {
+    if now == switched || is_json(old) != is_json(now) {
+        return Ok(old.to_owned());
+    }
+    let [before, written, body] = [old, switched, now].map(Object::parse);
+    let (before, written, body) = (before?, written?, body?);
+    let mut edits = TextEdits::new(now);
+    for (raft, file) in body.blocks(&STORAGE).zip(before.blocks(&STORAGE)) {
+        edits.replace(raft.span, &old[file.span.clone()]);
+    }
+    for name in ["api_addr", CLUSTER_ADDR, DISABLE_CLUSTERING] {
+        let item = body.items(name).last();
+        let Some(item) = item.filter(|_| body.text(name) == written.text(name)) else {
+            continue;
+        };
+        match before.attribute(name) {
+            Some(value) => edits.replace(&item.value.span, &old[value.span.clone()]),
+            // File storage accepts the added addresses, and the commas stay right.
+            None if is_json(now) => {}
+            None => {
+                let end = now.len() - now[item.span.end..].trim_start().len();
+                edits.replace(&(item.span.start..end), "");
+            }
+        }
+    }
+    Ok(edits.apply())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn settings_that_raft_refuses_are_repaired_in_json_too() {
+        let text = r#"{"cluster_addr": "https://[::]:9", "storage": {"file": {"disable_clustering": "1"}}}"#;
+        let repaired = text.replace("[::]", "bao").replace("\"1\"", "\"false\"");
+        assert_eq!(repair_for_raft(text, "bao").unwrap(), repaired);
+        assert_eq!(repair_for_raft(&repaired, "other").unwrap(), repaired);
+    }
+
+    #[test]
+    fn undone_switch_keeps_an_address_that_was_edited_since() {
+        let old = "storage \"file\" {}\ndisable_clustering = true\n";
+        let switched = "api_addr = \"a\"\ncluster_addr = \"c\"\nstorage \"raft\" {}\n\
+                        disable_clustering = \"false\"\n";
+        let now = switched.replace("\"a\"", "\"mine\"");
+        let undone = undo_switch(old, switched, &now).unwrap();
+        assert_eq!(undone, format!("api_addr = \"mine\"\n{old}"));
+    }
+}

@@ -1,0 +1,51 @@
+//! Starts the server, and tells at once if that is hopeless.
+
+use std::path::Path;
+
+use super::platform::HostPlatform;
+use crate::files;
+use crate::platform::local::Machine;
+use crate::platform::{Error, Result};
+
+impl HostPlatform {
+    /// Starts the server, and once more if it ends before its API answers.
+    pub(super) async fn start_twice(&self) -> Result<()> {
+        let (before, member) = (self.configuration()?, &self.installation.name);
+        let service = self.service(member)?;
+        let start = async || {
+            service.start().await?;
+            // The server may have another address than the one before it.
+            service.await_api(&self.connect(member)?).await
+        };
+        let started = match start().await {
+            Err(Error::DidNotStart { .. }) => service.stop().await.map(|()| false),
+            started => started.map(|()| true),
+        }?;
+        if self.configuration()?.parsed.storage != before.parsed.storage {
+            return Err(Error::DidNotStart {
+                member: member.clone(),
+                why: self.describe_overwrite(&before.file),
+                log: Vec::new(),
+            });
+        }
+        if !started {
+            // An edit that a rollback has kept may be the fault.
+            if let Some(old) = files::read_if_exists(&self.fallback_file())? {
+                files::replace_content(&before.file, &old)?;
+            }
+            start().await?;
+        }
+        Ok(files::remove_file(&self.fallback_file())?)
+    }
+
+    /// Says that each start writes the configuration file, and what to do.
+    pub(super) fn describe_overwrite(&self, file: &Path) -> String {
+        format!(
+            "{} is overwritten when {} starts, which undoes the switch to Raft. Take that step out \
+             of the start script or `ExecStartPre` and migrate. Then put the changed lines into the \
+             template, and add the step again",
+            file.display(),
+            self.installation.name
+        )
+    }
+}

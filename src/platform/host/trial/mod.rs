@@ -1,0 +1,202 @@
+//! The scratch server of a host: a second unit or container, made from the real one.
+
+mod mounts;
+mod redirect;
+mod unit;
+
+use std::os::unix::fs::{PermissionsExt, symlink};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+
+use self::mounts::MountCopier;
+use self::redirect::{ConfigFiles, redirect_all};
+use super::configuration::{Configuration, revision};
+use super::container::Container;
+use super::installation::Runner;
+use super::platform::HostPlatform;
+use super::writable::try_replace;
+use crate::bao::{HttpNode, Node, Transport};
+use crate::files::{self, file_error};
+use crate::journal::Armed;
+use crate::platform::local::{Machine, SCRATCH, Service};
+use crate::platform::{Error, RaftSwitch, Result, ScratchServer, Volumes};
+
+/// The beginning of the names of trial units and containers.
+pub(super) const PREFIX: &str = "baoctl-trial-";
+/// The variable that lets the trial run the server's program alone.
+pub(super) const PLAIN_TRIAL: &str = "BAOCTL_PLAIN_TRIAL";
+/// The directory of the socket in a trial container.
+const SOCKETS: &str = "/baoctl-trial";
+const SOCKET: &str = "api.sock";
+/// Time for an empty server to answer.
+const START_LIMIT: Duration = Duration::from_secs(90);
+
+/// True if the operator has switched the trial of the real unit or container off.
+pub(super) fn is_plain() -> bool {
+    std::env::var_os(PLAIN_TRIAL).is_some_and(|it| it == "1")
+}
+
+/// A trial unit or container that is ready to start. The paths are those of this machine.
+struct TrialServer {
+    service: Box<dyn Service>,
+    socket: PathBuf,
+    /// Its copy of the file with the storage stanza.
+    config: PathBuf,
+}
+
+#[async_trait]
+impl ScratchServer for HostPlatform {
+    async fn start_scratch(&self, _: Option<&str>, armed: &Armed) -> Result<Arc<dyn Node>> {
+        self.discard_scratch(armed).await?;
+        self.version().await?;
+        let (config, installation) = (self.configuration()?, &self.installation);
+        let text = config.on_raft(&RaftSwitch::new(1, None), installation)?;
+        if text != config.text {
+            try_replace(&config.file)?;
+        }
+        let switched = config.with_text(text)?;
+        let start = async {
+            if is_plain() {
+                self.start_own_scratch().await
+            } else {
+                self.start_trial(&switched).await
+            }
+        };
+        let migrate = async {
+            // A server without data gets a snapshot instead.
+            if self.volume(&installation.name).await?.file_data {
+                let member = switched.raft_member(&installation.name)?;
+                self.try_migrate(&installation.name, &member).await?;
+            }
+            Ok(())
+        };
+        let (node, migrated) = tokio::join!(start, migrate);
+        let node = node?;
+        migrated.map(|()| node)
+    }
+
+    async fn discard_scratch(&self, _: &Armed) -> Result<()> {
+        match &self.installation.runner {
+            Runner::Unit(_) => unit::remove(&self.trial_name())?,
+            Runner::Container(container) => container.remove_twin(&self.trial_name())?,
+        }
+        files::remove_file(&self.socket_link())?;
+        files::remove_directory(&self.files(&self.installation.name)?.migration())?;
+        self.discard_own_scratch().await
+    }
+}
+
+impl HostPlatform {
+    fn trial_name(&self) -> String {
+        format!("{PREFIX}{}", revision(self.flag().as_bytes()))
+    }
+
+    /// Returns a short path to the trial's socket: the system takes some 100 bytes.
+    fn socket_link(&self) -> PathBuf {
+        Path::new("/run").join(self.trial_name())
+    }
+
+    async fn start_trial(&self, config: &Configuration) -> Result<Arc<dyn Node>> {
+        // While it exists, `leftovers` names the trial.
+        let directory = self.files(SCRATCH)?.directory().to_owned();
+        files::create_private_directory(&directory)?;
+        let trial = match &self.installation.runner {
+            Runner::Unit(real) => unit::create(real, &self.trial_name(), config)?,
+            Runner::Container(real) => self.create_container(real, config, &directory)?,
+        };
+        let link = self.socket_link();
+        symlink(&trial.socket, &link).map_err(file_error("link", &link))?;
+        let transport = Transport {
+            socket: Some(link),
+            ..Transport::default()
+        };
+        let api = HttpNode::over(SCRATCH, "http://localhost", &transport)?;
+        self.await_trial(&trial, &api, &config.file).await?;
+        // The server made its socket, so that has its user.
+        let owner = self.owner_file();
+        files::write_private(&owner, b"")?;
+        files::copy_owner(&trial.socket, &owner)?;
+        Ok(Arc::new(api))
+    }
+
+    /// Starts the trial, and waits until it answers. `file` is the real configuration file.
+    async fn await_trial(&self, trial: &TrialServer, api: &HttpNode, file: &Path) -> Result<()> {
+        let is_overwritten = || {
+            let text = std::fs::read_to_string(&trial.config).unwrap_or_default();
+            !text.is_empty() && !text.contains(SOCKET)
+        };
+        let start = async {
+            trial.service.start().await?;
+            trial.service.await_api(api).await
+        };
+        let watch = tokio::time::timeout(START_LIMIT, async {
+            while !is_overwritten() {
+                tokio::time::sleep(Duration::from_millis(100)).await;
+            }
+        });
+        let why = tokio::select! {
+            started = start => match started {
+                Err(Error::DidNotStart { why, .. }) => why,
+                other => return other,
+            },
+            _ = watch => format!("it does not answer after {} s", START_LIMIT.as_secs()),
+        };
+        if is_overwritten() {
+            return Err(Error::Refused(self.describe_overwrite(file)));
+        }
+        Err(Error::DidNotStart {
+            member: format!("the trial of {} on Raft", self.installation.name),
+            why: format!(
+                "{why}. Correct what its log names, then resume. The trial has no network and other \
+                 ports: if it fails only for that, resume with {PLAIN_TRIAL}=1 in the environment"
+            ),
+            log: trial.service.log_tail(15).await.unwrap_or_default(),
+        })
+    }
+
+    fn create_container(
+        &self,
+        real: &Container,
+        config: &Configuration,
+        directory: &Path,
+    ) -> Result<TrialServer> {
+        let resolve = |path: &Path| path.canonicalize().map_err(file_error("resolve", path));
+        let data = Path::new(&config.parsed.path);
+        let mut texts = ConfigFiles::new();
+        for (path, text) in redirect_all(config.texts(), data, &Path::new(SOCKETS).join(SOCKET))? {
+            texts.insert(resolve(&path)?, text);
+        }
+        let copier = MountCopier {
+            data: resolve(&real.locate(data)?)?,
+            work_dir: resolve(self.directory())?,
+            texts,
+        };
+        let sockets = directory.join("sockets");
+        files::create_private_directory(&sockets)?;
+        // The server's user is not known yet. Only root may enter the directory above.
+        let opened = std::fs::set_permissions(&sockets, PermissionsExt::from_mode(0o777));
+        opened.map_err(file_error("open", &sockets))?;
+        let mut volumes = vec![format!("{}:{SOCKETS}:z", sockets.display())];
+        let (file, mut copy_of_file) = (resolve(&config.file)?, PathBuf::new());
+        for (number, mount) in real.file_mounts().enumerate() {
+            let (source, copy) = (resolve(&mount.source)?, directory.join(number.to_string()));
+            let Some(used) = copier.provide(&source, mount.is_writable, copy)? else {
+                continue;
+            };
+            if let Ok(rest) = file.strip_prefix(&source) {
+                copy_of_file = used.components().chain(rest.components()).collect();
+            }
+            let mode = if mount.is_writable { "rw" } else { "ro" };
+            let (from, to) = (used.display(), mount.destination.display());
+            volumes.push(format!("{from}:{to}:{mode}"));
+        }
+        Ok(TrialServer {
+            service: Box::new(real.create_twin(&self.trial_name(), &volumes, directory)?),
+            socket: sockets.join(SOCKET),
+            config: copy_of_file,
+        })
+    }
+}

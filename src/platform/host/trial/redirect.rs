@@ -1,0 +1,110 @@
+//! The trial's configuration: that of the switch, with other storage and addresses.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use crate::platform::Result;
+use crate::platform::config::hcl::{Object, is_json};
+use crate::platform::config::{STORAGE, quote};
+use crate::platform::host::edit::TextEdits;
+use crate::platform::local::{Member, SCRATCH};
+
+/// The text of each configuration file, by its path on this machine.
+pub(super) type ConfigFiles = BTreeMap<PathBuf, String>;
+
+/// Settings that write to the source's files or reach other systems, and one that the trial sets.
+const DISABLED: [&str; 7] = [
+    "audit",
+    "log_file",
+    "pid_file",
+    "plugin",
+    "service_registration",
+    "telemetry",
+    "raw_storage_endpoint",
+];
+const GENERATE_ROOT: &str = "disable_unauthed_generate_root_endpoints";
+
+/// Redirects all files. `data` and `socket` are paths as the trial's server names them.
+pub(super) fn redirect_all(files: ConfigFiles, data: &Path, socket: &Path) -> Result<ConfigFiles> {
+    let (data, socket) = (data.to_string_lossy(), socket.to_string_lossy());
+    let each = |(path, text): (PathBuf, String)| Ok((path, redirect(&text, &data, &socket)?));
+    files.into_iter().map(each).collect()
+}
+
+/// Moves the listeners to other ports, where a script that initialises empty servers finds none.
+fn redirect(text: &str, data: &str, socket: &str) -> Result<String> {
+    let (body, mut edits) = (Object::parse(text)?, TextEdits::new(text));
+    if let Some(storage) = body.blocks(&STORAGE).next() {
+        edits.set(&storage, "path", data);
+        edits.disable(storage.object, "retry_join");
+        add_socket(text, &quote(socket), &mut edits);
+    }
+    for name in DISABLED {
+        edits.disable(&body, name);
+    }
+    for listener in body.blocks(&["listener"]) {
+        let free = Member::on_free_ports(SCRATCH)?;
+        if listener.kind() == "unix" {
+            edits.set(&listener, "address", &format!("{socket}{}", free.api_port));
+        } else {
+            let [api, cluster] = [free.api_port, free.cluster_port];
+            edits.set(&listener, "address", &format!("127.0.0.1:{api}"));
+            edits.set(
+                &listener,
+                "cluster_address",
+                &format!("127.0.0.1:{cluster}"),
+            );
+        }
+    }
+    for name in ["api_addr", "cluster_addr"] {
+        // A template asks for a network interface, and the trial has none.
+        let is_template = body.text(name).is_some_and(|it| it.contains("{{"));
+        if let Some(value) = body.attribute(name).filter(|_| is_template) {
+            edits.replace(&value.span, quote("https://127.0.0.1:1"));
+        }
+    }
+    Ok(edits.apply())
+}
+
+/// Adds the listener by which baoctl reaches a server without a network.
+fn add_socket(text: &str, socket: &str, edits: &mut TextEdits<'_>) {
+    let (at, added) = if is_json(text) {
+        let listener = format!(r#"{{"address": {socket}, "{GENERATE_ROOT}": false}}"#);
+        (
+            text.find('{').unwrap_or_default() + 1,
+            format!(r#""raw_storage_endpoint": true, "listener": {{"unix": {listener}}},"#),
+        )
+    } else {
+        let listener = format!("{{\n  address = {socket}\n  {GENERATE_ROOT} = false\n}}");
+        (
+            text.len(),
+            format!("\nraw_storage_endpoint = true\nlistener \"unix\" {listener}\n"),
+        )
+    };
+    edits.replace(&(at..at), added);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::platform::config::ServerConfig;
+
+    #[test]
+    fn trial_keeps_tls_and_has_no_peer_no_audit_device_and_other_addresses() {
+        let hcl = r#"storage "raft" { path = "/d" retry_join { leader_api_addr = "x" } }
+            audit "file" "a" {}
+            listener "tcp" { tls_cert_file = "/c" }"#;
+        let json = r#"{"audit": [{"file": {"a": {}}}, {"file": {"b": {}}}],
+            "storage": {"raft": {"path": "/d", "retry_join": [{"leader_api_addr": "x"}]}},
+            "listener": [{"tcp": {"address": "10.0.0.1:8200", "tls_cert_file": "/c"}}]}"#;
+        for text in [hcl, json] {
+            let real = ServerConfig::parse(text).unwrap();
+            assert!(real.has_retry_join && !real.audit.is_empty());
+            let trial = ServerConfig::parse(&redirect(text, "/t", "/s").unwrap()).unwrap();
+            assert!(!trial.has_retry_join && trial.audit.is_empty() && trial.tls);
+            assert_eq!((&*trial.path, &*trial.host), ("/t", "127.0.0.1"));
+            assert_ne!(trial.port, real.port);
+            assert_eq!(trial.certificate, real.certificate);
+        }
+    }
+}
