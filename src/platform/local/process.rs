@@ -232,7 +232,8 @@ fn is_running(running: Running, node: &NodeFiles) -> bool {
 
 fn is_server_of(process: &sysinfo::Process, node: &NodeFiles) -> bool {
     let arguments = arguments(node);
-    process.cmd().get(1..) == Some(&arguments[..])
+    // A script that starts the server has its interpreter in front.
+    process.cmd().ends_with(&arguments)
 }
 
 /// Finds a server whose start was not recorded, because `baoctl` was killed.
