@@ -79,6 +79,7 @@ impl Action for CheckGuardRails {
             "leader: GET sys/storage/raft/configuration",
             "each member: GET auth/token/lookup-self",
             "read the disruption budget, the suspended Jobs and the room for audit logs",
+            "each Service of the members: GET sys/seal-status through it",
         ])
     }
 
@@ -104,6 +105,12 @@ impl Action for CheckGuardRails {
         }
         for finding in &findings {
             ctx.observer.observe(&Event::Check(finding.clone()));
+        }
+        if let Some(failed) = findings.iter().find(|it| it.status == CheckStatus::Fail) {
+            bail!(
+                "{}. The data has moved: correct that, then resume",
+                failed.message
+            );
         }
         let problems = findings.iter().filter(|it| it.status != CheckStatus::Pass);
         let problems: Vec<&str> = problems.map(|it| it.id.as_str()).collect();

@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use super::prelude::*;
+use super::support::target_trial::{TRIAL_CALLS, try_target};
 
 /// See [`super::ActionSpec::OpenPorts`].
 pub struct OpenPorts;
@@ -24,7 +25,9 @@ impl Action for OpenPorts {
             .iter()
             .map(|it| format!("add a NetworkPolicy that opens the ports: {it}"));
         let test = "each member's node: run a test pod, connect it with the others on both ports, delete it";
-        Ok(policy.chain([test.to_owned()]).collect())
+        Ok(policy
+            .chain([test, TRIAL_CALLS].map(str::to_owned))
+            .collect())
     }
 
     /// Done if the ports are open, and the nodes that the members will run on are tested.
@@ -53,12 +56,17 @@ impl Action for OpenPorts {
             );
         }
         let placed = placed_followers(ctx);
-        let tested = ctx.platform.test_connections(&placed, &armed).await;
+        let test = async {
+            let nodes = ctx.platform.test_connections(&placed, &armed).await?;
+            let tested = TestedNodes { nodes };
+            try_target(ctx, &tested.nodes, evidence(&tested), &armed).await
+        };
+        let tested = test.await;
         if tested.as_ref().is_err_and(|it| !it.is_transient()) {
             // The run may end here for good: nothing of it stays.
             ctx.platform.close_ports(ctx.run, &armed).await?;
         }
-        Ok(evidence(&TestedNodes { nodes: tested? }).into())
+        Ok(tested?.into())
     }
 
     fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {

@@ -2,6 +2,7 @@
 
 use super::prelude::*;
 use super::support::source_cluster::is_source_on_raft;
+use super::support::target_trial::{TRIAL_CALLS, try_target, waits_for_open_ports};
 use super::support::trial::{TrialData, run_trial_restore};
 use crate::storage::{ReadOptions, SourceState};
 
@@ -17,7 +18,7 @@ impl Action for TrialRestore {
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
         let path = ctx.file("trial-inert.snap");
         let path = path.display();
-        Ok(calls![
+        let mut calls = calls![
             "make {path} of the copy, without mounts, auth methods, audit devices and leases",
             "scratch: start, PUT sys/init, PUT sys/unseal",
             "scratch: POST sys/storage/raft/snapshot-force, then PUT sys/unseal with the old key",
@@ -26,7 +27,11 @@ impl Action for TrialRestore {
             "scratch: GET sys/raw for every entry",
             "scratch: GET sys/storage/raft/snapshot, for its core/raft/tls",
             "scratch: remove",
-        ])
+        ];
+        if ctx.platform.has_network() && !waits_for_open_ports(ctx) {
+            calls.push(TRIAL_CALLS.to_owned());
+        }
+        Ok(calls)
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
@@ -68,7 +73,11 @@ impl Action for TrialRestore {
             // The stores of stopped members are read in helper pods.
             timings.copy += timings.end;
         }
-        Ok(evidence(&trial).with(&timings).into())
+        let evidence = evidence(&trial).with(&timings);
+        if waits_for_open_ports(ctx) {
+            return Ok(evidence.into());
+        }
+        Ok(try_target(ctx, &[], evidence, &armed).await?.into())
     }
 
     fn describe_undo(&self, _: &Context) -> Result<Vec<String>> {

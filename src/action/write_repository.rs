@@ -15,8 +15,9 @@ async fn prepare(ctx: &Context) -> Result<Option<(PathBuf, Change, Branch)>> {
         return Ok(None);
     };
     let (release, run) = (wanted_release(ctx, ctx.find().as_ref()), ctx.run);
+    let tried = ctx.find();
     blocking(move || {
-        let change = gitops::prepare(&path, &release, false)?;
+        let change = gitops::prepare_after_trial(&path, &release, false, tried)?;
         let branch = Branch::new(&release, &change, false, Some(run));
         gitops::Result::Ok((!change.is_empty()).then_some((path, change, branch)))
     })

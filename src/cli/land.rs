@@ -119,7 +119,8 @@ async fn land_in_git(args: &Args) -> Result<bool> {
         gitops::check_is_current(&args.repo).or_exit(Exit::Usage, &[])?;
     }
     let shown = ui::Progress::new("render the repository as Flux does, and compare");
-    let change = gitops::prepare(&args.repo, &release, args.network_only);
+    let tried = state.as_ref().and_then(fact);
+    let change = gitops::prepare_after_trial(&args.repo, &release, args.network_only, tried);
     drop(shown);
     let change = change.or_exit(Exit::Usage, &[])?;
     if change.is_empty() {

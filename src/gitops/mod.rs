@@ -65,6 +65,7 @@ pub use self::commit::{
 pub use self::compare::compare_maker;
 pub use self::secrets::compare_secret;
 use crate::files;
+use crate::platform::TriedTarget;
 
 /// Result of this layer.
 pub type Result<T> = std::result::Result<T, Error>;
@@ -165,8 +166,19 @@ impl Change {
 ///
 /// With `network_only` it is the part that is harmless before the move.
 pub fn prepare(root: &Path, release: &Release, network_only: bool) -> Result<Change> {
+    prepare_after_trial(root, release, network_only, None)
+}
+
+/// Prepares the change of a checkout, with what the run has repaired for its members.
+pub(crate) fn prepare_after_trial(
+    root: &Path,
+    release: &Release,
+    network_only: bool,
+    tried: Option<TriedTarget>,
+) -> Result<Change> {
     let checkout = Checkout::open(root, release)?;
-    let found = values::find(&checkout, release)?;
+    let mut found = values::find(&checkout, release)?;
+    found.server_name = tried.and_then(|it| it.server_name);
     let has_followers = release.replicas > 1;
     let mut parts = Vec::new();
     if !network_only {

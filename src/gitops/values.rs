@@ -39,6 +39,8 @@ pub struct Values<'a> {
     pub fullname: String,
     /// The server's configuration.
     pub config: ServerConfig,
+    /// The name by which the members joined in the run. Only their certificate tells it.
+    pub server_name: Option<String>,
     /// Where the release takes values from.
     references: References,
     /// The variable with the number of replicas, with its default.
@@ -163,6 +165,7 @@ impl<'a> Values<'a> {
             fullname: given.map_or(own_name, |it| checkout.variables.resolve(it)),
             location,
             config,
+            server_name: None,
             references: References::default(),
             replicas: None,
             installed_from: None,
@@ -433,9 +436,9 @@ fn raft_values(
         ca_file: ca_file.filter(|_| config.tls),
         register: true,
         // As the run does it: a certificate for one name is not valid for the members' own.
-        server_name: own_address
+        server_name: found.server_name.clone().or(own_address
             .and_then(named_host)
-            .filter(|it| config.tls && it != "localhost"),
+            .filter(|it| config.tls && it != "localhost")),
         ..RaftPeers::default()
     };
     let switch = RaftSwitch::new(release.replicas, release.max_entry_size);

@@ -31,7 +31,7 @@ pub use release::{
     AUTOPILOT_INTERVAL, ClientService, ClusterRelease, LEAST_PEERS, PreviousRelease, RaftSwitch,
     Release, ReleaseChange, ReleaseControl, SwitchPlan,
 };
-pub use scratch::ScratchServer;
+pub use scratch::{ScratchServer, TriedTarget};
 pub use secrets::{SecretData, SecretName, Secrets, UNSEAL_KEY};
 pub use servers::{Instance, Servers};
 pub use volumes::{Volume, Volumes};

@@ -1,12 +1,26 @@
-//! The scratch server of a trial restore.
+//! What is tried and measured before the outage: the scratch server, and the target itself.
 
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use serde::{Deserialize, Serialize};
 
-use super::Result;
+use super::{RaftSwitch, Result};
 use crate::bao::Node;
 use crate::journal::Armed;
+use crate::model::Meter;
+
+/// The result of a trial of the members as the switch will make them.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TriedTarget {
+    /// What ran.
+    pub(crate) summary: String,
+    /// What was not tried.
+    pub(crate) warnings: Vec<String>,
+    /// The `leader_tls_servername` of the join.
+    pub(crate) server_name: Option<String>,
+}
 
 /// Starts and removes the scratch server.
 #[async_trait]
@@ -18,6 +32,24 @@ pub trait ScratchServer: Send + Sync {
     async fn start_scratch(&self, version: Option<&str>, armed: &Armed) -> Result<Arc<dyn Node>>;
     /// Removes the scratch server with its data.
     async fn discard_scratch(&self, armed: &Armed) -> Result<()>;
+    /// Lets empty members, as the switch will make them, form a cluster on these nodes, and removes them.
+    ///
+    /// `None` where the platform has no such trial apart from its scratch server.
+    #[doc(hidden)]
+    async fn try_target(
+        &self,
+        _: &RaftSwitch,
+        _nodes: &[String],
+        _: &dyn Meter,
+        _: &Armed,
+    ) -> Result<Option<TriedTarget>> {
+        Ok(None)
+    }
+    /// Returns the seconds that the volumes of a prepared follower took to attach, if that is known.
+    #[doc(hidden)]
+    async fn measure_attach(&self, _member: &str) -> Result<Option<f64>> {
+        Ok(None)
+    }
     /// Estimates two delays in seconds, from how long the scratch server took to start.
     ///
     /// The first is between the end of a server and the start of the next; the second is what `bao

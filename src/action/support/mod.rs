@@ -21,5 +21,6 @@ pub(super) mod sops;
 pub(super) mod source;
 pub(super) mod source_cluster;
 pub(super) mod stopwatch;
+pub(super) mod target_trial;
 pub(super) mod trial;
 pub(super) mod voters;

@@ -11,6 +11,7 @@ mod platform;
 mod pods;
 mod release;
 mod secrets;
+mod trial;
 mod volume;
 
 pub use api::client::Cluster;

@@ -387,6 +387,7 @@ impl Platform for KubernetesPlatform {
                 found.push(format!("ConfigMap {name}"));
             }
         }
+        found.extend(self.trial_leftovers().await?);
         // The members may need the policy until Git has one of its own.
         let policy = self.find_needless_policy().await?;
         found.extend(policy.map(|it| format!("NetworkPolicy {it}")));
@@ -406,6 +407,7 @@ impl Platform for KubernetesPlatform {
         if found.iter().any(|it| it.contains(connections::NAME)) {
             self.remove_test_pods(armed).await?;
         }
+        self.remove_trial(armed).await?;
         self.remove_needless_policy(armed).await?;
         for copy in self.job_copies().await? {
             self.remove_job_copy(&copy, armed).await?;

@@ -7,6 +7,7 @@ use kube::ResourceExt;
 use kube::api::{Patch, PatchParams};
 use serde_json::json;
 
+use super::addresses::check_addresses;
 use super::audit::check_audit_logs;
 use super::cluster::find_budgets;
 use super::{failed_check, pass, warn, with_id};
@@ -33,7 +34,16 @@ pub(crate) async fn inspect(
         with_id("raft-disruption-budget", budget),
         with_id("raft-policies", policies),
     ];
-    Ok(of_release.into_iter().chain(audit).collect())
+    let addresses = check_addresses(platform).await;
+    let addresses = addresses.unwrap_or_else(|it| vec![failed_check(&it)]);
+    let addresses = addresses
+        .into_iter()
+        .map(|it| with_id("raft-addresses", it));
+    Ok(of_release
+        .into_iter()
+        .chain(audit)
+        .chain(addresses)
+        .collect())
 }
 
 /// Checks that the policies of the cluster accept the release, for example its number of replicas.

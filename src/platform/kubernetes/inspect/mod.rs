@@ -1,5 +1,6 @@
 //! Checks that only this platform can make: of the StatefulSet, and of objects beside it.
 
+mod addresses;
 pub mod audit;
 pub mod automation;
 pub mod clients;

@@ -30,6 +30,7 @@ impl Network for KubernetesPlatform {
 
     async fn close_ports(&self, run: Uuid, armed: &Armed) -> Result<()> {
         self.remove_test_pods(armed).await?;
+        self.remove_trial(armed).await?;
         self.remove_policy_of(run, armed).await
     }
 

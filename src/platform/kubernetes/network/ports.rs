@@ -26,7 +26,7 @@ const RUN: &str = "baoctl/run";
 const TEST: &str = "baoctl-network-test";
 
 /// Live policies that may apply to the members.
-pub(super) struct Policies {
+pub(crate) struct Policies {
     pub all: Vec<Value>,
     pub is_complete: bool,
 }
@@ -87,29 +87,46 @@ fn is_own(policy: &Value) -> bool {
     policy["metadata"]["labels"][MANAGED_BY] == OURS
 }
 
+/// True for a label that `service_registration` sets.
+fn is_set_by_server(label: &str) -> bool {
+    matches!(
+        label.split_once('-'),
+        Some((
+            "openbao" | "vault",
+            "active" | "sealed" | "initialized" | "perf-standby" | "version"
+        ))
+    )
+}
+
+/// True if a Service selects a pod with these labels, in any state of its server.
+pub(crate) fn may_select(service: &Service, labels: &BTreeMap<String, String>) -> bool {
+    let selector = service.spec.as_ref().and_then(|it| it.selector.as_ref());
+    selector
+        .filter(|it| !it.is_empty())
+        .is_some_and(|selector| {
+            let mut wanted = selector.iter();
+            wanted.all(|(name, value)| is_set_by_server(name) || labels.get(name) == Some(value))
+        })
+}
+
 /// Returns the labels of test pods: the members', but for those by which a Service finds them.
 ///
 /// Of the labels that a Service needs, it changes the one that the fewest policies need.
 fn test_labels(members: &Members, services: &[Service], policies: &[Value]) -> Members {
     let mut test = members.clone();
     for service in services {
-        let selector = service.spec.as_ref().and_then(|it| it.selector.clone());
-        let selector = selector.filter(|it| !it.is_empty()).unwrap_or_default();
-        let finds = |it: &Members| {
-            selector
-                .iter()
-                .all(|(name, value)| it.labels.get(name) == Some(value))
-        };
-        if selector.is_empty() || !finds(&test) {
+        if !may_select(service, &test.labels) {
             continue;
         }
+        let selector = service.spec.iter().flat_map(|it| &it.selector).flatten();
+        let names = selector.map(|it| it.0).filter(|it| !is_set_by_server(it));
         let without = |name: &String| {
             let mut changed = test.clone();
             changed.labels.insert(name.clone(), TEST.to_owned());
             changed
         };
         let lost = |it: &Members| uncovered(members, it, policies).count();
-        if let Some(changed) = selector.keys().map(without).min_by_key(lost) {
+        if let Some(changed) = names.map(without).min_by_key(lost) {
             test = changed;
         }
     }
@@ -117,7 +134,7 @@ fn test_labels(members: &Members, services: &[Service], policies: &[Value]) -> M
 }
 
 /// Returns the policies that apply to the members and not to the test pods.
-pub(super) fn uncovered<'a>(
+pub(crate) fn uncovered<'a>(
     members: &'a Members,
     test: &'a Members,
     policies: &'a [Value],
@@ -166,7 +183,7 @@ impl KubernetesPlatform {
     }
 
     /// Returns the members' pods as policies see them.
-    pub(super) async fn policy_members(&self, set: &StatefulSet) -> Result<Members> {
+    pub(crate) async fn policy_members(&self, set: &StatefulSet) -> Result<Members> {
         let namespace = &self.options.namespace;
         let namespaces = self.cluster.all::<Namespace>();
         let read = call(
@@ -199,7 +216,7 @@ impl KubernetesPlatform {
     /// Returns the policies of the release's namespace, and Cilium's for the whole cluster.
     ///
     /// Without the right to read some, `is_complete` is false.
-    pub(super) async fn policies(&self) -> Result<Policies> {
+    pub(crate) async fn policies(&self) -> Result<Policies> {
         let plain: Vec<NetworkPolicy> = self.cluster.list().await?;
         let mut found = Policies {
             all: plain.iter().map(|it| json!(it)).collect(),
@@ -233,7 +250,7 @@ impl KubernetesPlatform {
     }
 
     /// Returns the labels of test pods.
-    pub(super) async fn test_labels(
+    pub(crate) async fn test_labels(
         &self,
         members: &Members,
         policies: &[Value],

@@ -76,6 +76,25 @@ impl KubernetesPlatform {
     }
 }
 
+/// Returns the seconds that a placeholder waited for its volumes on its node.
+///
+/// The follower waits as long: a cloud disk is detached when the placeholder ends. The time to pull
+/// the image, if the node lacked it, is included: the kubelet reports both at once.
+pub(super) fn attach_seconds(placeholder: &Pod) -> Option<f64> {
+    /// What a pod takes without any volume, in a status of whole seconds.
+    const SANDBOX_SECONDS: f64 = 3.0;
+    let conditions = placeholder.status.as_ref()?.conditions.as_ref()?;
+    let time_of = |kind: &str| {
+        let found = conditions
+            .iter()
+            .find(|it| it.type_ == kind && it.status == "True")?;
+        Some(found.last_transition_time.as_ref()?.0)
+    };
+    let mounted = time_of("PodReadyToStartContainers").or(time_of("Initialized"))?;
+    let waited = mounted.duration_since(time_of("PodScheduled")?);
+    Some((waited.as_secs_f64() - SANDBOX_SECONDS).max(0.0))
+}
+
 /// True if the pods have topology spread constraints: their nodes depend on each other.
 ///
 /// A placeholder is not counted among the set's pods. Even a soft constraint matters: the bound
@@ -243,6 +262,22 @@ mod tests {
             }
         }))
         .unwrap()
+    }
+
+    #[test]
+    fn wait_for_a_cloud_disk_is_measured() {
+        let waited = |second: &str| {
+            let at = |kind, time: &str| serde_json::json!({"type": kind, "status": "True", "lastTransitionTime": format!("2026-01-01T00:00:{time}Z")});
+            let conditions = [
+                at("PodScheduled", "00"),
+                at("PodReadyToStartContainers", second),
+            ];
+            attach_seconds(
+                &serde_json::from_value(serde_json::json!({"status": {"conditions": conditions}}))
+                    .unwrap(),
+            )
+        };
+        assert_eq!([waited("01"), waited("23")], [Some(0.0), Some(20.0)]);
     }
 
     #[test]

@@ -13,15 +13,18 @@ use k8s_openapi::api::core::v1::{ConfigMap, Pod};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
+use super::placement::attach_seconds;
 use super::probe::{image_of_version, server_of, template_image};
 use super::status::{self, instance_of};
 use crate::bao::{HttpNode, Node};
 use crate::journal::Armed;
+use crate::model::Meter;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::labels::labels;
 use crate::platform::kubernetes::api::objects::from_json;
+use crate::platform::kubernetes::volume::access::VolumeAccess;
 use crate::platform::kubernetes::volume::migrator::{MIGRATOR_STARTS, POD_SECONDS};
-use crate::platform::{Error, Result, ScratchServer};
+use crate::platform::{Error, RaftSwitch, Result, ScratchServer, TriedTarget};
 
 /// The name of the pod and of its `ConfigMap`.
 pub(crate) const NAME: &str = "baoctl-scratch";
@@ -72,8 +75,26 @@ impl ScratchServer for KubernetesPlatform {
     }
 
     async fn discard_scratch(&self, armed: &Armed) -> Result<()> {
+        self.remove_trial(armed).await?;
         self.cluster.discard::<Pod>(NAME, 0, armed).await?;
         self.cluster.discard::<ConfigMap>(NAME, 0, armed).await
+    }
+
+    async fn try_target(
+        &self,
+        switch: &RaftSwitch,
+        nodes: &[String],
+        meter: &dyn Meter,
+        armed: &Armed,
+    ) -> Result<Option<TriedTarget>> {
+        Box::pin(self.run_trial(switch, nodes, meter, armed))
+            .await
+            .map(Some)
+    }
+
+    async fn measure_attach(&self, member: &str) -> Result<Option<f64>> {
+        let placeholder = self.pod(&VolumeAccess::helper_name(member)).await?;
+        Ok(placeholder.as_ref().and_then(attach_seconds))
     }
 
     fn estimate_overhead(&self, start: f64) -> (f64, f64) {

@@ -21,4 +21,5 @@ pub mod revisions;
 pub mod routes;
 pub mod spec;
 pub mod switch;
+pub mod target;
 pub mod target_path;

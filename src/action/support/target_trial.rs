@@ -1,0 +1,49 @@
+//! The trial of the members as the switch will make them.
+
+use super::release::raft_switch;
+use crate::action::prelude::*;
+use crate::platform::{RaftSwitch, TriedTarget};
+
+/// The calls of [`try_target`].
+pub(in crate::action) const TRIAL_CALLS: &str = "trial members: start as the switch will make them, but empty; initialise, unseal, join; remove";
+
+/// Tries the members on these nodes, and adds the result to the evidence of the running action.
+pub(in crate::action) async fn try_target(
+    ctx: &Context,
+    nodes: &[String],
+    mut evidence: Evidence,
+    armed: &Armed,
+) -> Result<Evidence> {
+    if ctx.find::<TriedTarget>().is_some() {
+        return Ok(evidence);
+    }
+    let switch = RaftSwitch {
+        isolated: false,
+        ..raft_switch(ctx, ctx.replicas)
+    };
+    let meter = ctx.meter.as_ref();
+    let Some(tried) = ctx
+        .platform
+        .try_target(&switch, nodes, meter, armed)
+        .await?
+    else {
+        return Ok(evidence);
+    };
+    for warning in &tried.warnings {
+        ctx.note(Level::Warn, warning);
+    }
+    evidence.summary = format!("{}; {}", evidence.summary, tried.summary);
+    Ok(evidence.with(&tried))
+}
+
+/// True if `open-ports` will make the trial: a second member may be unable to join before it.
+pub(in crate::action) fn waits_for_open_ports(ctx: &Context) -> bool {
+    let text = ctx.state.header().map_or("", |it| &it.runbook.text);
+    let mut lines = text.lines().filter_map(|it| it.split('#').next());
+    ctx.replicas > 1 && lines.any(|it| it.contains("open-ports:"))
+}
+
+impl Fact for TriedTarget {
+    const NAME: &'static str = "tried-target";
+    const FROM: &'static str = "open-ports` or `trial-restore";
+}

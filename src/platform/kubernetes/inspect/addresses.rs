@@ -1,0 +1,199 @@
+//! Reads from the new cluster through the addresses that clients use.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use k8s_openapi::api::core::v1::{Pod, Service};
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+use kube::ResourceExt;
+use kube::api::ListParams;
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep, timeout};
+
+use super::{fail, failed_check, pass, warn};
+use crate::model::Finding;
+use crate::platform::kubernetes::KubernetesPlatform;
+use crate::platform::kubernetes::api::client::call;
+use crate::platform::kubernetes::api::exec::Shell;
+use crate::platform::kubernetes::network::policy::{Members, selects};
+use crate::platform::kubernetes::network::ports::may_select;
+use crate::platform::{Result, Servers};
+
+/// The kinds that lead clients from outside to a Service, with their API groups.
+const ROUTES: [(&str, &str); 5] = [
+    ("networking.k8s.io", "Ingress"),
+    ("gateway.networking.k8s.io", "HTTPRoute"),
+    ("gateway.networking.k8s.io", "TLSRoute"),
+    ("route.openshift.io", "Route"),
+    ("traefik.io", "IngressRoute"),
+];
+/// Time for labels and endpoints to follow the members, and for one request.
+const LIMIT: Duration = Duration::from_secs(20);
+const REQUEST_LIMIT: Duration = Duration::from_secs(5);
+
+/// Checks each Service of the members. One that a route needs and that selects no pod is a failure.
+pub(super) async fn check_addresses(platform: &KubernetesPlatform) -> Result<Vec<Finding>> {
+    let members = platform
+        .policy_members(&platform.stateful_set().await?)
+        .await?;
+    let (mut routes, mut findings) = (Vec::new(), Vec::new());
+    for (group, kind) in ROUTES {
+        match list_routes(platform, group, kind).await {
+            Ok(found) => routes.extend(found),
+            Err(error) => findings.push(failed_check(&error)),
+        }
+    }
+    let services: Vec<Service> = platform.cluster.list().await?;
+    let checks = services.iter().filter_map(|service| {
+        let port = client_port(service, &members, platform.port)?;
+        let users = routes
+            .iter()
+            .filter(|(_, spec)| has_backend(spec, &service.name_any()));
+        let users: Vec<&str> = users.map(|(name, _)| name.as_str()).collect();
+        let is_needless = is_for_standbys(service) && platform.members().len() == 1;
+        (!is_needless).then(|| check_service(platform, service, port, users.join(", ")))
+    });
+    for checked in join_all(checks).await {
+        findings.push(checked.unwrap_or_else(|it| failed_check(&it)));
+    }
+    Ok(findings)
+}
+
+/// Returns the name and the `spec` of each route of a kind in the release's namespace.
+async fn list_routes(
+    platform: &KubernetesPlatform,
+    group: &str,
+    kind: &str,
+) -> Result<Vec<(String, Value)>> {
+    let Some(resource) = platform.cluster.resource(group, kind).await? else {
+        return Ok(Vec::new());
+    };
+    let api = platform
+        .cluster
+        .dynamic(&platform.options.namespace, &resource);
+    let found = call(
+        format!("listing each {kind}"),
+        api.list(&ListParams::default()),
+    )
+    .await?;
+    let named = found
+        .iter()
+        .map(|it| (format!("{kind} {}", it.name_any()), it.data["spec"].clone()));
+    Ok(named.collect())
+}
+
+/// True if the `spec` of a route names this Service.
+fn has_backend(spec: &Value, service: &str) -> bool {
+    match spec {
+        Value::Object(fields) => fields.iter().any(|(name, value)| match name.as_str() {
+            "name" => value == service,
+            "parentRefs" | "middlewares" | "matches" | "port" => false,
+            _ => has_backend(value, service),
+        }),
+        Value::Array(items) => items.iter().any(|it| has_backend(it, service)),
+        _ => false,
+    }
+}
+
+fn is_for_standbys(service: &Service) -> bool {
+    let mut selector = service.spec.iter().flat_map(|it| &it.selector).flatten();
+    selector.any(|(name, value)| name.ends_with("-active") && value == "false")
+}
+
+/// Returns the port at which a Service leads to the members' API.
+fn client_port(service: &Service, members: &Members, api: u16) -> Option<i32> {
+    let spec = service
+        .spec
+        .as_ref()
+        .filter(|_| may_select(service, &members.labels))?;
+    let port = spec
+        .ports
+        .iter()
+        .flatten()
+        .find(|it| match &it.target_port {
+            Some(IntOrString::String(name)) => members.ports.get(name) == Some(&api),
+            Some(IntOrString::Int(number)) => *number == i32::from(api),
+            None => it.port == i32::from(api),
+        })?;
+    // Without an address of its own it maps no port.
+    let is_headless = spec.cluster_ip.as_deref() == Some("None");
+    Some(if is_headless { api.into() } else { port.port })
+}
+
+/// Asks for the server's status through a Service, from the members' pods.
+async fn check_service(
+    platform: &KubernetesPlatform,
+    service: &Service,
+    port: i32,
+    routes: String,
+) -> Result<Finding> {
+    let name = service.name_any();
+    let scheme = if platform.tls { "https" } else { "http" };
+    let address = format!(
+        "-address={scheme}://{name}.{}.svc:{port}",
+        platform.options.namespace
+    );
+    let what = match &*routes {
+        "" => format!("Service {name}"),
+        routes => format!("Service {name}, the backend of {routes},"),
+    };
+    let (end, mut last) = (Instant::now() + LIMIT, String::new());
+    for member in platform.members().iter().rev().cycle() {
+        let shell = Shell::new(&platform.cluster, member, &platform.layout.container);
+        // No token is sent, and clients may know the server by another name.
+        let command = ["bao", "status", "-tls-skip-verify", &address];
+        last = match timeout(REQUEST_LIMIT, shell.run_program(&command)).await {
+            Ok(Ok(exit)) if exit.code == 0 => {
+                return Ok(pass(format!("{what} leads to an unsealed member")));
+            }
+            Ok(Ok(exit)) if exit.code == 2 => "the member behind it is sealed".to_owned(),
+            Ok(Ok(exit)) => exit.stderr.trim().to_owned(),
+            Ok(Err(error)) => error.to_string(),
+            Err(_) => "no answer".to_owned(),
+        };
+        if Instant::now() >= end {
+            break;
+        }
+        sleep(Duration::from_secs(1)).await;
+    }
+    let selector = json!({"matchLabels": service.spec.as_ref().map(|it| &it.selector)});
+    let pods: Vec<Pod> = platform.cluster.list().await?;
+    if pods
+        .iter()
+        .any(|pod| selects(&selector, |it| pod.labels().get(it)))
+    {
+        let hint = "try it from a client: a network policy may stop only the members";
+        return Ok(warn(
+            format!("{what} does not answer the members: {last}"),
+            hint,
+        ));
+    }
+    let message = format!("{what} selects no pod, so its clients are not served");
+    let hint =
+        "compare its selector with the members' labels; `service_registration` sets the leader's";
+    Ok(if routes.is_empty() {
+        warn(message, hint)
+    } else {
+        fail(message, hint)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn backend_is_found_in_each_kind_of_route() {
+        for spec in [
+            json!({"rules": [{"http": {"paths": [{"backend": {"service": {"name": "active", "port": {"name": "other"}}}}]}}]}),
+            json!({"parentRefs": [{"name": "other"}], "rules": [{"backendRefs": [{"name": "active"}]}]}),
+            json!({"host": "other", "to": {"kind": "Service", "name": "active"}}),
+            json!({"routes": [{"middlewares": [{"name": "other"}], "services": [{"name": "active"}]}]}),
+        ] {
+            assert!(
+                has_backend(&spec, "active") && !has_backend(&spec, "other"),
+                "{spec}"
+            );
+        }
+    }
+}

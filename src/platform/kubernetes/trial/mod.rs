@@ -1,0 +1,351 @@
+//! The trial of the target: members as the switch will make them form a cluster before the outage.
+//!
+//! They are empty and have keys of their own. The copy of the data stays on the scratch node, whose
+//! open `sys/raw` must not be on the network.
+
+mod config;
+mod member;
+mod pod;
+mod policies;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures_util::future::try_join_all;
+use k8s_openapi::api::core::v1::{ConfigMap, Pod, Service};
+use k8s_openapi::api::networking::v1::NetworkPolicy;
+use kube::ResourceExt;
+use serde_json::{Value, json};
+
+use self::member::TrialMember;
+use self::pod::{LOOPBACK, TrialPods};
+use super::KubernetesPlatform;
+use super::api::labels::labels;
+use super::api::objects::from_json;
+use super::network::policy::PLAIN;
+use super::network::ports::{may_select, uncovered};
+use super::release::target::SwitchedRelease;
+use crate::journal::Armed;
+use crate::model::{Meter, kubectl};
+use crate::platform::config::ServerConfig;
+use crate::platform::config::hcl::Object;
+use crate::platform::{Error, RaftSwitch, Result, Servers, TriedTarget};
+
+/// The beginning of the names of the trial's pods, `ConfigMap`s and `NetworkPolicy`.
+const NAME: &str = "baoctl-trial";
+/// The annotation of a StatefulSet whose servers cannot run without their sidecars or their volume.
+const SKIP: &str = "baoctl/skip-trial";
+
+impl KubernetesPlatform {
+    /// See [`crate::platform::ScratchServer::try_target`].
+    pub(super) async fn run_trial(
+        &self,
+        switch: &RaftSwitch,
+        nodes: &[String],
+        meter: &dyn Meter,
+        armed: &Armed,
+    ) -> Result<TriedTarget> {
+        let (set, namespace) = (&self.layout.set, &self.options.namespace);
+        let mut tried = TriedTarget {
+            summary: "no trial member was started".to_owned(),
+            warnings: Vec::new(),
+            server_name: self.join_server_name(),
+        };
+        self.remove_trial(armed).await?;
+        let live = self.stateful_set().await?;
+        if live.annotations().get(SKIP).is_some_and(|it| it == "true") {
+            tried.warnings.push(format!(
+                "StatefulSet {set} has the annotation {SKIP}: only the outage will show whether its members start on Raft"
+            ));
+            return Ok(tried);
+        }
+        meter.waiting("trial members, made as the switch will make them");
+        let release = self.render_switched(switch).await?;
+        let formed = async {
+            let pods = self.prepare_trial(&release, &mut tried, armed).await?;
+            self.form_cluster(&pods, switch.replicas, nodes, &mut tried, armed)
+                .await
+        };
+        let formed = Box::pin(formed).await;
+        let removed = self.remove_trial(armed).await;
+        let Err(Error::Refused(mut why)) = formed else {
+            return formed.and(removed).map(|()| tried);
+        };
+        if why.contains("serviceaccount/token") {
+            why += "\nOn Raft the server labels its pod for the leader's Service. That needs the token of its \
+                    ServiceAccount: set `automountServiceAccountToken: true`.";
+        }
+        tried.warnings.insert(0, why);
+        Err(Error::Refused(format!(
+            "the members would fail during the outage. In a trial of them, {}\nNothing was sealed. Correct that and \
+             resume; after a change of the release, roll back and start again. If the server only lacks what a trial has \
+             not (sidecars, files on its data volume), skip the trial: {} annotate \
+             statefulset {set} {SKIP}=true",
+            tried.warnings.join("\n"),
+            kubectl(self.cluster.context(), namespace),
+        )))
+    }
+
+    /// Finds the labels and host names of the trial pods, and puts them under the members' policies.
+    async fn prepare_trial<'a>(
+        &'a self,
+        release: &'a SwitchedRelease,
+        tried: &mut TriedTarget,
+        armed: &Armed,
+    ) -> Result<TrialPods<'a>> {
+        let members = self.policy_members(&release.set).await?;
+        let mut policies = self.policies().await?.all;
+        let mut trial = self.test_labels(&members, &policies).await?;
+        trial.labels.extend(labels(&self.options.release));
+        let mut services: Vec<Service> = self.cluster.list().await?;
+        if let Some(service) = services.iter().find(|it| may_select(it, &trial.labels)) {
+            return Err(Error::Refused(format!(
+                "Service {} would send clients to a trial member: add a label of the release to its selector",
+                service.name_any()
+            )));
+        }
+        if let Some(spec) = policies::copy_policies(&members, &trial.labels, &policies) {
+            let metadata = self.trial_metadata(0);
+            let copy: NetworkPolicy = from_json(json!({"metadata": metadata, "spec": spec}))?;
+            self.cluster.create(&copy, armed).await?;
+        }
+        policies.retain(|it| it["kind"] != PLAIN);
+        tried.warnings.extend(uncovered(&members, &trial, &policies).map(|it| {
+            format!("{it} was not tried: it selects the members by a label that trial members cannot have")
+        }));
+        services.retain(|it| may_select(it, &members.labels));
+        let mut families = services
+            .iter()
+            .filter_map(|it| it.spec.as_ref()?.ip_families.as_ref()?.first());
+        Ok(TrialPods {
+            release,
+            config: ServerConfig::parse(&release.config)?,
+            layout: &self.layout,
+            config_map: &self.config_source.object,
+            unseal_secret: &self.secrets.unseal,
+            labels: trial.labels,
+            real_hosts: self.real_hosts(&services),
+            is_ipv6: families.next().is_some_and(|it| it == "IPv6"),
+        })
+    }
+
+    /// Returns the names of the members and their Services, but for [`Self::resolved_host`].
+    fn real_hosts(&self, services: &[Service]) -> BTreeSet<String> {
+        let (service, namespace) = (&self.layout.service, &self.options.namespace);
+        let members = self
+            .members()
+            .into_iter()
+            .map(|it| format!("{it}.{service}"));
+        let mut hosts = BTreeSet::from_iter(self.layout.common_host());
+        for name in members.chain(services.iter().map(ResourceExt::name_any)) {
+            hosts.extend(
+                ["", ".svc", ".svc.cluster.local"].map(|end| format!("{name}.{namespace}{end}")),
+            );
+            hosts.insert(name);
+        }
+        hosts.remove(&self.resolved_host());
+        hosts
+    }
+
+    /// Returns an unusual name of the first member, which is left to the name server to test that.
+    fn resolved_host(&self) -> String {
+        let (first, service) = (self.layout.member(0), &self.layout.service);
+        format!("{first}.{service}.{}", self.options.namespace)
+    }
+
+    /// Lets one member lead on the node of the source, and with several voters another one join it.
+    async fn form_cluster(
+        &self,
+        pods: &TrialPods<'_>,
+        voters: u32,
+        nodes: &[String],
+        tried: &mut TriedTarget,
+        armed: &Armed,
+    ) -> Result<()> {
+        let source = self.pod(&self.layout.member(0)).await?.unwrap_or_default();
+        let node = source.spec.and_then(|it| it.node_name);
+        let node = node.as_ref().or(nodes.first());
+        let leader = self
+            .start_trial_member(pods, 0, node, LOOPBACK, armed)
+            .await?;
+        let address = leader.await_address().await?;
+        let other = nodes.iter().find(|it| Some(*it) != node);
+        let follower = match voters {
+            1 => None,
+            _ => Some(
+                self.start_trial_member(pods, 1, other, &address, armed)
+                    .await?,
+            ),
+        };
+        leader.await_answer().await?;
+        self.check_registration(&leader, pods.release, tried)
+            .await?;
+        let keys = leader.lead(armed).await?;
+        "a trial member of the new release leads".clone_into(&mut tried.summary);
+        let Some(follower) = follower else {
+            return Ok(());
+        };
+        follower.await_address().await?;
+        follower.await_answer().await?;
+        let host = source
+            .status
+            .and_then(|it| it.pod_ip)
+            .map(|_| self.resolved_host());
+        follower.check_dns(host.as_deref()).await?;
+        follower.join(&keys, armed).await?;
+        let set = pods.release.set.spec.as_ref();
+        if set.and_then(|it| it.pod_management_policy.as_deref()) != Some("Parallel") {
+            leader.await_ready().await?;
+            follower.await_ready().await?;
+        }
+        let from = other.map_or_else(String::new, |it| format!(" from {it}"));
+        tried.summary = format!("{}, and a second one joined it{from}", tried.summary);
+        Ok(())
+    }
+
+    /// Creates a trial pod that finds the first member at the IP address `leader`.
+    async fn start_trial_member(
+        &self,
+        pods: &TrialPods<'_>,
+        ordinal: u32,
+        node: Option<&String>,
+        leader: &str,
+        armed: &Armed,
+    ) -> Result<TrialMember<'_>> {
+        let (name, member) = (self.trial_name(ordinal), self.layout.member(ordinal));
+        let first = self.internal_url(&self.layout.member(0));
+        let (text, mut hosts) = config::redirect(&pods.release.config, &first)?;
+        hosts.extend(super::named_host(&first));
+        let is_follower = |host: &String| {
+            let member = host.split('.').next().unwrap_or_default();
+            self.layout.ordinal(member).is_ok_and(|it| it > 0)
+        };
+        let (absent, leaders): (Vec<_>, Vec<_>) = hosts.into_iter().partition(is_follower);
+        let mut peers = BTreeMap::new();
+        peers.extend(absent.iter().map(|it| (it.clone(), LOOPBACK.to_owned())));
+        peers.extend(leaders.into_iter().map(|it| (it, leader.to_owned())));
+
+        let real: Option<ConfigMap> = self.cluster.find(pods.config_map).await?;
+        let mut map = ConfigMap {
+            metadata: from_json(self.trial_metadata(ordinal))?,
+            ..real.unwrap_or_default()
+        };
+        let files = map.data.get_or_insert_default();
+        files.insert(self.config_source.key.clone(), text);
+        self.cluster.create(&map, armed).await?;
+        let pod = pods.build(&name, &member, node, peers);
+        match self.cluster.create(&pod, armed).await {
+            Err(error) if matches!(error.status(), Some(400 | 403 | 422)) => {
+                return Err(Error::Refused(error.to_string()));
+            }
+            created => created?,
+        };
+        Ok(TrialMember {
+            platform: self,
+            node: self.node_like(&member, &name)?,
+            name,
+            absent,
+        })
+    }
+
+    /// Checks that the leader gets the label by which its Service finds it.
+    async fn check_registration(
+        &self,
+        leader: &TrialMember<'_>,
+        release: &SwitchedRelease,
+        tried: &mut TriedTarget,
+    ) -> Result<()> {
+        let body = Object::parse(&release.config)?;
+        let registers = body
+            .blocks(&["service_registration"])
+            .any(|it| it.kind() == "kubernetes");
+        let why = if registers {
+            match leader.find_denied_registration().await? {
+                Some(line) if !grants_labels(release) => format!(
+                    "may not label its pod\n  {line}\nLet its ServiceAccount get and patch pods (with the chart, \
+                     server.serviceAccount.serviceDiscovery.enabled)"
+                ),
+                _ => return Ok(()),
+            }
+        } else {
+            "does not label its pod: add `service_registration \"kubernetes\" {}`".to_owned()
+        };
+        let why = format!(
+            "{} {why}. Otherwise the leader's Service leads nowhere.",
+            leader.name
+        );
+        let services = release.objects.iter().filter(|it| it["kind"] == "Service");
+        let mut services = services.filter_map(|it| from_json(it.clone()).ok());
+        // With that Service, the chart moves its Ingress and routes there.
+        if services.any(|it| self.is_leader_service(&it)) {
+            return Err(Error::Refused(why));
+        }
+        tried
+            .warnings
+            .extend(self.has_leader_service().await?.then_some(why));
+        Ok(())
+    }
+
+    fn trial_name(&self, ordinal: u32) -> String {
+        format!("{NAME}-{}", self.layout.member(ordinal))
+    }
+
+    fn trial_metadata(&self, ordinal: u32) -> Value {
+        json!({"name": self.trial_name(ordinal), "labels": labels(&self.options.release)})
+    }
+
+    /// Lists what an interrupted trial has left.
+    pub(super) async fn trial_leftovers(&self) -> Result<Vec<String>> {
+        let (cluster, mut found) = (&self.cluster, Vec::new());
+        for name in [0, 1].map(|it| self.trial_name(it)) {
+            let kinds = [
+                cluster.find::<Pod>(&name).await?.map(|_| "Pod"),
+                cluster.find::<ConfigMap>(&name).await?.map(|_| "ConfigMap"),
+                cluster.find::<NetworkPolicy>(&name).await?.map(|_| PLAIN),
+            ];
+            found.extend(kinds.into_iter().flatten().map(|it| format!("{it} {name}")));
+        }
+        Ok(found)
+    }
+
+    /// Removes the trial members, then their policy.
+    pub(super) async fn remove_trial(&self, armed: &Armed) -> Result<()> {
+        let (cluster, names) = (&self.cluster, [0, 1].map(|it| self.trial_name(it)));
+        try_join_all(names.iter().map(|it| cluster.discard::<Pod>(it, 0, armed))).await?;
+        try_join_all(
+            names
+                .iter()
+                .map(|it| cluster.discard::<ConfigMap>(it, 0, armed)),
+        )
+        .await?;
+        cluster.discard::<NetworkPolicy>(&names[0], 0, armed).await
+    }
+}
+
+/// True if the switch itself lets the servers label pods, which they may not do before it.
+fn grants_labels(release: &SwitchedRelease) -> bool {
+    let pod = release
+        .set
+        .spec
+        .as_ref()
+        .and_then(|it| it.template.spec.as_ref());
+    let account = pod
+        .and_then(|it| it.service_account_name.as_deref())
+        .unwrap_or("default");
+    let has = |list: &Value, fits: &dyn Fn(&Value) -> bool| {
+        list.as_array().is_some_and(|it| it.iter().any(fits))
+    };
+    let patches_pods = |rule: &Value| {
+        has(&rule["resources"], &|it| it == "pods" || it == "*")
+            && has(&rule["verbs"], &|it| it == "patch" || it == "*")
+    };
+    let mut roles = release
+        .objects
+        .iter()
+        .filter(|it| has(&it["rules"], &patches_pods));
+    roles.any(|role| {
+        release.objects.iter().any(|binding| {
+            binding["roleRef"]["name"] == role["metadata"]["name"]
+                && has(&binding["subjects"], &|it| it["name"] == account)
+        })
+    })
+}
