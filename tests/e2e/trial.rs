@@ -1,0 +1,118 @@
+//! Releases whose members would not work on Raft: the trial finds that before the outage.
+
+use std::cell::RefCell;
+
+use serde_json::{Value, json};
+
+use crate::cases::{MIGRATE, RESUME, verify_migration};
+use crate::cluster::cluster;
+use crate::release::{Kind, PLAIN, Release};
+use crate::table::Figures;
+
+/// A second Service for the leader, behind an Ingress, with the label of another product.
+const WRONG_BACKEND: &str = "
+apiVersion: v1
+kind: Service
+metadata: {name: public}
+spec:
+  selector: {app.kubernetes.io/instance: openbao, component: server, vault-active: 'true'}
+  ports: [{port: 443, targetPort: 8200}]
+---
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata: {name: public}
+spec: {defaultBackend: {service: {name: public, port: {number: 443}}}}
+";
+
+/// Expects a refusal with these words, a source that was never sealed, and no leftover of the trial.
+fn expect_refusal(release: &Release, command: &[&str], words: &str) {
+    let output = release.run(&release.with_consent(command));
+    let text = &output.text;
+    assert!(output.code > 0 && text.contains(words), "{text}");
+    let seals = |it: &Value| it["event"] == "action-started" && it["action"] == "seal-source";
+    assert!(!output.events.iter().any(seals), "{text}");
+    release.expect_unchanged_source();
+    let left = release.kubectl(&["get", "pods,configmaps,networkpolicies", "-o", "name"]);
+    assert!(!left.contains("baoctl-trial"), "{left}");
+}
+
+fn set_automount(release: &Release, value: bool) {
+    let patch = json!({"automountServiceAccountToken": value}).to_string();
+    release.kubectl(&["patch", "serviceaccount", "openbao", "-p", &patch]);
+}
+
+/// The ServiceAccount has no token, and the certificate names the Service and no member.
+pub fn trial_refuses_a_missing_token_then_joins_by_the_service_name() -> Figures {
+    let kind = Kind {
+        overlays: &["tls", "tls-of-service"],
+        tls: true,
+        ..PLAIN
+    };
+    let release = Release::install("trial", kind);
+    set_automount(&release, false);
+    expect_refusal(&release, &MIGRATE, "serviceaccount/token: no such file");
+    set_automount(&release, true);
+
+    let (pods, endpoints) = (RefCell::new(String::new()), RefCell::new(String::new()));
+    let watch = |event: &Value| {
+        if event["event"] != "action-started" || event["action"] != "open-ports" || !pods.borrow().is_empty() {
+            return;
+        }
+        let get = ["-n", &release.namespace, "get", "pod", "baoctl-trial-openbao-0", "baoctl-trial-openbao-1", "-o", "json"];
+        crate::cluster::wait_for("both trial members", || {
+            *endpoints.borrow_mut() += &release.kubectl(&["get", "endpointslices", "-o", "json"]);
+            let found = cluster().try_kubectl(&get);
+            found.map(|it| pods.replace(it)).is_some()
+        });
+        *endpoints.borrow_mut() += &release.kubectl(&["get", "endpointslices", "-o", "json"]);
+    };
+    let output = release.run_with_listener(&release.with_consent(&RESUME), watch);
+    let output = output.expect(0);
+    assert!(!endpoints.take().contains("baoctl-trial"));
+    let pods = pods.take();
+    for gone in ["persistentVolumeClaim", "openbao-unseal", "postStart"] {
+        assert!(!pods.contains(gone), "{gone} in {pods}");
+    }
+    let pods: Value = serde_json::from_str(&pods).unwrap();
+    let [first, second] = [0, 1].map(|it| &pods["items"][it]["spec"]);
+    assert_ne!(first["nodeName"], second["nodeName"]);
+    assert_eq!(second["serviceAccountName"], "openbao");
+    let diff = r#"leader_tls_servername = \"openbao.e2e-trial.svc\""#;
+    let config = release.kubectl(&["get", "configmap", "openbao-config", "-o", "json"]);
+    assert!(config.contains(diff), "{config}");
+    let reached = "Service openbao-active leads to an unsealed member";
+    assert!(output.text.contains(reached), "{}", output.text);
+    verify_migration(&release, &output)
+}
+
+/// Each of these works on file storage.
+pub fn full_trial_refuses_members_that_form_no_cluster() -> Figures {
+    for (overlays, words) in [
+        (&["clustering-off"], "disable_clustering"),
+        (&["probe-of-leader"], "fails its readiness probe"),
+    ] {
+        let release = Release::install(overlays[0], Kind { overlays, ..PLAIN });
+        expect_refusal(&release, &MIGRATE, words);
+    }
+    Figures::default()
+}
+
+pub fn full_trial_refuses_blocked_api_and_run_fails_on_dead_ingress() -> Figures {
+    let release = Release::install("trial-network", PLAIN);
+    cluster().fault(&["block", "16443"]);
+    let refused = std::panic::catch_unwind(|| expect_refusal(&release, &MIGRATE, "Kubernetes API"));
+    cluster().fault(&["unblock"]);
+    refused.unwrap();
+    cluster().fault(&["block", "53"]);
+    let refused = std::panic::catch_unwind(|| expect_refusal(&release, &RESUME, "cannot resolve"));
+    cluster().fault(&["unblock"]);
+    refused.unwrap();
+
+    cluster().apply(&release.namespace, WRONG_BACKEND);
+    let output = release.run(&release.with_consent(&RESUME));
+    let dead = "Service public, the backend of Ingress public, selects no pod";
+    assert!(output.code > 0 && output.text.contains(dead), "{}", output.text);
+    let mended = WRONG_BACKEND.replace("vault-active", "openbao-active");
+    cluster().apply(&release.namespace, &mended);
+    verify_migration(&release, &release.run(&release.with_consent(&RESUME)).expect(0))
+}
