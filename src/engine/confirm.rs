@@ -8,6 +8,7 @@ use super::max_outage::{
 };
 use super::run::Engine;
 use super::{Error, Result, fact};
+use crate::action::credentials::warn_of_outage;
 use crate::context::{Context, Source};
 use crate::event::{Answer, ApprovedBy, Confirmation, Question};
 use crate::journal::{self, Record, State};
@@ -75,6 +76,10 @@ impl Engine {
                 ),
             },
         }];
+        if impact > Impact::Change && !has_consent && !state.is_in_outage() {
+            let seconds = time_to_serve.map(|it| it.seconds);
+            consequences.extend(warn_of_outage(&self.context(&step.actions[0]), seconds).await);
+        }
         let downgrade = fact::<Source>(&state).and_then(|it| it.downgrade);
         if let Some(version) = downgrade.filter(|_| impact > Impact::Change && !has_consent) {
             consequences.push(format!(

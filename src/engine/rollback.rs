@@ -64,6 +64,8 @@ impl Engine {
             return Err(Error::NothingToRollBack);
         }
         if options.dry_run {
+            crate::action::credentials::warn_of_rollback(&self.observing_context(), loss.as_ref())
+                .await;
             for (action, calls) in actions {
                 self.show_calls(action, calls);
             }
@@ -93,7 +95,11 @@ impl Engine {
         loss: Option<LostWrites>,
         actions: &[(&StepAction, Vec<String>)],
     ) -> Result<()> {
-        let question = self.rollback_question(actions, loss.as_ref());
+        let mut question = self.rollback_question(actions, loss.as_ref());
+        let broken =
+            crate::action::credentials::warn_of_rollback(&self.observing_context(), loss.as_ref())
+                .await;
+        question.consequences.extend(broken);
         let by = match options.overrun {
             Some(_) => ApprovedBy::Consent,
             None => match self.ask_operator(&question, None).await {

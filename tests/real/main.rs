@@ -14,6 +14,7 @@ mod isolation;
 #[path = "../journal/common.rs"]
 mod journal;
 mod killed;
+mod leases;
 mod local_platform;
 mod max_outage;
 mod namespaces;

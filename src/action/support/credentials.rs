@@ -11,6 +11,7 @@ use super::source::read_manifest;
 use super::source_cluster::is_source_on_raft;
 use crate::action::prelude::*;
 use crate::files::remove_file;
+use crate::journal::LostWrites;
 use crate::platform::name_some;
 use crate::storage::SourceState;
 use crate::storage::barrier::credentials::{Credentials, StoredLease, is_lease};
@@ -41,19 +42,45 @@ fn count_by_mount<'a>(leases: impl Iterator<Item = &'a StoredLease>) -> Option<S
     (!counts.is_empty()).then(|| counts.join(", "))
 }
 
+/// Warns of the leases that end within the outage, and returns that line for the question.
+///
+/// A question that flags answer does not show its lines.
+pub(crate) async fn warn_of_outage(ctx: &Context, seconds: Option<f64>) -> Option<String> {
+    let line = Box::pin(describe_ending_leases(ctx, seconds?)).await;
+    line.inspect(|line| ctx.note(Level::Warn, line))
+}
+
+/// Warns of what a rollback breaks at other systems, and returns those lines for the question.
+pub(crate) async fn warn_of_rollback(ctx: &Context, loss: Option<&LostWrites>) -> Vec<String> {
+    // A reseeded cluster has none of the source's leases. An interrupted rollback has warned already.
+    let Some(loss) = loss.filter(|_| !ctx.has_stored_keys() && !ctx.state.has_started_undo())
+    else {
+        return Vec::new();
+    };
+    let lines = Box::pin(describe_broken_credentials(ctx, loss.entries.is_some())).await;
+    for line in &lines {
+        ctx.note(Level::Warn, line);
+    }
+    lines
+}
+
 /// Describes the leases that end within an outage of `seconds` that starts now.
-pub(crate) async fn describe_ending_leases(ctx: &Context, seconds: f64) -> Option<String> {
+async fn describe_ending_leases(ctx: &Context, seconds: f64) -> Option<String> {
     let backup = ctx.find::<Backup>().filter(|_| !ctx.adds_members)?;
     let read = read_current_leases(ctx, backup).await;
     let _ = remove_file(&ctx.file(LEASES_COPY));
     let (found, at) = match read {
         Ok(found) => found,
-        Err(why) => return Some(format!("cannot count the leases that end by then: {why}")),
+        Err(why) => {
+            return Some(format!(
+                "cannot count the leases that end during the outage: {why}"
+            ));
+        }
     };
     let is_ending = |it: &&StoredLease| it.ends.duration_since(at).as_secs_f64() <= seconds;
     let counts = count_by_mount(found.leases.values().filter(is_ending))?;
     Some(format!(
-        "leases that end by then: {counts}. Clients cannot renew them, and the server revokes their \
+        "leases that end during the outage: {counts}. Clients cannot renew them, and the server revokes their \
          logins and tokens at the unseal"
     ))
 }
@@ -91,7 +118,7 @@ async fn read_current_leases(ctx: &Context, backup: Backup) -> Result<(Credentia
 /// Describes the leases and passwords of the new cluster that a rollback breaks, one line each.
 ///
 /// `is_readable` is false if the new cluster has just failed to give its entries.
-pub(crate) async fn describe_broken_credentials(ctx: &Context, is_readable: bool) -> Vec<String> {
+async fn describe_broken_credentials(ctx: &Context, is_readable: bool) -> Vec<String> {
     let old = StoredCopy::Snapshot(SealedCopyFiles::of(ctx).snapshot);
     let unknown = "renewed leases and rotated passwords break; baoctl cannot tell which";
     let old = match read_credentials(ctx, old).await {
