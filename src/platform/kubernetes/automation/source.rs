@@ -158,7 +158,9 @@ impl KubernetesPlatform {
         ];
         let mut revisions = revisions.iter().filter_map(|it| status[it].as_str());
         Ok(Some(ReleaseMaker {
-            commit: revisions.find_map(find_commit),
+            commit: revisions
+                .find_map(find_commit)
+                .or_else(|| find_commit_of_values(&maker.object.data)),
             kind: maker.id.kind,
             name: maker.id.name,
             spec: maker.object.data["spec"].clone(),
@@ -384,6 +386,31 @@ fn find_commit(revision: &str) -> Option<String> {
     is_commit.then(|| commit.to_owned())
 }
 
+/// Finds the commit of the values among the several sources of an Application.
+///
+/// The others may be from other repositories. Of several values files, the last one counts most.
+fn find_commit_of_values(application: &Value) -> Option<String> {
+    let sources = application["spec"]["sources"].as_array()?;
+    let files = sources
+        .iter()
+        .filter_map(|it| it["helm"]["valueFiles"].as_array());
+    let names = files
+        .flatten()
+        .filter_map(|it| it.as_str()?.strip_prefix('$')?.split('/').next());
+    let commit =
+        |index: usize| find_commit(application["status"]["sync"]["revisions"][index].as_str()?);
+    if let Some(index) = names
+        .rev()
+        .find_map(|name| sources.iter().position(|it| it["ref"] == name))
+    {
+        return commit(index);
+    }
+    let mut commits = (0..sources.len()).filter_map(commit);
+    commits
+        .next()
+        .filter(|first| commits.all(|it| it == *first))
+}
+
 /// Accepts an error that a later attempt may not have, and returns its text.
 fn patient(error: Error) -> Result<Option<String>> {
     if error.is_transient() {
@@ -405,6 +432,19 @@ fn is_same(maker: &Owner, it: &Automation) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn application_with_several_sources_has_the_commit_of_its_values() {
+        let [chart, values] = ["a", "b"].map(|it| it.repeat(40));
+        let find = |file: &str, revisions: [&str; 2]| {
+            let sources = json!([{"helm": {"valueFiles": [file]}}, {"ref": "own"}]);
+            let status = json!({"sync": {"revisions": revisions}});
+            find_commit_of_values(&json!({"spec": {"sources": sources}, "status": status}))
+        };
+        assert_eq!(find("$own/bao.yaml", [&chart, &values]).unwrap(), values);
+        assert_eq!(find("bao.yaml", ["0.29.2", &values]).unwrap(), values);
+        assert_eq!(find("bao.yaml", [&chart, &values]), None);
+    }
 
     #[test]
     fn failure_of_flux_is_named_without_the_fields_that_it_quotes() {
