@@ -23,6 +23,8 @@ use crate::model::{Meter, StorageKind, Unit};
 use crate::platform::pebbledb::{LOCK, LOG, PEBBLEDB_LOCK, is_pebbledb_file};
 use crate::platform::prelude::*;
 use crate::platform::{Error, Result};
+use crate::storage::barrier::offline::EntryEdits;
+use crate::storage::data_dir::encode;
 use crate::storage::{Digest, DigestList};
 
 /// Attempts to copy a store that changes meanwhile.
@@ -41,18 +43,22 @@ impl LocalPlatform {
             .collect()
     }
 
-    /// Removes entries from the data of a member that has never run.
+    /// Changes entries in the data of a member that has never run.
     ///
     /// Only `bao` can write to a store, so the store is made again from its files.
-    pub(super) async fn remove_before_start(
+    pub(super) async fn edit_before_start(
         &self,
         member: &str,
-        keys: &[&str],
+        edits: &EntryEdits,
         meter: &dyn Meter,
     ) -> Result<()> {
         let (node, data) = (self.files(member)?, self.data_dir(member, meter).await?);
-        for key in keys {
-            files::remove_file(&data_dir::entry_file(&data, key)?)?;
+        for (key, value) in edits {
+            let file = data_dir::entry_file(&data, key)?;
+            match value {
+                Some(value) => files::write_private(&file, &encode(value))?,
+                None => files::remove_file(&file)?,
+            }
         }
         if self.topology().source() == StorageKind::Pebbledb {
             files::remove_directory(&node.store())?;

@@ -52,16 +52,7 @@ pub async fn copy_source(
     // A server accepts only the audit devices of its configuration, and their paths may not exist
     // on this machine.
     edits.extend(AUDIT_TABLES.map(|table| (table.to_owned(), None)));
-    let (data, mut removed) = (platform.data_dir(&first, meter).await?, Vec::new());
-    for (key, value) in &edits {
-        match value.as_deref().map(storage::data_dir::encode) {
-            Some(file) => files::write_private(&data_dir::entry_file(&data, key)?, &file)?,
-            None => removed.push(key.as_str()),
-        }
-    }
-    platform
-        .remove_before_start(&first, &removed, meter)
-        .await?;
+    platform.edit_before_start(&first, &edits, meter).await?;
     platform
         .write_secret(SecretName::Unseal, &keys.to_secret(), &armed)
         .await?;
