@@ -206,7 +206,7 @@ rules:
     resources: [volumesnapshotclasses]
     verbs: [list]
   - apiGroups: [velero.io]
-    resources: [backupstoragelocations, podvolumebackups]
+    resources: [backupstoragelocations, podvolumebackups, datauploads, schedules]
     verbs: [list]
   # Clients of the server, in every namespace. Without one of these rules some are not found: check
   # them yourself. Events tell how often they failed during the outage.

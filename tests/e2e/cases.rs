@@ -58,6 +58,18 @@ pub const CORE: &[Case] = &[
 
 /// Other releases, clusters and faults.
 pub const FULL: &[Case] = &[
+    (
+        "full_application_resumes_without_its_annotations",
+        crate::other_systems::full_application_resumes_without_its_annotations,
+    ),
+    (
+        "full_velero_backup_needs_the_volume_of_the_source",
+        crate::other_systems::full_velero_backup_needs_the_volume_of_the_source,
+    ),
+    (
+        "full_image_without_tar_is_refused_by_the_checks",
+        crate::other_systems::full_image_without_tar_is_refused_by_the_checks,
+    ),
     ("full_platform_behaviour", platform::full_platform_behaviour),
     (
         "full_vault_moves_to_the_release_beside_it",

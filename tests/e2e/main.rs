@@ -19,6 +19,7 @@ mod journal;
 mod max_outage;
 mod namespaces;
 mod operator;
+mod other_systems;
 mod platform;
 mod release;
 mod rescue;

@@ -9,6 +9,12 @@ use crate::table::Figures;
 
 pub fn full_platform_behaviour() -> Figures {
     let release = Release::install("platform", PLAIN);
+    runtime().block_on(check_platform(&open_platform(&release)));
+    Figures::default()
+}
+
+/// Opens the platform of a release, with the least Role.
+pub fn open_platform(release: &Release) -> KubernetesPlatform {
     let options = Options {
         kubeconfig: Some(release.kubeconfig()),
         namespace: release.namespace.clone(),
@@ -28,7 +34,6 @@ pub fn full_platform_behaviour() -> Figures {
         let connected =
             Cluster::connect(Some(&release.kubeconfig()), None, &release.namespace).await;
         let platform = KubernetesPlatform::find(connected.unwrap(), options).await;
-        check_platform(&platform.unwrap()).await;
-    });
-    Figures::default()
+        platform.unwrap()
+    })
 }

@@ -273,6 +273,8 @@ mod tests {
             ("Role", "velero.io", "backups", "get create"),
             ("ClusterRole", "velero.io", "backupstoragelocations", "list"),
             ("ClusterRole", "velero.io", "podvolumebackups", "list"),
+            ("ClusterRole", "velero.io", "datauploads", "list"),
+            ("ClusterRole", "velero.io", "schedules", "list"),
             ("ClusterRole", "", "pods", "list"),
             ("ClusterRole", "", "configmaps", "list"),
             ("ClusterRole", "", "events", "list"),
