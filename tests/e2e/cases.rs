@@ -12,7 +12,7 @@ use crate::release::{Kind, PLAIN, Release};
 use crate::table::Figures;
 use crate::{
     automation, drivers, faults, flux, helm, max_outage, namespaces, platform, rescue, reseed,
-    restore_snapshot, rollback, scale, vault,
+    restore_snapshot, rollback, scale, trial, vault,
 };
 
 /// Name and function of a case.
@@ -25,6 +25,10 @@ pub const CORE: &[Case] = &[
         harness_detects_a_damaged_release,
     ),
     ("dry_run_changes_nothing", dry_run_changes_nothing),
+    (
+        "trial_refuses_a_missing_token_then_joins_by_the_service_name",
+        trial::trial_refuses_a_missing_token_then_joins_by_the_service_name,
+    ),
     ("migrate_raft_with_path_probe", migrate_raft_with_path_probe),
     (
         "migrate_raft_with_exec_probe_and_unseal_hook",
@@ -71,6 +75,14 @@ pub const FULL: &[Case] = &[
         crate::other_systems::full_image_without_tar_is_refused_by_the_checks,
     ),
     ("full_platform_behaviour", platform::full_platform_behaviour),
+    (
+        "full_trial_refuses_members_that_form_no_cluster",
+        trial::full_trial_refuses_members_that_form_no_cluster,
+    ),
+    (
+        "full_trial_refuses_blocked_api_and_run_fails_on_dead_ingress",
+        trial::full_trial_refuses_blocked_api_and_run_fails_on_dead_ingress,
+    ),
     (
         "full_vault_moves_to_the_release_beside_it",
         vault::full_vault_moves_to_the_release_beside_it,

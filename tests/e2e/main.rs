@@ -28,6 +28,7 @@ mod restore_snapshot;
 mod rollback;
 mod scale;
 mod table;
+mod trial;
 mod vault;
 
 use libtest_mimic::{Arguments, Trial};

@@ -96,7 +96,7 @@ impl Release {
             &empty,
         ]);
         if kind.tls {
-            certificate(cluster, &namespace, kind.fullname);
+            certificate(cluster, &namespace, kind);
         }
         let chart = cluster.chart.display().to_string();
         let no_helm = kind.driver == "manifests";
@@ -457,7 +457,8 @@ fn seed(api: &Api, entries: usize) -> (String, String) {
 }
 
 /// Creates a certificate for the servers of a release, with its own authority.
-fn certificate(cluster: &Cluster, namespace: &str, fullname: &str) {
+fn certificate(cluster: &Cluster, namespace: &str, kind: Kind) {
+    let fullname = kind.fullname;
     let directory = tempfile::tempdir().unwrap();
     let script = r#"
         openssl ecparam -genkey -name prime256v1 -noout -out ca.key
@@ -471,6 +472,9 @@ fn certificate(cluster: &Cluster, namespace: &str, fullname: &str) {
     let mut names = format!("DNS:*.{fullname}-internal,DNS:localhost,IP:127.0.0.1");
     for ordinal in 0..3 {
         let _ = write!(names, ",DNS:{fullname}-{ordinal}.{fullname}-internal");
+    }
+    if kind.overlays.contains(&"tls-of-service") {
+        names = format!("DNS:{fullname}.{namespace}.svc,IP:127.0.0.1");
     }
     let output = std::process::Command::new("sh")
         .args(["-ec", script, "sh", &names])

@@ -55,10 +55,22 @@ pub fn trial_refuses_a_missing_token_then_joins_by_the_service_name() -> Figures
 
     let (pods, endpoints) = (RefCell::new(String::new()), RefCell::new(String::new()));
     let watch = |event: &Value| {
-        if event["event"] != "action-started" || event["action"] != "open-ports" || !pods.borrow().is_empty() {
+        if event["event"] != "action-started"
+            || event["action"] != "open-ports"
+            || !pods.borrow().is_empty()
+        {
             return;
         }
-        let get = ["-n", &release.namespace, "get", "pod", "baoctl-trial-openbao-0", "baoctl-trial-openbao-1", "-o", "json"];
+        let get = [
+            "-n",
+            &release.namespace,
+            "get",
+            "pod",
+            "baoctl-trial-openbao-0",
+            "baoctl-trial-openbao-1",
+            "-o",
+            "json",
+        ];
         crate::cluster::wait_for("both trial members", || {
             *endpoints.borrow_mut() += &release.kubectl(&["get", "endpointslices", "-o", "json"]);
             let found = cluster().try_kubectl(&get);
@@ -111,8 +123,15 @@ pub fn full_trial_refuses_blocked_api_and_run_fails_on_dead_ingress() -> Figures
     cluster().apply(&release.namespace, WRONG_BACKEND);
     let output = release.run(&release.with_consent(&RESUME));
     let dead = "Service public, the backend of Ingress public, selects no pod";
-    assert!(output.code > 0 && output.text.contains(dead), "{}", output.text);
+    assert!(
+        output.code > 0 && output.text.contains(dead),
+        "{}",
+        output.text
+    );
     let mended = WRONG_BACKEND.replace("vault-active", "openbao-active");
     cluster().apply(&release.namespace, &mended);
-    verify_migration(&release, &release.run(&release.with_consent(&RESUME)).expect(0))
+    verify_migration(
+        &release,
+        &release.run(&release.with_consent(&RESUME)).expect(0),
+    )
 }

@@ -49,7 +49,7 @@ TABLE = "inet baoctl_faults"
 
 
 def block(port: int, nodes: list[Node]):
-    """Drops a TCP port between pods.
+    """Drops a TCP and UDP port between pods.
 
     Each pod hangs on a link of its own (CNI plugin `ptp`), so that all its
     traffic is forwarded by the node. Port-forward and probes are not: they
@@ -60,7 +60,7 @@ def block(port: int, nodes: list[Node]):
             table {TABLE} {{
                 chain forward {{ type filter hook forward priority -10; }}
             }}
-            add rule {TABLE} forward tcp dport {port} drop comment "port {port}"
+            add rule {TABLE} forward meta l4proto {{ tcp, udp }} th dport {port} drop comment "port {port}"
             add rule {TABLE} forward tcp sport {port} drop comment "port {port}"
         """)
 
