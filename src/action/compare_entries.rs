@@ -24,6 +24,7 @@ pub struct CompareEntries;
 const SOURCE_IS_SAFE: &str = "The source's data is unchanged";
 /// Entries that a message names.
 const NAMED: usize = 5;
+const LOG_LINES: usize = 500;
 
 #[async_trait]
 impl Action for CompareEntries {
@@ -141,7 +142,7 @@ async fn read_follower(
     let node = ctx.node(member)?;
     let read = async || StoreDigests::read_follower(ctx, leader, node.as_ref(), &keys.token).await;
     let store = read().await?;
-    if store.is_some() || parse_version(&node.seal_status().await?.version) < vec![2, 5] {
+    if store.is_some() || !has_standby_reads(ctx, member).await? {
         return Ok(store);
     }
     // A follower that had a part of the entries when it was unsealed reads its store only after a
@@ -152,6 +153,19 @@ async fn read_follower(
     start_and_unseal(ctx, std::slice::from_ref(member), keys, armed).await?;
     advance_index(leader, &keys.token, armed).await?;
     read().await
+}
+
+/// True unless the member's version or its log says that it answers no reads as a standby.
+async fn has_standby_reads(ctx: &Context, member: &str) -> Result<bool> {
+    let version = ctx.node(member)?.seal_status().await?.version;
+    let log = ctx
+        .platform
+        .log_tail(member, LOG_LINES)
+        .await
+        .unwrap_or_default();
+    let has_line = |words| log.iter().any(|line| line.contains(words));
+    let is_off = has_line("entering standby mode") && !has_line("enabling horizontal scalability");
+    Ok(parse_version(&version) >= vec![2, 5] && !is_off)
 }
 
 fn evidence(compared: &EntryComparison) -> Evidence {
