@@ -12,6 +12,7 @@ mod behaviour;
 mod cleanup;
 mod commands;
 mod crashes;
+mod exact;
 #[path = "../journal/common.rs"]
 mod journal;
 mod journal_copy;
@@ -20,6 +21,7 @@ mod operator;
 mod other_cluster;
 mod outside_changes;
 mod platform;
+mod released;
 mod reseed;
 mod restore_snapshot;
 mod rollback;

@@ -7,5 +7,6 @@ mod cluster;
 mod container;
 mod container_faults;
 mod machine;
+mod released;
 mod unit;
 mod unit_faults;

@@ -13,3 +13,4 @@ mod disk;
 mod journal_copy;
 mod lock;
 mod property;
+mod released;

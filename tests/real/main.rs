@@ -9,6 +9,7 @@
 #[path = "../behaviour/mod.rs"]
 mod behaviour;
 mod cleanup;
+mod exact;
 mod faults;
 mod isolation;
 #[path = "../journal/common.rs"]
@@ -18,10 +19,12 @@ mod leases;
 mod local_platform;
 mod max_outage;
 mod namespaces;
+mod old_servers;
 mod operator_migrate;
 mod own_runbook;
 mod pebbledb;
 mod postgres;
+mod released;
 mod rescue;
 mod reseed;
 mod rollback;

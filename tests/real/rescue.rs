@@ -21,7 +21,7 @@ fn upgraded(args: &[&str]) -> TestTarget {
 }
 
 /// Upgrades the release to a version without file storage: its server ends at once.
-fn upgrade(target: &TestTarget) {
+pub fn upgrade(target: &TestTarget) {
     signal(target.pid("openbao-0"), SIGKILL);
     let file = target.work().join("local.json");
     let mut release: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();

@@ -34,6 +34,8 @@ pub struct Group {
     /// When each peer joined; the first one votes at once.
     pub peers: BTreeMap<String, Option<Instant>>,
     pub leader: Option<String>,
+    /// A follower whose store no longer gets the entries of its leader.
+    pub diverged: Option<String>,
     /// The time that a new peer is watched before it votes, if it was set.
     stabilization: Option<Duration>,
     last: Option<String>,
@@ -157,7 +159,8 @@ impl World {
     fn replicate(&mut self, leader: &str, to: &[String]) {
         let entries = self.member(leader).raft.as_ref().unwrap().entries.clone();
         let opened = Self::opened_by(&entries);
-        for name in to {
+        let diverged = self.group_of(leader).and_then(|it| it.diverged.clone());
+        for name in to.iter().filter(|it| Some(*it) != diverged.as_ref()) {
             let files = self.member_mut(name).raft.as_mut().unwrap();
             // A peer that missed a restore cannot apply the leader's entries.
             if Self::opened_by(&files.entries) == opened {

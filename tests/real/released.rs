@@ -1,0 +1,178 @@
+//! Runs of a released version, continued by this one on their own servers.
+
+#[path = "../released/mod.rs"]
+mod fixtures;
+
+use std::fs::{self, File};
+
+use baoctl::bao::Node;
+use baoctl::platform::SecretName;
+use baoctl::platform::prelude::*;
+use secrecy::ExposeSecret;
+use serde_json::{Value, json};
+
+use crate::behaviour::armed;
+use crate::exact::call;
+use crate::target::{CommandOutput, TestTarget, soon, wait};
+use crate::{pebbledb, work};
+
+const FIRST: &str = "openbao-0";
+
+/// A recorded run, whose Raft servers run again.
+struct ReleasedRun {
+    name: &'static str,
+    target: TestTarget,
+    /// The ports are in the Raft stores, so one test at a time uses them.
+    _ports: File,
+}
+
+impl ReleasedRun {
+    fn start(name: &'static str, state: &str) -> Self {
+        let ports = std::env::temp_dir().join(format!("baoctl-released-{name}"));
+        let ports = File::create(ports).unwrap();
+        ports.lock().unwrap();
+        let target = TestTarget::new();
+        fixtures::unpack(name, state, &target.work());
+        let file = target.work().join("local.json");
+        let mut release: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
+        let bao = if name == "rescue-stopped" {
+            pebbledb::bao()
+        } else {
+            work::bao()
+        };
+        release["bao"] = json!(bao);
+        fs::write(&file, release.to_string()).unwrap();
+        let (platform, mut unsealed) = (target.platform(), Vec::new());
+        for member in platform.members() {
+            if !wait(platform.volume(&member)).unwrap().raft_files {
+                continue;
+            }
+            wait(platform.restart_server(&member, &armed())).unwrap();
+            if wait(target.node(&member).seal_status())
+                .unwrap()
+                .initialized
+            {
+                let keys = target.keys(SecretName::Unseal).unwrap();
+                let key = json!({"key": keys.shares[0].expose_secret()});
+                assert_eq!(target.send("PUT", &member, "sys/unseal", "", &key), 200);
+                unsealed.push(member);
+            }
+        }
+        if !unsealed.is_empty() {
+            let path = "sys/storage/raft/autopilot/state";
+            soon("healthy cluster", || {
+                let (_, state) =
+                    target.ask("GET", &target.leader(), path, &target.token(), &Value::Null);
+                state["data"]["healthy"] == true
+            });
+        }
+        Self {
+            name,
+            target,
+            _ports: ports,
+        }
+    }
+
+    fn run(&self, args: &[&str]) -> CommandOutput {
+        self.target
+            .run(&[args, &["--yes", "--confirm-outage=local"]].concat())
+    }
+
+    #[track_caller]
+    fn assert_serves(&self, storage: &str, value: &str) {
+        let status = wait(self.target.node(FIRST).seal_status()).unwrap();
+        assert_eq!(status.storage_type, storage);
+        let secret = call(&self.target, "GET", "shop/1", &Value::Null);
+        assert_eq!(secret["data"]["value"], value);
+    }
+
+    fn clean_up(&self) {
+        self.target.run(&["report"]).expect_words(&["**Done.**"]);
+        self.run(&["cleanup", "--grace=0s"]).expect_code(0);
+        assert!(
+            !wait(self.target.platform().volume(FIRST))
+                .unwrap()
+                .file_data
+        );
+        assert!(!self.target.work().join("run/final.snap").exists());
+        if self.name == "reseed" {
+            call(
+                &self.target,
+                "GET",
+                "sys/storage/raft/configuration",
+                &Value::Null,
+            );
+        } else {
+            self.assert_serves("raft", "secret 1");
+        }
+    }
+
+    fn roll_back(&self) {
+        self.run(&["rollback", "--lose-writes"]).expect_code(0);
+        self.target
+            .run(&["report"])
+            .expect_words(&["**Rolled back:**"]);
+        let platform = self.target.platform();
+        assert_eq!(wait(platform.instance("openbao-1")).unwrap(), None);
+        match self.name {
+            "scale" => self.assert_serves("raft", "secret 1"),
+            "rescue-replaced" => self.assert_serves("raft", "of the other cluster"),
+            "rescue-stopped" | "restore-snapshot" => {
+                let volume = wait(platform.volume(FIRST)).unwrap();
+                assert!(!volume.raft_files);
+                assert_eq!(volume.file_data, self.name == "rescue-stopped");
+            }
+            _ => self.assert_serves("file", "secret 1"),
+        }
+    }
+}
+
+fn continue_midway(name: &'static str) {
+    ReleasedRun::start(name, "midway").roll_back();
+    let run = ReleasedRun::start(name, "midway");
+    run.run(&["resume"]).expect_code(0);
+    run.clean_up();
+}
+
+fn continue_finished(name: &'static str) {
+    ReleasedRun::start(name, "finished").clean_up();
+    let run = ReleasedRun::start(name, "finished");
+    if name == "restore-snapshot" {
+        let refused = run.run(&["rollback", "--lose-writes"]);
+        refused.expect_words(&["no old storage to return to"]);
+        run.assert_serves("raft", "secret 1");
+    } else {
+        run.roll_back();
+    }
+}
+
+macro_rules! released {
+    ($($module:ident: $name:literal,)+) => {$(
+        mod $module {
+            #[test]
+            fn released_run_resumes_rolls_back_and_cleans_up() {
+                super::continue_midway($name);
+                super::continue_finished($name);
+            }
+        }
+    )+};
+}
+
+released! {
+    migrate_raft: "migrate-raft",
+    migrate_raft_fast: "migrate-raft-fast",
+    operator_migrate: "operator-migrate",
+    rescue_replaced: "rescue-replaced",
+    rescue_stopped: "rescue-stopped",
+    reseed: "reseed",
+    restore_snapshot: "restore-snapshot",
+    scale: "scale",
+}
+
+#[test]
+fn entry_gone_from_a_store_that_was_never_compared_is_unexplained() {
+    let run = ReleasedRun::start("operator-migrate", "midway");
+    call(&run.target, "DELETE", "shop/2", &Value::Null);
+    let words = ["1 unexplained", "or the copy lost them"];
+    run.run(&["resume"]).expect_code(0).expect_words(&words);
+}
