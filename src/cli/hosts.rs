@@ -13,7 +13,8 @@ use self::ssh::Machine;
 use self::status::{Next, Status};
 use super::keys::KeysArgs;
 use crate::context::Keys;
-use crate::session::{CommandError, Exit, OrExit, Result, RunKind};
+use crate::model::quote;
+use crate::session::{CommandError, Exit, OrExit, Result, RunKind, join_flags};
 use crate::ui;
 
 /// The flag that names the machines.
@@ -62,6 +63,8 @@ struct Hosts<'a> {
     /// Those that name the server.
     server: Vec<String>,
     keys: Option<Keys>,
+    /// A space and the flag that gave the keys.
+    keys_flag: String,
 }
 
 /// True if the command line names machines.
@@ -85,6 +88,7 @@ pub(super) async fn run(matches: ArgMatches, root: clap::Command) -> Result<Exit
         shared: flags(&|flag| SHARED.contains(&flag)),
         server: flags(&|flag| ["unit", "container"].contains(&flag)),
         keys: None,
+        keys_flag: String::new(),
     };
     if !COMMANDS.contains(&name) {
         let why = format!("`baoctl {name}` has no --host");
@@ -93,6 +97,11 @@ pub(super) async fn run(matches: ArgMatches, root: clap::Command) -> Result<Exit
     }
     if name != "status" {
         let keys = KeysArgs::from_arg_matches(given).or_exit(Exit::Usage, &[])?;
+        let file = keys.keys_file.as_ref().map(|it| it.display().to_string());
+        hosts.keys_flag = match (file, keys.flag_to_repeat()) {
+            (None, flag) => format!(" {}", flag.unwrap_or("--keys-file FILE")),
+            (file, _) => join_flags([("keys-file", file)]),
+        };
         hosts.keys = keys.read_for(None).await?;
     }
     for machine in &hosts.machines {
@@ -158,9 +167,17 @@ impl Hosts<'_> {
         let keys = if command == "status" {
             ""
         } else {
-            " --keys-file FILE"
+            &self.keys_flag
         };
-        format!("baoctl {command} --host {}{keys}", machines.join(","))
+        let flags = if command == self.command {
+            &self.flags
+        } else {
+            &self.server
+        };
+        let machines: Vec<String> = machines.into_iter().map(quote).collect();
+        let mut words = vec![machines.join(",")];
+        words.extend(flags.iter().map(|it| quote(it)));
+        format!("baoctl {command} --host {}{keys}", words.join(" "))
     }
 
     /// Checks the first server unless it has moved, and from the others whether they can join it.

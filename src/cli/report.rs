@@ -2,8 +2,9 @@
 
 use super::args::print_document;
 use super::target::TargetArgs;
-use crate::report;
+use crate::context::check_facts;
 use crate::session::{Exit, OrExit, Result};
+use crate::{journal, report};
 
 /// Print the report of a run as Markdown
 ///
@@ -17,6 +18,8 @@ pub struct Args {
 pub(super) fn run(args: &Args) -> Result<Exit> {
     let (journal, flags) = args.target.find_journal()?;
     let status = flags.command("status");
+    let state = journal::read(&journal).or_exit(Exit::Failed, &[&status])?;
+    check_facts(&state).or_exit(Exit::Failed, &[&status])?;
     let report = report::format_report(&journal).or_exit(Exit::Failed, &[&status])?;
     print_document(&report)
 }

@@ -7,15 +7,15 @@ use serde_json::json;
 
 use super::target::TargetArgs;
 use crate::attach::find_open_question;
-use crate::context::{NO_FILE_STORAGE, lacks_file_storage};
+use crate::context::{NO_FILE_STORAGE, check_facts, lacks_file_storage};
 use crate::engine::ExecutionPlan;
 use crate::journal::{self, State};
 use crate::model::Mode;
 use crate::platform::kubernetes;
 use crate::runbook::Loaded;
 use crate::session::{
-    Exit, KEEP, MemberStatus, OpenTarget, Result, STOPPED, contradict_journal, copied_state,
-    describe_changes, describe_max_outage, find_leader, keys_flag, observe_members,
+    Exit, KEEP, MemberStatus, OpenTarget, Result, STOPPED, copied_state, describe_max_outage,
+    describe_service, find_serving, observe_members,
 };
 use crate::ui;
 
@@ -55,6 +55,10 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
             (copied_state(&target.journal_copy), None)
         }
         Err(error) => (copied_state(&target.journal_copy), Some(error.to_string())),
+    };
+    let (state, journal_error) = match state.as_ref().map(check_facts) {
+        Some(Err(error)) => (None, Some(error.to_string())),
+        _ => (state, journal_error),
     };
     if let Some(why) = &journal_error {
         ui::print_note(&format!("warning: {why}"));
@@ -119,7 +123,7 @@ fn measure_outage(state: &State, members: &[MemberStatus]) -> Option<(f64, Optio
     Some(match state.ongoing_outage() {
         Some(lasted) => (
             lasted.as_secs_f64(),
-            least.filter(|_| find_leader(state, members).is_some()),
+            least.filter(|_| find_serving(state, members).is_some()),
         ),
         None => (state.outage_seconds()?, least),
     })
@@ -146,9 +150,7 @@ fn describe_progress(target: &OpenTarget, status: &Status, state: &State) -> Vec
             "the rehearsal stopped its servers at its end; `{again}` repeats it and leaves them running"
         )]
     } else {
-        let contradiction = contradict_journal(&plan, state, members);
-        let changes = [describe_changes(&plan, Some(state))].into_iter();
-        changes.chain(contradiction).collect()
+        describe_service(&plan, state, members)
     };
     if state.is_rolling_back() && state.ended_at().is_some() {
         return changes;
@@ -174,9 +176,9 @@ fn describe_progress(target: &OpenTarget, status: &Status, state: &State) -> Vec
 }
 
 /// Says how far the run is, with the command that continues it.
-fn describe_phase(target: &OpenTarget, status: &Status, state: &State, keys: &str) -> String {
+fn describe_phase(target: &OpenTarget, status: &Status, state: &State) -> String {
     let stopped = |during: &str, next: &str| {
-        let next = target.command(&format!("{next}{keys}"));
+        let next = target.command(next);
         format!("stopped{during}; next: `{next}`")
     };
     match state.ended_at() {
@@ -201,7 +203,7 @@ fn print_text(target: &OpenTarget, status: &Status) {
         }
         None => ui::print_line("no run"),
         Some((state, header)) => {
-            let phase = describe_phase(target, status, state, &keys_flag(&header.inputs));
+            let phase = describe_phase(target, status, state);
             let (run, runbook) = (header.run, &header.runbook.name);
             ui::print_line(&format!("run {run} of {runbook}: {phase}"));
             let mut lines = describe_progress(target, status, state);
@@ -275,6 +277,7 @@ fn print_json(target: &OpenTarget, status: &Status) {
             "running": status.locked_by.is_some(),
             "progress": describe_progress(target, status, state),
             "in_outage": state.is_in_outage(),
+            "served_by": find_serving(state, &status.members).map(|it| &it.member),
             "outage_seconds": outage.map(|(most, _)| most),
             "outage_at_least": outage.and_then(|(_, least)| least),
             "max_outage_seconds": state.max_outage().map(|most| most.as_secs_f64()),
@@ -305,6 +308,7 @@ mod tests {
     use super::*;
     use crate::journal::{FORMAT, Header, Mark, Record, RunbookText};
     use crate::model::Target;
+    use crate::session::contradict_journal;
 
     fn finished_run(mode: Mode) -> State {
         run_with(mode, &[Record::Finished])

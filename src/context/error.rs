@@ -65,6 +65,30 @@ pub enum Error {
         /// The action that records it.
         from: &'static str,
     },
+    /// A recorded fact does not have the form that this version knows.
+    #[error(
+        "cannot decode `{fact}`, the result of `{from}` in the journal: {why}. Use the version of \
+         baoctl that started the run, or see docs/guide/roll-back-by-hand.md"
+    )]
+    UnreadableFact {
+        /// The fact.
+        fact: &'static str,
+        /// The action that records it.
+        from: &'static str,
+        /// The error of the decoder.
+        why: String,
+    },
+    /// TLS between a follower and its leader fails.
+    #[error(
+        "{member} cannot join, because TLS with its leader fails. The leader's certificate must be \
+         valid for the name and the CA in `retry_join`\n  {member}: {line}"
+    )]
+    CannotJoin {
+        /// The follower.
+        member: String,
+        /// The line of its log.
+        line: String,
+    },
     /// A program of the runbook failed.
     #[error("`{program}` {how}")]
     Program {

@@ -5,9 +5,11 @@ use std::path::PathBuf;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
-use super::Timings;
+use super::{Error, Result, Timings};
 use crate::bao::{AuditDevice, Mount};
+use crate::journal::State;
 use crate::model::{Finding, ParityCounts, StorageKind};
 use crate::platform::{Client, Instance, PreviousRelease, Release};
 
@@ -19,13 +21,37 @@ pub trait Fact: Serialize + DeserializeOwned {
     const FROM: &'static str;
 }
 
+/// Decodes the recorded value of a fact.
+pub(super) fn decode_fact<F: Fact>(value: &Value) -> Result<F> {
+    F::deserialize(value).map_err(|error| Error::UnreadableFact {
+        fact: F::NAME,
+        from: F::FROM,
+        why: error.to_string(),
+    })
+}
+
+/// Refuses a journal with a fact that cannot be decoded: it would count as absent.
+pub(crate) fn check_facts(state: &State) -> Result<()> {
+    state
+        .facts()
+        .try_for_each(|(name, fact)| check_fact(name, &fact.value))
+}
+
 macro_rules! facts {
-    ($($type:ty: $name:literal from $from:literal,)+) => {$(
-        impl Fact for $type {
+    ($($type:ty: $name:literal from $from:literal,)+) => {
+        $(impl Fact for $type {
             const NAME: &'static str = $name;
             const FROM: &'static str = $from;
+        })+
+
+        /// Refuses a value that cannot be decoded. Nothing reads a fact with an unknown name.
+        pub(crate) fn check_fact(name: &str, value: &Value) -> Result<()> {
+            match name {
+                $($name => decode_fact::<$type>(value).map(drop),)+
+                _ => Ok(()),
+            }
         }
-    )+};
+    };
 }
 
 facts! {

@@ -12,6 +12,7 @@ use serde_json::Value;
 use tokio::time::Instant;
 use uuid::Uuid;
 
+use super::facts::decode_fact;
 use super::keys::Keys;
 use super::{ClusterAddress, Error, Fact, OtherCluster, Result, Snapshot, Source};
 use crate::bao::Node;
@@ -266,17 +267,17 @@ impl Context {
 
     /// Returns a fact, or an error that names the action that records it.
     pub fn fact<F: Fact>(&self) -> Result<F> {
-        self.find::<F>().ok_or(Error::MissingFact {
+        let facts = self.facts.lock().unwrap_or_else(PoisonError::into_inner);
+        let value = facts.get(F::NAME).or_else(|| self.state.fact(F::NAME));
+        decode_fact(value.ok_or(Error::MissingFact {
             fact: F::NAME,
             from: F::FROM,
-        })
+        })?)
     }
 
-    /// Returns a fact if it is recorded.
+    /// Returns a fact if it is recorded. A session opens no journal whose facts it cannot decode.
     pub fn find<F: Fact>(&self) -> Option<F> {
-        let facts = self.facts.lock().unwrap_or_else(PoisonError::into_inner);
-        let value = facts.get(F::NAME).or_else(|| self.state.fact(F::NAME))?;
-        serde_json::from_value(value.clone()).ok()
+        self.fact().ok()
     }
 
     /// Adds facts that are not in the journal yet.

@@ -1,7 +1,10 @@
 //! Describes a failed run: the error, the changes, the next commands and the exit code.
 
 use super::Exit;
-use super::inputs::{KEYS_FILE, current_keys_flag, keys_flag, start_command, trial_command};
+use super::inputs::{KEYS_FILE, KEYS_ONCE, LOSE_DATA, SOPS_FILE};
+use super::next_command::{
+    continue_command, replace_runbook, start_command, trial_command, with_other_keys,
+};
 use super::runbook::RunKind;
 use super::serving::{describe_changes, has_changes};
 use super::{Inputs, RunCommand, RunSession, join_flags};
@@ -10,8 +13,8 @@ use crate::check;
 use crate::context;
 use crate::engine::{Engine, Error};
 use crate::event::Confirmation;
-use crate::journal::{self, State};
-use crate::model::{Failure, Finding, Impact, Mode};
+use crate::journal::{self, Phase, State};
+use crate::model::{Failure, Finding, Impact, Mode, quote};
 
 const PREFLIGHT: &str = "preflight";
 const STILL_SERVES: &str = "still-serves";
@@ -64,74 +67,72 @@ fn next_commands(
     error: &Error,
     exit: Exit,
 ) -> Vec<String> {
-    let command = |words: &str| session.target.command(words);
-    let commands = |list: &[&str]| list.iter().map(|words| command(words)).collect::<Vec<_>>();
-    let inputs = state.and_then(State::header).map(|header| &header.inputs);
-    let keys = inputs.map_or_else(String::new, |inputs| {
-        current_keys_flag(inputs, session.options.keys_file.as_deref())
-    });
-    let verb = repeat_command(&session.command);
-    let resume = command(&format!("{verb}{keys}"));
-    let resume_with = |flags: &str| vec![format!("{resume} {flags}")];
-    let other_keys = format!("{} --keys-file FILE", command(&verb));
+    let command = |words: &str| session.target.flags.command(words);
+    let (inputs, unrecorded) = (
+        session.current_inputs(state),
+        session.unrecorded_inputs(state),
+    );
+    let on_run = |words: &str| command(&continue_command(words, &unrecorded));
     let in_outage = state.is_some_and(State::is_in_outage);
+    let is_rolling_back = state.is_some_and(|state| state.phase() == Phase::RollingBack);
+    let repeat = |change: fn(&Inputs) -> Inputs| command(&retry_command(session, state, change));
+    let (again, other_keys) = (repeat(Inputs::clone), repeat(with_other_keys));
+    // Once clients are down, the next process must not stop early.
+    let until = session.options.range.until.clone();
+    let until = until.filter(|_| !in_outage && !is_rolling_back);
+    let resume = format!("{again}{}", join_flags([("until", until.clone())]));
+    let resume_with = |flags: &str| vec![format!("{resume} {flags}")];
+    let lose_writes = || {
+        ["rollback --export FILE", "rollback --lose-writes"]
+            .map(on_run)
+            .to_vec()
+    };
     let mut next: Vec<String> = match (error, exit) {
         (Error::NoSuchStep { .. }, _) => vec![format!("baoctl runbook show {}", engine.plan.name)],
         (Error::OutOfOrder { missing, .. }, _) => resume_with(&format!("--from {missing}")),
         (Error::Unanswered { step, confirmation }, _) => {
             // While clients are served, a flag must not approve more than this question.
-            let until = step.as_deref().filter(|step| {
+            let asked = step.clone().filter(|step| {
                 !in_outage
+                    && matches!(confirmation, Confirmation::TypeName(_))
                     && session.command == RunCommand::Resume
                     && engine.plan.impact(step) < Some(Impact::Outage)
             });
-            vec![answer_command(&resume, until, confirmation)]
+            vec![answer_command(&again, asked.or(until), confirmation)]
         }
         (Error::Diverged { .. } | Error::TakenOver { .. }, _) => resume_with("--from-cluster"),
         (Error::EstimateTooLong { .. }, _) => {
             resume_with("--max-outage TIME    # with a longer time")
         }
-        (Error::OutageTooLong { back: true, .. }, _) => {
-            let mut next = vec![command("report")];
-            if let Some(inputs) = inputs {
-                let start = command(&start_command(&session.runbook, inputs));
-                next.push(format!("{start} --max-outage TIME    # with a longer time"));
-                if session.runbook.runbook.name == RunKind::Migrate.default_runbook() {
-                    let fast =
-                        "migrate-raft --runbook migrate-raft-fast    # with a shorter outage";
-                    next.push(command(fast));
-                }
-            }
-            next
-        }
-        (Error::RollingBack, _) => vec![command("rollback")],
-        (Error::WouldLoseWrites { .. }, _) => {
-            commands(&["rollback --export FILE", "rollback --lose-writes", "report"])
-        }
-        (Error::ExportFailed { .. }, _) => {
-            commands(&["rollback --export FILE", "rollback --lose-writes"])
-        }
+        (Error::OutageTooLong { back: true, .. }, _) => restart_commands(session, &inputs, state),
+        (Error::RollingBack, _) => vec![on_run("rollback")],
+        (Error::WouldLoseWrites { .. }, _) => [lose_writes(), vec![command("report")]].concat(),
+        (Error::ExportFailed { .. }, _) => lose_writes(),
         (Error::CannotRollBack { .. } | Error::CleanedUp, _) => vec![command("report")],
         (Error::Conflict { kind, .. }, _) if kind == ABANDON_DATA => {
-            let lose_data = match state {
-                Some(_) => format!("{resume} --lose-data"),
-                None => command("reseed --lose-data"),
-            };
-            vec![lose_data, command("migrate-raft")]
+            let mut kept = inputs.clone();
+            kept.retain(|name, _| name != LOSE_DATA && name != SOPS_FILE);
+            let migrate = replace_runbook(&session.runbook, RunKind::Migrate.default_runbook());
+            let mut next = vec![repeat(|inputs| {
+                let lose_data = (LOSE_DATA.to_owned(), String::new());
+                inputs.clone().into_iter().chain([lose_data]).collect()
+            })];
+            next.extend(migrate.map(|runbook| command(&start_command(&runbook, &kept))));
+            next
         }
         // The operator adds what is missing, then repeats the command.
         (Error::Conflict { kind, .. }, _) if NOT_CHECKED.contains(&kind.as_str()) => {
             state.map(|_| resume).into_iter().collect()
         }
         (Error::Conflict { kind, .. }, _) if kind == STILL_SERVES => {
-            vec![format!("when all members serve again: {resume}")]
+            vec![format!("{resume}    # when all members serve again")]
         }
-        (_, Exit::Preflight) => check_commands(session, inputs, error),
+        (_, Exit::Preflight) => check_commands(session, &inputs, error),
         (_, Exit::Locked) => vec![command("status")],
         _ => match action_error(error) {
             Some(context::Error::WrongKey { .. }) => vec![
                 format!("{other_keys}    # with the right shares"),
-                format!("correct the keys where they are stored, then: {resume}"),
+                format!("{resume}    # after you correct the keys where they are stored"),
             ],
             // The server refuses the token. A refusal of the Kubernetes API is not about the keys.
             Some(context::Error::Node(_)) if exit == Exit::NotAuthorised => vec![format!(
@@ -141,8 +142,8 @@ fn next_commands(
             _ => vec![resume],
         },
     };
-    if in_outage && !matches!(session.command, RunCommand::RollBack(_)) {
-        next.push(command("rollback"));
+    if in_outage && !is_rolling_back && !matches!(session.command, RunCommand::RollBack(_)) {
+        next.push(on_run("rollback"));
     }
     let status = command("status");
     if state.is_some() && !next.contains(&status) {
@@ -151,76 +152,98 @@ fn next_commands(
     next
 }
 
-/// Returns the command that continues in the same way.
-fn repeat_command(command: &RunCommand) -> String {
-    match command {
-        RunCommand::Resume => "resume".to_owned(),
-        RunCommand::RollBack(options) if options.lose_writes => "rollback --lose-writes".to_owned(),
-        RunCommand::RollBack(options) => {
-            let export = options.export.as_ref();
-            let export = export.map(|file| file.display().to_string());
-            format!("rollback{}", join_flags([("export", export)]))
+/// Returns the command that tries again from the state of the run, with changed inputs.
+fn retry_command(
+    session: &RunSession,
+    state: Option<&State>,
+    change: fn(&Inputs) -> Inputs,
+) -> String {
+    let unrecorded = change(&session.unrecorded_inputs(state));
+    let start = start_command(&session.runbook, &change(&session.current_inputs(state)));
+    match (&session.command, state.map(State::phase)) {
+        (RunCommand::Resume, None) if session.mode == Mode::DryRun => format!("{start} --dry-run"),
+        (RunCommand::Resume, None | Some(Phase::RolledBack)) => {
+            format!("{start}{}", limit_flag(session, state))
         }
-        RunCommand::CleanUp { grace, .. } => {
-            let grace = Some(format!("{grace:#}"));
-            format!("cleanup{}", join_flags([("grace", grace)]))
-        }
-        RunCommand::Land(_) => "land".to_owned(),
+        (RunCommand::Resume, Some(Phase::RollingBack)) => continue_command("rollback", &unrecorded),
+        _ => continue_command(&session.repeat_command(), &unrecorded),
     }
 }
 
-/// Returns the command that answers a question. `until` ends it after the step that was asked about.
-fn answer_command(resume: &str, until: Option<&str>, confirmation: &Confirmation) -> String {
+/// Returns the run's `--max-outage` for a new run.
+fn limit_flag(session: &RunSession, state: Option<&State>) -> String {
+    let limit = state.map_or(session.options.max_outage, State::max_outage);
+    join_flags([(
+        "max-outage",
+        limit.map(|it| format!("{}s", it.as_secs_f64())),
+    )])
+}
+
+/// Returns the commands after an outage that was too long.
+fn restart_commands(session: &RunSession, inputs: &Inputs, state: Option<&State>) -> Vec<String> {
+    let (target, runbook) = (&session.target, &session.runbook);
+    let start = target.command(&start_command(runbook, inputs));
+    let mut next = vec![
+        target.command("report"),
+        format!("{start} --max-outage TIME    # with a longer time"),
+    ];
+    if runbook.runbook.name == RunKind::Migrate.default_runbook()
+        && let Some(fast) = replace_runbook(runbook, "migrate-raft-fast")
+    {
+        let (fast, limit) = (
+            target.command(&start_command(&fast, inputs)),
+            limit_flag(session, state),
+        );
+        next.push(format!("{fast}{limit}    # with a shorter outage"));
+    }
+    next
+}
+
+/// Returns the command that answers a question, and ends after the step `until`.
+fn answer_command(resume: &str, until: Option<String>, confirmation: &Confirmation) -> String {
+    let until = join_flags([("until", until)]);
     match confirmation {
         Confirmation::TypeName(name) => {
-            let until = until.map_or_else(String::new, |step| format!(" --until {step}"));
-            format!("{resume} --yes --confirm-outage {name}{until}")
+            format!("{resume} --yes --confirm-outage {}{until}", quote(name))
         }
-        Confirmation::InPerson => format!("{resume}    # at a terminal, to answer the question"),
-        Confirmation::YesNo => format!("{resume} --yes"),
+        Confirmation::InPerson => {
+            format!("{resume}{until}    # at a terminal, to answer the question")
+        }
+        Confirmation::YesNo => format!("{resume} --yes{until}"),
     }
 }
 
 /// Returns the commands that repeat the failed checks, or that avoid the problem.
-fn check_commands(session: &RunSession, inputs: Option<&Inputs>, error: &Error) -> Vec<String> {
-    let target = &session.target;
-    let is_not_moved = |check: &Finding| check.hint == check::NOT_MOVED;
-    if failed_checks(error).iter().any(is_not_moved) {
-        let runbook = check::NAMESPACE_RUNBOOK;
-        let command = |name: &str| target.command(&format!("{name} --runbook {runbook}"));
-        return vec![command("check"), command("migrate-raft")];
-    }
-    if RunKind::of(&session.runbook.runbook) == RunKind::Join {
-        let given = session.options.inputs(&Inputs::new());
-        let start = start_command(&session.runbook, &given);
-        return vec![target.command(&format!("{start} --dry-run"))];
-    }
-    let (keys_file, snapshot) = (&session.options.keys_file, &session.options.snapshot);
-    let mut keys = match inputs {
-        Some(inputs) if keys_file.is_none() => keys_flag(inputs),
-        _ => String::new(),
-    };
-    let command = if session.mode == Mode::Rehearsal && snapshot.is_some() {
-        // A rehearsal makes empty members of its own for the snapshot.
-        keys.push_str(" --keys-file FILE --discard");
-        "rehearse"
-    } else {
-        if snapshot.is_some() && keys_file.is_none() && keys.is_empty() {
-            keys.push_str(" --keys-file FILE");
-        }
-        "check"
-    };
-    let mut given = session.options.inputs(&Inputs::new());
-    if failed_checks(error)
-        .iter()
-        .any(|check| check.id.starts_with("keys-"))
+fn check_commands(session: &RunSession, inputs: &Inputs, error: &Error) -> Vec<String> {
+    let (target, failed) = (&session.target, failed_checks(error));
+    if failed.iter().any(|check| check.hint == check::NOT_MOVED)
+        && let Some(runbook) = replace_runbook(&session.runbook, check::NAMESPACE_RUNBOOK)
     {
-        // The same keys would fail again.
-        given.remove(KEYS_FILE);
-        " --keys-file FILE".clone_into(&mut keys);
+        let next = [
+            trial_command("check", &runbook, inputs),
+            start_command(&runbook, inputs),
+        ];
+        return next.map(|words| target.command(&words)).into();
     }
-    let command = trial_command(command, &session.runbook, &given);
-    vec![target.command(&format!("{command}{keys}"))]
+    let has_snapshot = session.options.snapshot.is_some();
+    let has_keys = inputs.contains_key(KEYS_FILE) || inputs.contains_key(KEYS_ONCE);
+    // The same keys would fail again.
+    let are_wrong = failed.iter().any(|check| check.id.starts_with("keys-"));
+    let inputs = if are_wrong || has_snapshot && !has_keys {
+        &with_other_keys(inputs)
+    } else {
+        inputs
+    };
+    let command = if session.mode == Mode::Rehearsal && has_snapshot {
+        // A rehearsal makes empty members of its own for the snapshot.
+        format!(
+            "{} --discard",
+            trial_command("rehearse", &session.runbook, inputs)
+        )
+    } else {
+        trial_command("check", &session.runbook, inputs)
+    };
+    vec![target.command(&command)]
 }
 
 /// Returns the exit code of an error. `has_changes` is true if the run may have changed something.
@@ -252,20 +275,5 @@ fn exit_of(error: &Error, has_changes: bool) -> Exit {
             Some(context::Error::Node(node)) if node.is_outcome_unknown() => Exit::Unknown,
             _ => Exit::Failed,
         },
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn cleanup_is_repeated_with_its_grace_time() {
-        let cleanup = |grace: &str| RunCommand::CleanUp {
-            dry_run: false,
-            grace: grace.parse().unwrap(),
-        };
-        assert_eq!(repeat_command(&cleanup("0s")), "cleanup --grace 0s");
-        assert_eq!(repeat_command(&cleanup("24h")), "cleanup --grace 24h");
     }
 }

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use jiff::Timestamp;
 
 use super::failure::describe_failure;
-use super::members::observe_contradiction;
+use super::members::{MemberStatus, contradict_journal, describe_service, observe_service};
+use super::next_command::continue_command;
 use super::rehearsal::finish_rehearsal;
 use super::run::lock_journal;
 use super::signals::count_signals;
@@ -162,7 +163,9 @@ impl RunSession {
                 self.read_state(|state| show(&Event::Summary(summarize(state))));
             }
             RunOutcome::RolledBack => {
-                let contradiction = self.observe_contradiction(engine).await;
+                let members = self.observe_service(engine).await;
+                let contradiction =
+                    self.read_state(|state| contradict_journal(&engine.plan, state, &members));
                 let exit = contradiction.as_ref().map_or(Exit::Done, |_| Exit::Failed);
                 let describe = |state: &State| describe_rollback(state, path, contradiction);
                 self.read_state(|state| show(&Event::RolledBack(describe(state))));
@@ -178,7 +181,9 @@ impl RunSession {
                 note(Level::Info, message);
             }
             RunOutcome::Reached(step) => {
-                let resume = self.target.command("resume");
+                let inputs = self.read_state(|state| self.unrecorded_inputs(Some(state)));
+                let resume = continue_command(&self.repeat_command(), &inputs);
+                let resume = self.target.flags.command(&resume);
                 // A rehearsal has no clients.
                 if self.mode == Mode::Live && self.read_state(State::is_in_outage) {
                     let message = format!(
@@ -197,14 +202,15 @@ impl RunSession {
 
     /// Shows the failure and records it, unless the command changes nothing.
     async fn show_failure(&self, engine: &Engine, error: &Error) -> Exit {
-        let contradiction = self.observe_contradiction(engine).await;
+        let members = self.observe_service(engine).await;
         let (mut failure, exit) = {
             let journal = self.journal.as_ref().map(lock_journal);
             let state = journal.as_deref().map(Journal::state);
             describe_failure(self, engine, state, error)
         };
-        if let Some(contradiction) = contradiction {
-            failure.changed = format!("{}; {contradiction}", failure.changed);
+        if !members.is_empty() {
+            let lines = self.read_state(|state| describe_service(&engine.plan, state, &members));
+            failure.changed = lines.join("; ");
         }
         engine.observer.observe(&Event::Failed(failure.clone()));
         if !self.command.is_dry_run() {
@@ -213,10 +219,10 @@ impl RunSession {
         exit
     }
 
-    /// Returns what the members contradict in the journal about who serves clients.
-    async fn observe_contradiction(&self, engine: &Engine) -> Option<String> {
+    /// Asks the members who serves clients.
+    async fn observe_service(&self, engine: &Engine) -> Vec<MemberStatus> {
         let state = self.read_state(State::clone);
-        observe_contradiction(&engine.plan, &state, engine.ctx.platform.as_ref()).await
+        observe_service(&engine.plan, &state, engine.ctx.platform.as_ref()).await
     }
 }
 

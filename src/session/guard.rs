@@ -4,7 +4,7 @@ use std::fmt::Display;
 use std::fs::{File, TryLockError};
 use std::path::PathBuf;
 
-use super::inputs::start_command;
+use super::next_command::start_command;
 use super::runbook::{RunKind, load_recorded};
 use super::serving::blocks_new_run;
 use super::{CommandError, Exit, OpenTarget, Result, RunCommand, RunOptions};
@@ -13,7 +13,7 @@ use crate::context::SnapshotSource;
 use crate::engine::{self, ExecutionPlan, StepRange};
 use crate::files::file_error;
 use crate::journal::{self, Header, State};
-use crate::model::StorageKind;
+use crate::model::{StorageKind, quote};
 use crate::platform::SecretName;
 use crate::platform::kubernetes::DriverKind;
 use crate::runbook::Loaded;
@@ -31,7 +31,7 @@ pub fn check_range(runbook: &Loaded, range: &StepRange, state: Option<&State>) -
         (engine::Error::OutOfOrder { missing, .. }, _) => {
             format!("the same command with --from {missing}, or without --from")
         }
-        (_, Some(file)) => format!("baoctl runbook validate {}", file.display()),
+        (_, Some(file)) => format!("baoctl runbook validate {}", quote(&file.to_string_lossy())),
         (_, None) => format!("baoctl runbook show {}", plan.name),
     };
     Err(CommandError::new(Exit::Usage, error).hint(next))
@@ -331,6 +331,8 @@ impl PreviousRun {
         };
         let next: &[&str] = if state.is_cleaning_up() {
             &["cleanup", "status"]
+        } else if state.is_rolling_back() {
+            &["rollback", "status"]
         } else {
             &["resume", "rollback", "status"]
         };

@@ -1,31 +1,28 @@
-//! Inputs of a run in its journal, and the commands that repeat them.
+//! Inputs of a run in its journal.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use super::runbook::RunKind;
-use super::target::{Inputs, join_flags};
+use super::target::Inputs;
 use super::{Exit, OpenTarget, Result, RunOptions};
 use crate::context::{ClusterAddress, RepositorySource, SnapshotSource};
 use crate::journal::Header;
-use crate::model::quote;
-use crate::runbook::Loaded;
 
 pub(super) const KEYS_FILE: &str = "keys-file";
 /// The flag that gives the keys again if they are not stored, for example `--ask-keys`.
-const KEYS_ONCE: &str = "keys-once";
-const FROM_SNAPSHOT: &str = "from-snapshot";
+pub(super) const KEYS_ONCE: &str = "keys-once";
+pub(super) const FROM_SNAPSHOT: &str = "from-snapshot";
 /// The cluster that a restored snapshot must come from.
 pub const CLUSTER_ID: &str = "cluster-id";
 /// Release of the HashiCorp Vault whose data moves to the target.
 pub const VAULT: &str = "vault";
-const CLUSTER_ADDRESS: &str = "cluster-address";
-const CLUSTER_CERTIFICATE: &str = "cluster-certificate";
-const LOSE_DATA: &str = "lose-data";
-const SINGLE_BACKUP: &str = "accept-single-backup";
-const TAKE_SERVICES: &str = "take-services";
-const SOPS_FILE: &str = "sops-file";
-const REPOSITORY: &str = "repo";
-const CLUSTER_DIRECTORY: &str = "cluster-dir";
+pub(super) const CLUSTER_ADDRESS: &str = "cluster-address";
+pub(super) const CLUSTER_CERTIFICATE: &str = "cluster-certificate";
+pub(super) const LOSE_DATA: &str = "lose-data";
+pub(super) const SINGLE_BACKUP: &str = "accept-single-backup";
+pub(super) const TAKE_SERVICES: &str = "take-services";
+pub(super) const SOPS_FILE: &str = "sops-file";
+pub(super) const REPOSITORY: &str = "repo";
+pub(super) const CLUSTER_DIRECTORY: &str = "cluster-dir";
 const REPOSITORY_BRANCH: &str = "repo-branch";
 
 impl RunOptions {
@@ -101,78 +98,4 @@ impl RunOptions {
         }
         Ok(())
     }
-}
-
-/// Returns a space and the flag that gives the run's keys again, if they are not stored.
-pub fn keys_flag(inputs: &Inputs) -> String {
-    let flag = inputs.get(KEYS_ONCE);
-    flag.map_or_else(String::new, |flag| format!(" {flag}"))
-}
-
-/// Returns the flag for keys that were given to a later process, and else [`keys_flag`].
-pub(super) fn current_keys_flag(inputs: &Inputs, keys_file: Option<&Path>) -> String {
-    let given = keys_file.map(|file| file.display().to_string());
-    match given {
-        Some(file) if inputs.get(KEYS_FILE) != Some(&file) => join_flags([(KEYS_FILE, Some(file))]),
-        _ => keys_flag(inputs),
-    }
-}
-
-/// Returns the runbook's file or name, unless the command follows it by default.
-fn named_runbook(runbook: &Loaded, kind: RunKind) -> Option<String> {
-    let name = &runbook.runbook.name;
-    match &runbook.file {
-        Some(file) => Some(file.display().to_string()),
-        None => (name != kind.default_runbook()).then(|| name.clone()),
-    }
-}
-
-/// Returns the number of voters, if it is another one than the runbook's own.
-fn other_voters(runbook: &Loaded) -> Option<String> {
-    let own = match &runbook.file {
-        Some(file) => Loaded::file(file),
-        None => Loaded::named(&runbook.runbook.name),
-    };
-    let voters = runbook.runbook.replicas;
-    (own.ok()?.runbook.replicas != voters).then(|| voters.to_string())
-}
-
-/// Returns the command that starts the same run again, without the target.
-pub(super) fn start_command(runbook: &Loaded, inputs: &Inputs) -> String {
-    let kind = RunKind::of(&runbook.runbook);
-    let argument = inputs.get(FROM_SNAPSHOT).or(inputs.get(CLUSTER_ADDRESS));
-    let argument = argument.map_or_else(String::new, |it| format!(" {}", quote(it)));
-    let flags = join_flags([
-        ("runbook", named_runbook(runbook, kind)),
-        ("voters", other_voters(runbook)),
-        (VAULT, inputs.get(VAULT).cloned()),
-        (KEYS_FILE, inputs.get(KEYS_FILE).cloned()),
-        (REPOSITORY, inputs.get(REPOSITORY).cloned()),
-        (CLUSTER_DIRECTORY, inputs.get(CLUSTER_DIRECTORY).cloned()),
-    ]);
-    let lose_data = inputs.get(LOSE_DATA).map_or("", |_| " --lose-data");
-    let services = inputs.get(TAKE_SERVICES).map_or("", |_| " --take-services");
-    let keys = keys_flag(inputs);
-    format!(
-        "{}{argument}{flags}{keys}{lose_data}{services}",
-        kind.command()
-    )
-}
-
-/// Returns a command that takes a runbook and its inputs as flags: `check` or `rehearse`.
-pub(super) fn trial_command(command: &str, runbook: &Loaded, inputs: &Inputs) -> String {
-    let snapshot = inputs.get(FROM_SNAPSHOT);
-    let kind = match (snapshot, inputs.get(VAULT)) {
-        (Some(_), _) => RunKind::Restore,
-        (None, Some(_)) => RunKind::Vault,
-        (None, None) => RunKind::Migrate,
-    };
-    let flags = join_flags([
-        ("runbook", named_runbook(runbook, kind)),
-        ("voters", other_voters(runbook)),
-        (VAULT, inputs.get(VAULT).cloned()),
-        (FROM_SNAPSHOT, snapshot.cloned()),
-        (KEYS_FILE, inputs.get(KEYS_FILE).cloned()),
-    ]);
-    format!("{command}{flags}")
 }

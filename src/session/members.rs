@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 
-use super::serving::{is_raft_serving, is_source_serving};
+use super::serving::{describe_changes, is_raft_serving, is_source_serving};
 use crate::action::{STOP_SOURCE, STORE_KEYS};
 use crate::bao::SealStatus;
 use crate::context::Source;
-use crate::engine::{ExecutionPlan, fact, has_other_cluster};
+use crate::engine::{ExecutionPlan, fact, had_no_clients, has_other_cluster};
 use crate::journal::State;
 use crate::model::StorageKind;
 use crate::platform::Platform;
@@ -102,18 +102,69 @@ pub fn find_leader<'a>(state: &State, members: &'a [MemberStatus]) -> Option<&'a
     })
 }
 
-/// Asks the members whether the journal is right about who serves clients. Returns what contradicts it.
-pub(super) async fn observe_contradiction(
+/// Returns the member that serves the clients' data, from the old storage or from the new cluster.
+pub(crate) fn find_serving<'a>(
+    state: &State,
+    members: &'a [MemberStatus],
+) -> Option<&'a MemberStatus> {
+    let old = fact::<Source>(state)?.cluster_id;
+    let has_old_data = |status: &SealStatus| status.cluster_id.as_ref() == Some(&old);
+    let serves =
+        |it: &&MemberStatus| it.is_active() && it.seal_status.as_ref().is_some_and(has_old_data);
+    find_leader(state, members).or_else(|| members.iter().find(serves))
+}
+
+/// Asks the members, if the journal says who serves clients. Empty without answers in time.
+pub(super) async fn observe_service(
     plan: &ExecutionPlan,
     state: &State,
     platform: &dyn Platform,
-) -> Option<String> {
+) -> Vec<MemberStatus> {
     let is_known = is_raft_serving(plan, state) || is_source_serving(plan, state);
     if !is_known && !state.is_in_outage() {
-        return None;
+        return Vec::new();
     }
     let members = tokio::time::timeout(PATIENCE, observe_members(platform));
-    contradict_journal(plan, state, &members.await.ok()?)
+    members.await.unwrap_or_default()
+}
+
+/// Describes the changes of a run and who serves clients. The members overrule the journal.
+pub(crate) fn describe_service(
+    plan: &ExecutionPlan,
+    state: &State,
+    members: &[MemberStatus],
+) -> Vec<String> {
+    if let Some(service) = describe_unrecorded_service(plan, state, members) {
+        return vec![service];
+    }
+    let changes = [describe_changes(plan, Some(state))].into_iter();
+    changes
+        .chain(contradict_journal(plan, state, members))
+        .collect()
+}
+
+/// Describes a member that serves clients while the journal knows of none.
+fn describe_unrecorded_service(
+    plan: &ExecutionPlan,
+    state: &State,
+    members: &[MemberStatus],
+) -> Option<String> {
+    let is_down = state.is_in_outage() || had_no_clients(state);
+    if !is_down || is_raft_serving(plan, state) {
+        return None;
+    }
+    let member = &find_serving(state, members)?.member;
+    let how = match (find_leader(state, members), state.is_rolling_back()) {
+        (Some(_), false) => {
+            "the old data from Raft: the outage is over, and `baoctl resume` records its end"
+        }
+        (Some(_), true) => "clients from Raft: the rollback has not stopped it",
+        (None, true) => "clients from its old storage",
+        (None, false) => {
+            "clients from its old storage: the run has not sealed it, or something else has unsealed it"
+        }
+    };
+    Some(format!("{member} serves {how}"))
 }
 
 /// Returns what the members' answers contradict in the journal, as the end of a sentence.
@@ -152,12 +203,9 @@ pub fn contradict_journal(
                 "but {member} {problem} now: clients are not served until it runs and is unsealed"
             )
         })
-    } else if state.is_in_outage() && !is_rolling_back {
-        let leader = &find_leader(state, members)?.member;
-        Some(format!(
-            "but {leader} serves the old data from Raft: the outage is over, and `baoctl resume` records its end"
-        ))
-    } else {
+    } else if is_rolling_back {
         None
+    } else {
+        describe_unrecorded_service(plan, state, members).map(|it| format!("but {it}"))
     }
 }

@@ -85,6 +85,9 @@ fn describe_source(plan: &ExecutionPlan, state: &State) -> &'static str {
     });
     if has_other_cluster(state) {
         "the cluster that ran before the run serves as before, without the old data"
+    } else if state.phase() == Phase::RollingBack {
+        "the source serves from its old storage, but the rollback is not complete: after a restart \
+         it may not serve"
     } else if state.is_rolling_back() {
         "all changes are rolled back: the source serves from its old storage as before"
     } else if changed {

@@ -14,6 +14,7 @@ use super::runbook::{RunKind, load_for_resume, load_recorded};
 use super::{
     CommandError, Exit, OpenTarget, OrExit, Result, RunCommand, RunIo, RunOptions, RunSession,
 };
+use crate::context::check_facts;
 use crate::engine::{ExecutionPlan, Interrupt};
 use crate::event::{AutoApprove, Fanout};
 use crate::journal::{Header, Journal, State};
@@ -147,6 +148,7 @@ fn choose_runbook<'a>(
         let why = "the journal has no first record";
         return Err(CommandError::new(Exit::Failed, why));
     };
+    check_facts(state).map_err(|error| target.error(Exit::Preflight, error, &["status"]))?;
     check_target(target, header, state, command)?;
     check_command(command, state, target)?;
     let recorded = state.runbook().unwrap_or(&header.runbook);

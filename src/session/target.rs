@@ -5,7 +5,7 @@ use std::fmt::Display;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::{CommandError, Exit};
+use super::{CommandError, Exit, keys_flag};
 use crate::journal::{self, State};
 use crate::model::quote;
 use crate::platform::kubernetes::{Copied, KubernetesPlatform};
@@ -34,8 +34,10 @@ impl TargetFlags {
     ///
     /// A comment, after four spaces and a `#`, stays at the end.
     pub fn command(&self, command: &str) -> String {
-        let comment = command.find("    # ").unwrap_or(command.len());
-        let (command, comment) = command.split_at(comment);
+        let comment = command.rfind("    # ");
+        // A quoted value may have the same characters.
+        let comment = comment.filter(|at| shlex::split(&command[..*at]).is_some());
+        let (command, comment) = command.split_at(comment.unwrap_or(command.len()));
         // The files of a run that was started with `sudo` belong to root.
         let sudo = std::env::var_os("SUDO_USER").map_or("", |_| "sudo ");
         format!("{sudo}baoctl {command}{}{comment}", self.0)
@@ -89,8 +91,17 @@ impl OpenTarget {
     }
 
     /// Returns a command on this target, for example `baoctl resume --context prod --namespace vault`.
+    ///
+    /// One that continues the run gets the flag for keys that are not stored.
     pub fn command(&self, command: &str) -> String {
-        self.flags.command(command)
+        let (verb, flags) = command.split_at(command.find(' ').unwrap_or(command.len()));
+        if !["resume", "rollback", "cleanup"].contains(&verb) {
+            return self.flags.command(command);
+        }
+        let run = self.state().or_else(|| copied_state(&self.journal_copy));
+        let header = run.as_ref().and_then(State::header);
+        let keys = header.map_or_else(String::new, |header| keys_flag(&header.inputs));
+        self.flags.command(&format!("{verb}{keys}{flags}"))
     }
 
     /// Creates an error with the commands to type next on this target.
