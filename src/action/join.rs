@@ -1,5 +1,9 @@
 //! Waits until each follower has found its leader.
 
+use std::sync::OnceLock;
+
+use tokio::time::Instant;
+
 use super::prelude::*;
 use super::support::cluster::{start_and_unseal, start_members};
 use super::support::keys::{check_old_key_is_stashed, current_keys};
@@ -9,6 +13,10 @@ pub struct Join;
 
 /// Seconds until the followers have found their leader, as measured.
 const SECONDS: f64 = 2.0;
+/// Time in which a follower repeats its join twice. A log line may be older than a repair.
+const TWO_JOINS: Duration = Duration::from_secs(5);
+/// Lines at the end of a log that cover one attempt to join.
+const LOG_LINES: usize = 40;
 
 /// Observes whether the followers have found their leader.
 ///
@@ -29,11 +37,42 @@ async fn observe_followers(ctx: &Context, followers: &[String]) -> Result<Readin
     Ok(Readiness::Ready(Evidence::new(summary)))
 }
 
+/// Finds a waiting follower whose log says that TLS with the first member fails.
+async fn find_tls_failure(ctx: &Context, followers: &[String]) -> Result<Option<Error>> {
+    // `retry_join` also names the other followers, which need not accept it.
+    let others: Vec<String> = ctx.followers().iter().map(|it| format!("//{it}")).collect();
+    let is_failure = |line: &String| {
+        line.contains("failed to get raft challenge")
+            && (line.contains("x509: ") || line.contains("tls: "))
+            && !others.iter().any(|address| line.contains(address))
+    };
+    for member in followers {
+        let log = ctx.platform.log_tail(member, LOG_LINES).await;
+        if let Some(line) = log.unwrap_or_default().into_iter().rfind(is_failure)
+            && !ctx.node(member)?.seal_status().await?.initialized
+        {
+            let member = member.clone();
+            return Ok(Some(Error::CannotJoin { member, line }));
+        }
+    }
+    Ok(None)
+}
+
 /// Waits for the followers. A timeout shows the end of their logs.
 async fn await_followers(ctx: &Context, followers: &[String]) -> Result<Evidence> {
     let what = "the followers to find their leader";
     let (limit, pause) = (Duration::from_mins(2), Duration::from_millis(200));
-    let observe = async || observe_followers(ctx, followers).await;
+    let first_seen = OnceLock::new();
+    let observe = async || {
+        let observed = observe_followers(ctx, followers).await?;
+        if let Readiness::NotYet(_) = observed
+            && let Some(failure) = find_tls_failure(ctx, followers).await?
+            && first_seen.get_or_init(Instant::now).elapsed() >= TWO_JOINS
+        {
+            return Err(failure);
+        }
+        Ok(observed)
+    };
     let awaited = ctx.wait_for(what, limit, pause, observe).await;
     let Err(Error::Stuck {
         mut last, after, ..
@@ -85,6 +124,10 @@ impl Action for Join {
         if ctx.platform.has_ordered_start().await? {
             // The next member is created only when this one is unsealed.
             for follower in &followers {
+                if ctx.platform.instance(follower).await?.is_none() {
+                    // This fails as soon as its server keeps exiting.
+                    ctx.platform.start_server(follower, &armed).await?;
+                }
                 let follower = std::slice::from_ref(follower);
                 await_followers(ctx, follower).await?;
                 start_and_unseal(ctx, follower, &keys, &armed).await?;

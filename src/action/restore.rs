@@ -12,6 +12,7 @@ use super::prelude::*;
 use super::support::cluster::{
     await_active_member, await_status, reset_cluster, start_members, voter_processes,
 };
+use super::support::majority::ask_all;
 use super::support::parity::exact::check_converted_snapshot;
 use super::support::release::check_automation_is_suspended;
 use super::support::run_files::SealedCopyFiles;
@@ -49,8 +50,8 @@ enum ClusterState {
 const REACTION: Duration = Duration::from_secs(30);
 /// Time for the voters to seal themselves, in addition to the time for the data.
 const SEALING: Duration = Duration::from_mins(3);
-/// Time for the last voter to follow a majority, in addition to the time that those needed.
-const LAST_VOTER: Duration = Duration::from_secs(10);
+/// Time for the last voter to follow a majority, in addition to the time for the data.
+const LAST_VOTER: Duration = Duration::from_secs(5);
 /// The log line of a server with the complete snapshot. It then sleeps 5 s before it seals itself.
 const RESTORED_LINE: &str = "restored user snapshot";
 const LOG_LINES: usize = 200;
@@ -62,24 +63,26 @@ async fn observe_cluster(ctx: &Context) -> Result<ClusterState> {
     let now = voter_processes(ctx).await?;
     let (mut sealed, mut unsealed, mut absent, mut serving) = (vec![], vec![], vec![], vec![]);
     let mut silent = Vec::new();
-    for (member, instance) in &before.instances {
+    let ask = async |member: &String| Ok::<_, Error>(ctx.node(member)?.seal_status().await?);
+    let answers = ask_all(before.instances.keys().map(ask).collect()).await;
+    for ((member, instance), answer) in before.instances.iter().zip(answers) {
         let Some(found) = now.instances.get(member) else {
             absent.push(member.clone());
             continue;
         };
         let is_restarted = found != instance;
-        let status = match ctx.node(member)?.seal_status().await {
-            Ok(status) => status,
-            Err(_) if is_restarted => {
+        let status = match answer {
+            Some(Ok(status)) => status,
+            _ if is_restarted => {
                 absent.push(member.clone());
                 continue;
             }
+            Some(Err(error)) if error.status().is_some() => return Err(error),
             // A server answers late while it replaces its data: it is not dead.
-            Err(error) if error.status().is_none() => {
+            _ => {
                 silent.push(member.clone());
                 continue;
             }
-            Err(error) => return Err(error.into()),
         };
         let group = match status.cluster_id.filter(|_| !status.sealed) {
             Some(id) if id == source => &mut serving,
@@ -152,7 +155,9 @@ async fn await_effect(ctx: &Context) -> Result<ClusterState> {
     loop {
         let state = observe_cluster(ctx).await?;
         let patience = match &state {
-            ClusterState::Temporary | ClusterState::Majority(_) => REACTION,
+            ClusterState::Temporary => REACTION,
+            // With a result, this process has already waited for the last voter.
+            ClusterState::Majority(_) if ctx.find::<RestoredVoters>().is_none() => LAST_VOTER,
             ClusterState::Sealing(_) => SEALING,
             _ => return Ok(state),
         };
@@ -343,7 +348,7 @@ async fn await_sealed_voters(ctx: &Context, leader: &str) -> Result<RestoredVote
             }
             ClusterState::Majority(restored) => {
                 let needed = *majority_at.get_or_init(|| started.elapsed());
-                let is_late = started.elapsed() > 2 * needed + LAST_VOTER;
+                let is_late = started.elapsed() > needed + prolong(ctx, LAST_VOTER);
                 return Ok(if is_late && has_leader(&restored) {
                     Readiness::Ready(restored)
                 } else {

@@ -5,7 +5,8 @@ use indicatif::HumanBytes;
 use super::prelude::*;
 use super::support::abandoned_data::check_source_is_still_empty;
 use super::support::cluster::{
-    await_active_member, await_status, clear_followers, outage_end_mark, unseal_node,
+    await_active_member, await_status, clear_followers, clear_raft_files, outage_end_mark,
+    unseal_node,
 };
 use super::support::configuration::read_configuration;
 use super::support::entry_paths::VersionedSecrets;
@@ -273,10 +274,7 @@ impl Action for SealSource {
         }
         let mut node = ctx.node(&first)?;
         let storage = source.storage.name();
-        ensure!(
-            ctx.platform.release().await?.storage == source.storage,
-            "the release is not configured for {storage} storage"
-        );
+        prepare_source(ctx, &first, source.storage, &armed).await?;
         // A server on its old storage may have been unsealed and have written. Nothing was
         // restored, so its data is the newest there is.
         let mut served = format!("{first} serves from {storage} storage");
@@ -342,15 +340,56 @@ async fn check_token(node: &dyn Node, token: &SecretString) -> Result<()> {
     Ok(())
 }
 
+/// Makes sure that the server which gets the old key runs on the old storage.
+///
+/// A source that was only sealed needs nothing of the release.
+async fn prepare_source(
+    ctx: &Context,
+    first: &str,
+    storage: StorageKind,
+    armed: &Armed,
+) -> Result<()> {
+    let (status, name) = (ctx.node(first)?.seal_status().await.ok(), storage.name());
+    if status.as_ref().is_some_and(|it| it.storage_type == name) {
+        return Ok(());
+    }
+    ensure!(
+        ctx.platform.release().await?.storage == storage,
+        "the release is not configured for {name} storage"
+    );
+    if let Some(status) = status {
+        ensure!(
+            !status.initialized && ctx.source.is_none(),
+            "{first} still runs on {} storage: stop it, then roll back again",
+            status.storage_type
+        );
+        // It restarted by itself after the switch.
+        clear_raft_files(ctx, armed).await?;
+    }
+    Ok(())
+}
+
 /// Refuses to start a source whose data changed; returns its number of entries.
 ///
-/// `None` if the data was not copied yet.
+/// `None` if the data was not copied yet, cannot be read, or was served since.
 async fn check_data_is_as_sealed(ctx: &Context, first: &str) -> Result<Option<u64>> {
-    let Some(copied) = ctx.find::<SealedCopy>() else {
+    let copied = ctx.find::<SealedCopy>();
+    let Some(copied) = copied.filter(|_| !ctx.state.is_source_serving_again()) else {
         return Ok(None);
     };
+    let is_unchanged = match is_data_as_copied(ctx).await {
+        Ok(is_unchanged) => is_unchanged,
+        Err(error) => {
+            let why = "cannot compare the data directory with the sealed copy";
+            ctx.note(
+                Level::Warn,
+                format!("{why}: {error}. Starting {first} on it"),
+            );
+            return Ok(None);
+        }
+    };
     ensure!(
-        is_data_as_copied(ctx).await?,
+        is_unchanged,
         "the data directory of {first} changed after the seal, and no server runs on it. The \
          sealed data is in {}. If a server made the changes, start {first} on the data directory \
          and roll back again: baoctl then keeps them",

@@ -1,5 +1,8 @@
 //! Unseals members with the temporary, the old or a new key.
 
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+
 use super::prelude::*;
 use super::support::cluster::{
     active_member, await_active_member, await_status, outage_end_mark, start_and_unseal,
@@ -207,12 +210,20 @@ impl Unseal {
         let (absent, present): (Vec<_>, Vec<_>) =
             needed.partition(|member| restored.absent.contains(member));
         let end = outage_end_mark(ctx, &present, Some(&cluster_id)).await?;
-        start_and_unseal(ctx, &present, &keys, armed).await?;
-        let leader = await_active_member(ctx).await?;
-        await_cluster_id(ctx, &leader, &cluster_id).await?;
-        // The restore of a snapshot ends no outage: no client was served before.
-        if ctx.state.is_in_outage() {
-            ctx.mark(end).await?;
+        let serve = async {
+            let leader = await_active_member(ctx).await?;
+            await_cluster_id(ctx, &leader, &cluster_id).await?;
+            // The restore of a snapshot ends no outage: no client was served before.
+            if ctx.state.is_in_outage() {
+                ctx.mark(end).await?;
+            }
+            Ok(())
+        };
+        if restored.sealed.len() > 1 {
+            unseal_voters(ctx, &present, &keys, armed, serve).await?;
+        } else {
+            start_and_unseal(ctx, &present, &keys, armed).await?;
+            serve.await?;
         }
         for member in &present {
             await_cluster_id(ctx, member, &cluster_id).await?;
@@ -247,6 +258,33 @@ impl Unseal {
         }
         Ok(())
     }
+}
+
+/// Unseals voters side by side, and runs `serve` as soon as a majority is unsealed.
+///
+/// A voter that hangs or fails does not keep clients waiting. Its error comes afterwards.
+async fn unseal_voters(
+    ctx: &Context,
+    voters: &[String],
+    keys: &Keys,
+    armed: &Armed,
+    serve: impl Future<Output = Result<()>>,
+) -> Result<()> {
+    let mut open = FuturesUnordered::new();
+    for voter in voters.chunks(1) {
+        open.push(start_and_unseal(ctx, voter, keys, armed));
+    }
+    let mut missing = voters.len().min(ctx.platform.members().len() / 2 + 1);
+    let mut result = Ok(());
+    while missing > 0 {
+        match open.next().await {
+            Some(Ok(())) => missing -= 1,
+            Some(failed) => result = result.and(failed),
+            None => return result,
+        }
+    }
+    let (served, others) = tokio::join!(serve, open.collect::<Vec<_>>());
+    served.and(result).and(others.into_iter().collect())
 }
 
 /// Waits until a member reports the source's `cluster_id`: neither health nor a 200 shows that.

@@ -18,7 +18,15 @@ impl Keys {
     pub async fn find_old(ctx: &Context) -> Result<Self> {
         let read = ctx.find::<KeysFingerprint>().map(|read| read.fingerprint);
         let mut found = Self::find_given(ctx);
+        let is_known = |keys: &Result<Self>| {
+            keys.as_ref()
+                .is_ok_and(|keys| Some(keys.fingerprint(ctx.run)) == read)
+        };
         for name in [SecretName::Stash, SecretName::Unseal] {
+            // With the operator's keys, a rollback does not depend on the Secrets.
+            if found.iter().any(is_known) {
+                break;
+            }
             let data = ctx.platform.secret(name).await?;
             found.extend(data.as_ref().and_then(Self::from_secret).map(Ok));
         }
@@ -28,10 +36,7 @@ impl Keys {
                  --keys-command, --keys-fd or --ask-keys, which store nothing",
             ));
         }
-        let known = found.iter().position(|keys| {
-            let keys = keys.as_ref().map(|keys| keys.fingerprint(ctx.run));
-            keys.is_ok_and(|fingerprint| Some(fingerprint) == read)
-        });
+        let known = found.iter().position(is_known);
         let keys = found.swap_remove(known.unwrap_or_default())?;
         let mut shares = keys.shares.iter();
         match shares.position(|share| decode_share(share).is_none()) {

@@ -30,9 +30,13 @@ pub async fn find_own_lock(ctx: &Context) -> Result<Option<Vec<u8>>> {
 /// It also removes a partly written one, which would keep a store from being opened.
 pub async fn remove_own_lock(ctx: &Context, armed: &Armed) -> Result<()> {
     let ctx = &ctx.of_source();
-    find_own_lock(ctx).await?;
+    let lock = find_own_lock(ctx).await?;
     let first = ctx.first()?;
-    Ok(ctx.platform.remove_entry(&first, KEY, armed).await?)
+    match ctx.platform.remove_entry(&first, KEY, armed).await {
+        // A directory that did not take the lock refuses its removal, too.
+        Err(error) if lock.is_none() && !error.is_transient() => Ok(()),
+        removed => Ok(removed?),
+    }
 }
 
 /// Returns the file of the migration lock, equal in every process of the run.

@@ -9,10 +9,10 @@ use super::execution_plan::StepAction;
 use super::replicate::IntentKind;
 use super::run::{Engine, StepOutcome};
 use super::{Error, Result};
-use crate::action::{Evidence, Observation, Outcome};
+use crate::action::{Evidence, Observation, Outcome, new_cluster};
 use crate::context::{self, Context, Readiness};
 use crate::event::Event;
-use crate::journal::Record;
+use crate::journal::{Phase, Record};
 use crate::model::{ActionStatus, Impact};
 
 /// Tries of an observation, of an undo, and of an action. More of them do not help.
@@ -117,6 +117,7 @@ impl Engine {
                 Err(source) => source,
             };
             self.record_failure(action, &source)?;
+            self.cancel_cutover(action, &ctx).await?;
             ctx = self.context(action);
             if attempt == TRIES || !self.can_retry(action, &ctx, &source).await {
                 return Err(action.failed(source));
@@ -148,6 +149,20 @@ impl Engine {
                 why,
             }
         })
+    }
+
+    /// Withdraws the intent of a failed action that was to serve clients and unsealed no member.
+    ///
+    /// A rollback then loses nothing. The open intent of a killed process stays.
+    async fn cancel_cutover(&self, action: &StepAction, ctx: &Context) -> Result<()> {
+        let is_cutover = action.inner.serves_clients()
+            && self.state().phase() == Phase::Cutover
+            && self.context(action).earlier_intents() > ctx.earlier_intents();
+        if is_cutover && new_cluster::has_stayed_sealed(ctx).await.unwrap_or(false) {
+            let why = "all members stayed sealed, so no client was served";
+            self.record(action.refused(why.to_owned()))?;
+        }
+        Ok(())
     }
 
     /// True when a failed action may be tried again, beginning with an observation.
@@ -272,6 +287,10 @@ impl Engine {
         started: Instant,
         evidence: Evidence,
     ) -> Result<StepOutcome> {
+        // No later process would accept the journal.
+        for (name, value) in &evidence.facts {
+            context::check_fact(name, value).map_err(|source| action.failed(source))?;
+        }
         self.show_result(action, status, started, &evidence.summary);
         self.record(Record::Result {
             action: action.id(),

@@ -1,6 +1,6 @@
 //! The questions to the operator, before a step and within an action.
 
-use super::error::ANSWER_LIMIT;
+use super::error::{ANSWER_LIMIT, HOPELESS_LIMIT};
 use super::execution_plan::{Step, StepAction};
 use super::interrupt::CTRL_C;
 use super::max_outage::{
@@ -124,9 +124,13 @@ impl Engine {
                 limit.as_secs_f64()
             ),
             None if self.operator.can_wait() => format!(
-                "if it needs you and gets no answer for {} min",
-                ANSWER_LIMIT.as_secs() / 60
+                "if it needs you and gets no answer for {} min ({} s if a server cannot start or join)",
+                ANSWER_LIMIT.as_secs() / 60,
+                HOPELESS_LIMIT.as_secs()
             ),
+            None if self.is_unattended_on_host() => {
+                "if the server cannot start on Raft, or something else starts the source".to_owned()
+            }
             None => return None,
         };
         Some(format!(
@@ -201,12 +205,21 @@ impl Engine {
 
     /// Asks whether to try again after a failure that leaves clients without a server.
     pub(super) async fn confirm_retry(&self, why: &Error) -> Result<()> {
+        let wait = if why.is_hopeless() {
+            format!(
+                "clients are not served until you answer. After {} s without an answer, the run \
+                 rolls back",
+                HOPELESS_LIMIT.as_secs()
+            )
+        } else {
+            self.describe_wait().to_owned()
+        };
         self.ask(Question {
             step: why.step().unwrap_or_default().to_owned(),
             impact: Impact::Outage,
             text: format!("{why}. Try again?"),
             consequences: vec![
-                self.describe_wait().to_owned(),
+                wait,
                 "with n the run stops, and you can resume it or roll it back".to_owned(),
             ],
             confirmation: Confirmation::InPerson,

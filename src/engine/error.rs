@@ -2,11 +2,14 @@
 
 use std::time::Duration;
 
-use crate::context;
+use crate::action::ROLLBACK_HINT;
 use crate::event::Confirmation;
+use crate::{context, platform};
 
 /// The longest wait for an answer while clients are down. Then the run rolls back.
 pub(super) const ANSWER_LIMIT: Duration = Duration::from_mins(5);
+/// The longest such wait after a failure that another try will hardly cure.
+pub(super) const HOPELESS_LIMIT: Duration = Duration::from_secs(30);
 
 /// The result of a run.
 pub type Result<T> = std::result::Result<T, Error>;
@@ -207,6 +210,20 @@ const fn describe_signal(signal: i32) -> &'static str {
 }
 
 impl Error {
+    /// True if waiting does not cure it: a server cannot start or join, or the source came back.
+    pub(super) fn is_hopeless(&self) -> bool {
+        match self {
+            Self::Action { source, .. } => match source {
+                context::Error::Platform(platform::Error::DidNotStart { .. })
+                | context::Error::CannotJoin { .. } => true,
+                context::Error::Refused { why } => why.contains(ROLLBACK_HINT),
+                _ => false,
+            },
+            Self::EffectMissing { kind, .. } => kind == "seal-source",
+            _ => false,
+        }
+    }
+
     /// The step in which the run ended.
     pub fn step(&self) -> Option<&str> {
         match self {

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::error::HOPELESS_LIMIT;
 use super::execution_plan::{ExecutionPlan, Step, StepAction, StepRange};
 use super::{Engine, Error, Result, RollbackOptions, RunOutcome};
 use crate::context::{Fact, JoiningServer, Source, Timings};
@@ -113,7 +114,14 @@ impl Engine {
                 Err(why) if self.needs_operator(&why) => why,
                 end => return end,
             };
-            match self.run_until_limit(self.confirm_retry(&why)).await {
+            let answer = tokio::select! {
+                answer = self.run_until_limit(self.confirm_retry(&why)) => Some(answer),
+                () = tokio::time::sleep(HOPELESS_LIMIT), if why.is_hopeless() => None,
+            };
+            let Some(answer) = answer else {
+                break why;
+            };
+            match answer {
                 Ok(()) => {}
                 Err(late @ (Error::NoAnswer { .. } | Error::OutageTooLong { .. })) => {
                     self.note(Level::Warn, late.to_string());
@@ -142,6 +150,7 @@ impl Engine {
     async fn retry_rollback(&self, options: &RollbackOptions) -> Result<()> {
         let deadline = Instant::now() + RETRY_LIMIT;
         loop {
+            let is_last_try = self.state().is_source_serving_again();
             let Err(error) = self.undo_run(options).await else {
                 return Ok(());
             };
@@ -150,7 +159,7 @@ impl Engine {
                 Error::CopyUnavailable { .. } => true,
                 _ => false,
             };
-            if !can_retry || Instant::now() > deadline {
+            if !can_retry || is_last_try || Instant::now() > deadline {
                 return Err(error);
             }
             let message = format!("the rollback failed, trying again: {error}");
@@ -169,10 +178,17 @@ impl Engine {
         match why {
             Error::OutageTooLong { .. } | Error::NoAnswer { .. } => true,
             Error::Action { .. } | Error::EffectMissing { .. } | Error::CopyUnavailable { .. } => {
-                self.state().max_outage().is_some() && self.can_roll_back_unasked()
+                let is_agreed = self.state().max_outage().is_some()
+                    || why.is_hopeless() && self.is_unattended_on_host();
+                is_agreed && self.can_roll_back_unasked()
             }
             _ => false,
         }
+    }
+
+    /// True if there is no person to ask, and the run stops a source that nothing else starts.
+    pub(super) fn is_unattended_on_host(&self) -> bool {
+        !self.operator.can_wait() && self.ctx.platform.stops_sealed_source()
     }
 
     /// True when this error leaves clients without a server, and a person may decide what to do.

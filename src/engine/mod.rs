@@ -13,6 +13,7 @@ mod meter;
 mod replicate;
 mod rollback;
 mod run;
+mod undo;
 
 pub use describe_plan::describe_plan;
 pub use error::{Error, Result};

@@ -3,6 +3,8 @@
 //! The intent of every action with an effect is in the copy before the action acts, and so is the mark
 //! that starts the outage. A lost machine then loses as little as a crash between an intent and its
 //! result. All other records follow in the background, in order, without delaying the run.
+//!
+//! An undo needs only the lock: a copy that takes no more records must not keep clients waiting.
 
 use std::collections::BTreeMap;
 use std::future::poll_fn;
@@ -20,7 +22,7 @@ use super::run::SharedJournal;
 use super::{Engine, Error, Result, RunOutcome};
 use crate::context::{API_LIMIT, Context};
 use crate::event::Level;
-use crate::journal::{Armed, JournalCopy, JournalCopyError, Record};
+use crate::journal::{Armed, JournalCopy, JournalCopyError, Phase, Record};
 use crate::model::{Failure, Impact};
 
 /// The longest time of one call to the copy.
@@ -235,14 +237,15 @@ impl Engine {
         let Some(replicator) = replicator else {
             return Ok(armed);
         };
+        if is_undo {
+            return self.push_records(replicator, journal).await.map(|()| armed);
+        }
         let Err(error) = retry_call(|| replicator.push(journal)).await else {
             return Ok(armed);
         };
         let error = failed(error);
         // The open intent of an action would tell the next process that it may have had an effect.
-        if !is_undo {
-            self.record(action.refused(error.to_string()))?;
-        }
+        self.record(action.refused(error.to_string()))?;
         Err(error)
     }
 
@@ -284,13 +287,19 @@ impl Engine {
         }
     }
 
-    /// Pushes all records. Only a takeover is an error.
+    /// Pushes all records. Only a takeover is an error, and waiting clients allow one try.
     async fn push_records(
         &self,
         replicator: &JournalReplicator,
         journal: &SharedJournal,
     ) -> Result<()> {
-        match retry_call(|| replicator.push(journal)).await {
+        let state = self.state();
+        let pushed = if state.is_in_outage() || state.phase() == Phase::RollingBack {
+            replicator.push(journal).await
+        } else {
+            retry_call(|| replicator.push(journal)).await
+        };
+        match pushed {
             Ok(()) => Ok(()),
             Err(error) if error.is_final() => Err(stopped(error)),
             Err(error) => {

@@ -2,18 +2,15 @@
 
 use std::path::PathBuf;
 
-use tokio::time::Instant;
-
 use super::confirm::describe_approval;
 use super::execution_plan::StepAction;
 use super::max_outage::{fact, had_no_clients, has_joined, has_other_cluster};
-use super::replicate::IntentKind;
 use super::{Engine, Error, Result, RunOutcome};
-use crate::action::lost_writes;
+use crate::action::{lost_writes, new_cluster};
 use crate::context::{self, ADD_MEMBERS, Context, DATA_ACTIONS, Timings};
 use crate::event::{ApprovedBy, Confirmation, Level, Question};
 use crate::journal::{self, LostWrites, Mark, Record};
-use crate::model::{ActionStatus, Impact, ParityCounts};
+use crate::model::{Impact, ParityCounts};
 
 /// The end of a rollback where no server ran before.
 const DOWN_AGAIN: &str = "clients are not served afterwards: the release is as before the run, and \
@@ -80,10 +77,8 @@ impl Engine {
                 why: describe_reason(options, &journal::user_and_host()),
             })?;
         }
-        for (action, _) in actions {
-            self.stop_if_interrupted()?;
-            self.undo_action(action).await?;
-        }
+        let actions = actions.into_iter().map(|(action, _)| action);
+        self.undo_actions(actions.collect()).await?;
         self.record(Record::RolledBack)?;
         Ok(RunOutcome::RolledBack)
     }
@@ -162,7 +157,8 @@ impl Engine {
             return Err(Error::WouldLoseWrites { why });
         }
         let ctx = self.observing_context();
-        if known.is_none() {
+        // The cluster may have served on, and been upgraded, since a rollback that stopped early.
+        if known.is_none() || new_cluster::is_serving(&ctx).await.unwrap_or(false) {
             let fails = |source| Error::CannotRollBack { source };
             let intact = lost_writes::check_source_is_intact(&ctx).await;
             intact.map_err(fails)?;
@@ -313,45 +309,6 @@ impl Engine {
     /// Creates the context of an observation outside of any action.
     fn observing_context(&self) -> Context {
         self.context(&self.plan.steps[0].actions[0])
-    }
-
-    /// Returns the actions to undo, the last one first, with the calls that undo them.
-    fn actions_to_undo(&self) -> Vec<(&StepAction, Vec<String>)> {
-        let state = self.state();
-        let of = |action: &StepAction| state.action(&action.step, action.index);
-        // An interrupted rollback has dealt with every action after those that are undone. What is in
-        // place by now may be what it has returned.
-        let is_left = |action: &&StepAction| !of(action).is_some_and(|it| it.undone);
-        let left: Vec<&StepAction> = self.plan.actions().take_while(is_left).collect();
-        let has_acted = |action: &&StepAction| of(action).is_some_and(|it| it.intents > 0);
-        let acted = left.into_iter().rev().filter(has_acted);
-        let with_calls = acted.filter_map(|action| {
-            let calls = action.inner.describe_undo(&self.context(action)).ok()?;
-            Some((action, calls))
-        });
-        with_calls.filter(|(_, calls)| !calls.is_empty()).collect()
-    }
-
-    async fn undo_action(&self, action: &StepAction) -> Result<()> {
-        let started = Instant::now();
-        let ctx = self.context(action);
-        self.show_start(action, format!("undo: {}", action.inner.title(&ctx)));
-        let calls = action.inner.describe_undo(&ctx);
-        let calls = calls.map_err(|source| action.failed(source))?;
-        self.show_calls(action, calls.clone());
-        // An undo may be repeated: a source that the migration lock keeps from starting has a container
-        // only now and then.
-        let undo = async || {
-            let armed = self.arm(action, calls.clone(), IntentKind::Undo).await?;
-            let undone = action.inner.undo(&ctx, armed).await;
-            undone.map_err(|source| action.failed(source))
-        };
-        let summary = self.retry(action, 2, undo).await?;
-        self.show_result(action, ActionStatus::Done, started, &summary);
-        self.record(Record::Undone {
-            action: action.id(),
-            summary,
-        })
     }
 }
 

@@ -16,6 +16,7 @@ mod exact;
 #[path = "../journal/common.rs"]
 mod journal;
 mod journal_copy;
+mod lasting_faults;
 mod migrate_vault;
 mod operator;
 mod other_cluster;

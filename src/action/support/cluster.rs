@@ -2,9 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use futures_util::StreamExt;
 use futures_util::future::join_all;
+use futures_util::stream::FuturesUnordered;
 use tokio::time::timeout;
 
+use super::majority::ask_all;
 use crate::action::prelude::*;
 use crate::bao::{self, Health, Node, SealStatus};
 use crate::context::migration_lock::remove_own_lock;
@@ -20,20 +23,35 @@ const UNSEAL_ATTEMPTS: u32 = 10;
 
 /// Returns the member that leads, if there is one.
 pub async fn active_member(ctx: &Context) -> Result<Option<String>> {
-    for member in ctx.running().await? {
-        match ctx.node(&member)?.health().await.map_err(Error::from) {
-            Ok(Health::Active) => return Ok(Some(member)),
-            Err(error) if !error.is_transient() => return Err(error),
-            Ok(_) | Err(_) => {}
+    let members = ctx.running().await?;
+    let mut open: FuturesUnordered<_> = members.iter().map(|it| ask_if_active(ctx, it)).collect();
+    while let Some(answer) = open.next().await {
+        if let Some(leader) = answer? {
+            return Ok(Some(leader));
         }
     }
     Ok(None)
 }
 
+/// Returns the member if it leads.
+async fn ask_if_active(ctx: &Context, member: &str) -> Result<Option<String>> {
+    match ctx.node(member)?.health().await {
+        Ok(Health::Active) => Ok(Some(member.to_owned())),
+        Err(error) if !error.is_transient() => Err(error.into()),
+        Ok(_) | Err(_) => Ok(None),
+    }
+}
+
 /// Waits up to a minute until a member leads, and returns it.
 pub async fn await_active_member(ctx: &Context) -> Result<String> {
     let observe = async || {
-        let leader = active_member(ctx).await?;
+        let members = ctx.running().await?;
+        let answers = ask_all(members.iter().map(|it| ask_if_active(ctx, it)).collect()).await;
+        let leader = answers
+            .into_iter()
+            .flatten()
+            .find_map(Result::transpose)
+            .transpose()?;
         Ok(leader.map_or_else(
             || Readiness::NotYet("none is active".to_owned()),
             Readiness::Ready,
@@ -95,7 +113,8 @@ pub async fn outage_end_mark(
         let node = ctx.node(member).ok()?;
         matches!(node.health().await, Ok(Health::Active)).then_some(node)
     });
-    let Some(leader) = join_all(leaders).await.into_iter().flatten().next() else {
+    let leaders = ask_all(leaders.collect()).await;
+    let Some(leader) = leaders.into_iter().flatten().flatten().next() else {
         return Ok(Mark::OutageEnded);
     };
     let found = leader.seal_status().await?.cluster_id;
@@ -284,7 +303,10 @@ pub async fn observe_client_writes(ctx: &Context) -> Result<Option<String>> {
         let Ok(status) = ctx.node(&member)?.seal_status().await else {
             continue;
         };
-        if status.storage_type == "raft" && status.cluster_id.as_ref() == Some(&source.cluster_id) {
+        if status.storage_type != StorageKind::Raft.name() {
+            continue;
+        }
+        if status.cluster_id.as_ref() == Some(&source.cluster_id) {
             return Ok(Some(format!("{member} serves the source's data from Raft")));
         }
         // It may have been unsealed by hand and have served since.
@@ -347,7 +369,25 @@ pub async fn clear_raft_files(ctx: &Context, armed: &Armed) -> Result<()> {
         remove_own_lock(ctx, armed).await?;
     }
     let moved = platform.stop_and_move_raft_aside(&members, &label, armed);
-    Ok(moved.await?)
+    let Err(error) = moved.await else {
+        return Ok(());
+    };
+    // A server on its old storage does not read the files.
+    let has_source = !ctx.is_source_apart() && !ctx.was_source_down();
+    if error.is_transient() || !has_source || !ctx.running().await?.is_empty() {
+        return Err(error.into());
+    }
+    note_raft_files(ctx, &ctx.first()?, &error.into());
+    Ok(())
+}
+
+/// Warns about Raft files that could not be moved aside.
+fn note_raft_files(ctx: &Context, member: &str, error: &Error) {
+    let todo = format!(
+        "to do before the next migration: on the volume of {member}, move `vault.db` and `raft/` \
+         to another directory, if they exist. baoctl could not do it: {error}"
+    );
+    ctx.note(Level::Warn, todo);
 }
 
 /// Moves the Raft files of followers aside while another member serves.
@@ -366,11 +406,7 @@ pub async fn clear_followers(ctx: &Context, followers: &[String], armed: &Armed)
         let (what, pause) = (format!("the volume of {member}"), Duration::from_secs(1));
         let cleared = ctx.wait_for(&what, CLEAR_LIMIT, pause, observe).await;
         if let Err(error) = cleared {
-            let todo = format!(
-                "to do before the next migration: on {what}, move `vault.db` and `raft/` to \
-                 another directory, if they exist. baoctl could not do it: {error}"
-            );
-            ctx.note(Level::Warn, todo);
+            note_raft_files(ctx, member, &error);
         }
     };
     join_all(followers.iter().map(clear)).await;

@@ -95,6 +95,25 @@ async fn check_no_known_members(ctx: &Context, first: &str, own: &str) -> Result
     Ok(())
 }
 
+/// Refuses a rollback if the installed program lacks the storage of the source.
+async fn check_program_opens_source(ctx: &Context) -> Result<()> {
+    // A controller gets the former image back. A rescue returns to a server that did not run.
+    if ctx.platform.has_controller() || ctx.was_source_down() {
+        return Ok(());
+    }
+    let Source {
+        storage, version, ..
+    } = ctx.fact()?;
+    let installed = ctx.of_source().platform.release().await?.version;
+    ensure!(
+        installed == version || storage.is_served_by(&installed),
+        "OpenBao {installed} is installed, which has no {} storage: the old server would not \
+         start. Nothing was stopped. Install OpenBao {version} again, then roll back",
+        storage.name()
+    );
+    Ok(())
+}
+
 /// Refuses a rollback unless the sealed data is unchanged and the old keys open it.
 pub async fn check_source_is_intact(ctx: &Context) -> Result<()> {
     if let Some(snapshot) = ctx.find::<Snapshot>() {
@@ -103,6 +122,7 @@ pub async fn check_source_is_intact(ctx: &Context) -> Result<()> {
             snapshot.path.display()
         );
     }
+    check_program_opens_source(ctx).await?;
     if let Some(before) = ctx.find::<PreviousRelease>() {
         ctx.platform.check_previous(&before).await?;
     }

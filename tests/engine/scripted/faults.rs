@@ -43,6 +43,8 @@ pub struct Faults {
     lost_read: Option<usize>,
     /// The read at which the API server goes away for a minute.
     api_failure: Option<usize>,
+    /// The calls and reads that fail for good, once this number of points has passed.
+    lasting: Option<(usize, Vec<String>)>,
     /// Count the journal's records at each point.
     counting: bool,
     witness: Option<Witness>,
@@ -57,6 +59,8 @@ struct Progress {
     points: Vec<String>,
     calls: Vec<String>,
     reads: usize,
+    /// Each call and read with the number of points before it, if records are counted.
+    trace: Vec<(usize, String)>,
     api_is_back: Option<Instant>,
 }
 
@@ -100,6 +104,29 @@ impl Faults {
             api_failure: Some(read),
             ..Self::default()
         }
+    }
+
+    /// Lets these calls and reads fail for good after this number of points, in every process.
+    pub fn lasting(points: usize, calls: Vec<String>) -> Self {
+        Self {
+            lasting: Some((points, calls)),
+            ..Self::default()
+        }
+    }
+
+    /// True if this call or read fails for good by now.
+    pub fn is_broken(&self, name: impl Fn() -> String) -> bool {
+        let mut progress = self.progress();
+        let points = progress.points.len();
+        if self.counting {
+            progress.trace.push((points, name()));
+        }
+        let lasting = self.lasting.as_ref();
+        lasting.is_some_and(|(from, calls)| points >= *from && calls.contains(&name()))
+    }
+
+    pub fn trace(&self) -> Vec<(usize, String)> {
+        self.progress().trace.clone()
     }
 
     /// Adds a witness of each call that changes something.

@@ -22,6 +22,9 @@ use super::faults::{Faults, Loss};
 use super::server::{Answer, Refusal};
 use super::world::{CALL_TIME, DRAIN_TIME, READ_TIME, World};
 
+/// The time that the real client waits for a server that hangs.
+const CALL_LIMIT: Duration = Duration::from_secs(10);
+
 /// The simulated cluster as one process accesses it.
 #[derive(Clone)]
 pub struct WorldHandle {
@@ -40,7 +43,13 @@ impl WorldHandle {
     /// Reads the state; `None` when the answer gets lost.
     pub async fn read<T>(&self, read: impl FnOnce(&mut World) -> T) -> Option<T> {
         sleep(READ_TIME).await;
-        if self.faults.read() || self.faults.is_api_away() {
+        // A read has the name of the method in which its closure stands.
+        let path = std::any::type_name_of_val(&read);
+        let name = || {
+            let method = path.split("::{{closure}}").next().unwrap();
+            format!("read {}", method.rsplit("::").next().unwrap())
+        };
+        if self.faults.read() || self.faults.is_api_away() || self.faults.is_broken(name) {
             return None;
         }
         Some(self.now(read))
@@ -56,7 +65,7 @@ impl WorldHandle {
         self.faults.point(format!("before {call}"));
         let loss = self.faults.call(call);
         sleep(CALL_TIME).await;
-        if loss == Some(Loss::Request) {
+        if loss == Some(Loss::Request) || self.faults.is_broken(|| call.to_owned()) {
             return None;
         }
         let answer = self.now(|world| {
@@ -104,6 +113,10 @@ impl ScriptedNode {
         match self.handle.read(read).await {
             None if self.handle.faults.is_api_away() => Err(self.error(call, &Refusal::Down)),
             None => Err(self.error(call, &Refusal::Late)),
+            Some(Err(Refusal::Late)) => {
+                sleep(CALL_LIMIT).await;
+                Err(self.error(call, &Refusal::Late))
+            }
             Some(answer) => answer.map_err(|refusal| self.error(call, &refusal)),
         }
     }

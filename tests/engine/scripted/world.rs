@@ -113,6 +113,8 @@ pub struct World {
     pub mishap: Option<Mishap>,
     /// Kinds with an additional engine, an auth method and a policy.
     pub more_mounts: Vec<&'static str>,
+    /// The first member exits when it starts on Raft.
+    pub fails_on_raft: bool,
     /// The source refuses to be sealed.
     pub refuses_seals: bool,
     /// A program outside the release unseals the source at once.
@@ -189,6 +191,7 @@ impl World {
             groups: BTreeMap::new(),
             mishap: None,
             more_mounts: Vec::new(),
+            fails_on_raft: false,
             refuses_seals: false,
             has_unsealer: false,
             route: None,
@@ -493,6 +496,9 @@ impl World {
                 if data_dir::file_of(&self.data, data_dir::MIGRATION).exists() {
                     return Err("storage migration in progress".to_owned());
                 }
+            }
+            StorageKind::Raft if self.fails_on_raft && name == MEMBERS[0] => {
+                return Err("error initializing service_registration".to_owned());
             }
             StorageKind::Raft => {
                 // A Raft server creates its files as soon as it starts.

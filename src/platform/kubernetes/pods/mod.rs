@@ -1,5 +1,6 @@
 //! The pods of the members, and the scratch node.
 
+mod exits;
 pub mod members;
 pub mod placement;
 pub mod probe;

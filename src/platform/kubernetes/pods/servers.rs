@@ -12,6 +12,7 @@ use k8s_openapi::api::core::v1::Pod;
 use kube::api::{DeleteParams, Preconditions};
 use tokio::time::{Instant, sleep, timeout};
 
+use super::exits::Exits;
 use super::probe;
 use super::status::{self, container_status, instance_of, unreported_instance};
 use crate::bao::Node;
@@ -284,12 +285,14 @@ impl KubernetesPlatform {
 
     /// Waits until the member's server answers `sys/seal-status`, sealed or not.
     ///
-    /// Its pod must not have the uid `old`.
+    /// Its pod must not have the uid `old`. A server that exits twice with the same error ends the
+    /// wait.
     async fn await_answer(&self, member: &str, old: Option<&str>) -> Result<()> {
         let node = self.http_node(member)?;
         let end = Instant::now() + START_TIMEOUT;
+        let mut exits = Exits::default();
         loop {
-            let last = match self.check_answer(member, &node, old).await {
+            let last = match self.check_answer(member, &node, old, &mut exits).await {
                 Ok(None) => return Ok(()),
                 Ok(Some(why)) => why,
                 Err(error) if error.is_transient() => error.to_string(),
@@ -312,6 +315,7 @@ impl KubernetesPlatform {
         member: &str,
         node: &dyn Node,
         old: Option<&str>,
+        exits: &mut Exits,
     ) -> Result<Option<String>> {
         let Some(pod) = self.pod(member).await? else {
             return Ok(Some("the pod does not exist yet".to_owned()));
@@ -325,6 +329,9 @@ impl KubernetesPlatform {
         Ok(match node.seal_status().await {
             Ok(_) => None,
             Err(_) if instance_of(&pod, container).is_none() => {
+                if let Some(why) = exits.find_repeated(self, &pod).await {
+                    return Err(self.start_error(member, why).await);
+                }
                 Some(status::container_state(&pod, container))
             }
             Err(error) => Some(error.to_string()),

@@ -1,0 +1,51 @@
+//! Observes whether the new cluster serves clients, could do so, or never has.
+
+use super::cluster::{active_member, await_status, voter_processes};
+use crate::action::prelude::*;
+
+/// True if a member leads on Raft, with data that clients use.
+pub(crate) async fn is_serving(ctx: &Context) -> Result<bool> {
+    if ctx.is_temporary_cluster() {
+        return Ok(false);
+    }
+    let Some(leader) = active_member(ctx).await? else {
+        return Ok(false);
+    };
+    let status = ctx.node(&leader)?.seal_status().await?;
+    let source = ctx.find::<Source>().map(|it| it.cluster_id);
+    let is_own = ctx.has_stored_keys() || status.cluster_id == source;
+    Ok(is_own && status.storage_type == StorageKind::Raft.name())
+}
+
+/// True if no member runs on Raft with data that clients could use, sealed or not.
+pub(crate) async fn is_stopped(ctx: &Context) -> Result<bool> {
+    if ctx.is_temporary_cluster() {
+        return Ok(true);
+    }
+    for member in ctx.running().await? {
+        // A source that has just started does not answer yet.
+        let (node, what) = (ctx.node(&member)?, format!("{member} to answer"));
+        let limit = Duration::from_secs(15);
+        let status = await_status(ctx, node.as_ref(), &what, limit, |_| true).await?;
+        if status.initialized && status.storage_type == StorageKind::Raft.name() {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+/// True if each process that got the source's data still runs, and is sealed.
+///
+/// Right after an unseal has failed, that shows that no client was served.
+pub(crate) async fn has_stayed_sealed(ctx: &Context) -> Result<bool> {
+    let now = voter_processes(ctx).await?;
+    if !ctx.has_sent_data() || ctx.find::<VoterProcesses>().as_ref() != Some(&now) {
+        return Ok(false);
+    }
+    for member in now.instances.keys() {
+        if !ctx.node(member)?.seal_status().await?.sealed {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
