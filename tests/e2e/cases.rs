@@ -76,6 +76,10 @@ pub const FULL: &[Case] = &[
     ),
     ("full_platform_behaviour", platform::full_platform_behaviour),
     (
+        "full_server_that_keeps_exiting_is_rolled_back_at_once",
+        max_outage::full_server_that_keeps_exiting_is_rolled_back_at_once,
+    ),
+    (
         "full_trial_refuses_members_that_form_no_cluster",
         trial::full_trial_refuses_members_that_form_no_cluster,
     ),

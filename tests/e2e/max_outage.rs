@@ -53,3 +53,25 @@ pub fn full_custom_runbook_rolls_back_after_max_outage() -> Figures {
     expect_rolled_back(&release);
     Figures::default()
 }
+
+/// The ServiceAccount loses its token after the trial, so that each server on Raft exits.
+pub fn full_server_that_keeps_exiting_is_rolled_back_at_once() -> Figures {
+    let release = Release::install("exits", PLAIN);
+    let command = [&FAST[..], &["--voters", "1", "--max-outage", "1h"]].concat();
+    let output = release.run_with_listener(&release.with_consent(&command), |event| {
+        if event["event"] == "action-started" && event["action"] == "suspend-automation" {
+            let patch = r#"{"automountServiceAccountToken": false}"#;
+            release.kubectl(&["patch", "serviceaccount", "openbao", "-p", patch]);
+        }
+    });
+    let output = output.expect(1);
+    for words in [
+        "exited twice with code 1",
+        "serviceaccount/token: no such file",
+        "all changes are rolled back",
+    ] {
+        assert!(output.text.contains(words), "{}", output.text);
+    }
+    release.expect_unchanged_source();
+    Figures::default()
+}

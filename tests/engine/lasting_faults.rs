@@ -13,9 +13,23 @@ use crate::scripted::{
 };
 
 /// The calls without which no rollback gets the source to serve: `docs/guide/roll-back.md`.
-const ALWAYS_NEEDED: [&str; 3] = ["openbao-0: unseal", "read instance", "read seal_status"];
+const ALWAYS_NEEDED: [&str; 4] = [
+    "read secret",
+    "openbao-0: unseal",
+    "read instance",
+    "read seal_status",
+];
 /// Those that it needs only once the source's process has ended.
-const NEEDED_TO_START: [&str; 3] = ["stop openbao-0", "start openbao-0", "read release"];
+const NEEDED_TO_START: [&str; 8] = [
+    "stop openbao-0",
+    "stop openbao-1",
+    "stop openbao-2",
+    "return to the first revision",
+    "read read_entry",
+    "remove core/migration",
+    "start openbao-0",
+    "read release",
+];
 
 /// Calls that use the same means, and so fail together.
 const SAME_MEANS: [&[&str]; 3] = [

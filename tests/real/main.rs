@@ -20,6 +20,7 @@ mod local_platform;
 mod max_outage;
 mod namespaces;
 mod old_servers;
+mod next_commands;
 mod operator_migrate;
 mod own_runbook;
 mod pebbledb;

@@ -22,9 +22,15 @@ const CONSENT: &str = "--yes --confirm-outage local";
 #[track_caller]
 fn find_next(output: &CommandOutput, words: &str) -> String {
     let failure = output.events().pop().unwrap();
-    let mut next = failure["next"].as_array().unwrap().iter().filter_map(Value::as_str);
+    let mut next = failure["next"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter_map(Value::as_str);
     let found = next.find(|it| it.contains(words));
-    found.unwrap_or_else(|| panic!("no `{words}` in {failure:#}")).to_owned()
+    found
+        .unwrap_or_else(|| panic!("no `{words}` in {failure:#}"))
+        .to_owned()
 }
 
 /// Types a command into a shell, with more flags.
@@ -75,7 +81,9 @@ fn server_that_exits_is_rolled_back_and_the_suggested_command_repeats_the_run() 
     edit_at_start(&target, "s/^listener \"tcp\"/listener \"none\"/");
     let own = ["--keys-file", &keys, "--max-outage", "1h"];
     let failed = target.run(&[&MIGRATE[..], &SINGLE, &own].concat());
-    failed.expect_code(1).expect_words(&["did not start", "all changes are rolled back"]);
+    failed
+        .expect_code(1)
+        .expect_words(&["did not start", "all changes are rolled back"]);
     type_command(&find_next(&failed, " status "), "").expect_code(0);
     install(&target, &work::bao());
     // Each question that has no answer leads to the next command.
@@ -83,14 +91,19 @@ fn server_that_exits_is_rolled_back_and_the_suggested_command_repeats_the_run() 
     for answer in ["--yes", "--confirm-outage"] {
         output = type_command(&find_next(output.expect_code(3), answer), "--json");
     }
-    assert_eq!(output.expect_code(0).summary()["compared"], json!(["openbao-0"]));
+    assert_eq!(
+        output.expect_code(0).summary()["compared"],
+        json!(["openbao-0"])
+    );
 
     let refused = target.run(&["rollback", "--json"]);
     let rollback = find_next(refused.expect_code(5), "--lose-writes");
     // The old server would not start with 2.7.
     let pid = target.pid("openbao-0");
     install(&target, &pebbledb::bao());
-    type_command(&rollback, CONSENT).expect_code(5).expect_words(&["has no file storage"]);
+    type_command(&rollback, CONSENT)
+        .expect_code(5)
+        .expect_words(&["has no file storage"]);
     assert_eq!(target.pid(&target.leader()), pid);
     install(&target, &work::bao());
     type_command(&rollback, CONSENT).expect_code(0);
@@ -124,19 +137,31 @@ fn plain_rollback_follows_an_unseal_that_failed() {
 #[test]
 fn certificate_error_ends_the_wait_for_the_followers() {
     let target = source();
-    let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let address = TcpListener::bind("127.0.0.1:0")
+        .unwrap()
+        .local_addr()
+        .unwrap();
     let script = format!(
         "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=other -keyout key -out cert && \
          exec timeout 400 openssl s_server -quiet -www -key key -cert cert -accept {address}"
     );
     let mut leader = Command::new("sh");
     leader.args(["-c", &script]).current_dir(target.path(""));
-    let mut leader = leader.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
-    edit_at_start(&target, &format!("/leader_api_addr/s|http://[0-9.:]*|https://{address}|"));
+    let mut leader = leader
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        .spawn()
+        .unwrap();
+    edit_at_start(
+        &target,
+        &format!("/leader_api_addr/s|http://[0-9.:]*|https://{address}|"),
+    );
     let failed = target.run(&[&MIGRATE[..], &["--max-outage", "1h"]].concat());
     signal(leader.id().try_into().unwrap(), SIGTERM);
     leader.wait().unwrap();
-    failed.expect_code(1).expect_words(&["cannot join, because TLS", "x509: "]);
+    failed
+        .expect_code(1)
+        .expect_words(&["cannot join, because TLS", "x509: "]);
     assert_back(&target);
 }
 
@@ -148,12 +173,18 @@ fn status_says_that_a_source_serves_which_something_else_unsealed() {
     let down = "clients are not served";
     target.run(&["status"]).expect_words(&[down]);
     let share = json!({"key": keys.shares[0].expose_secret()});
-    assert_eq!(target.send("PUT", "openbao-0", "sys/unseal", "", &share), 200);
+    assert_eq!(
+        target.send("PUT", "openbao-0", "sys/unseal", "", &share),
+        200
+    );
     for command in [&["status"][..], &RESUME] {
         let output = target.run(command);
         output.expect_words(&["openbao-0 serves clients from its old storage"]);
         let text = format!("{}{}", output.out, output.err);
-        assert!(!text.contains(&format!("{down};")) && !text.contains("s so far"), "{text}");
+        assert!(
+            !text.contains(&format!("{down};")) && !text.contains("s so far"),
+            "{text}"
+        );
     }
 }
 
@@ -177,8 +208,17 @@ fn fact_that_cannot_be_decoded_is_an_error() {
     }
     drop(journal);
     let before = fs::read(target.journal()).unwrap();
-    for (command, code) in [(&RESUME[..], 5), (&ROLLBACK, 5), (&["cleanup"], 5), (&["report"], 1), (&["status"], 0)] {
-        target.run(command).expect_code(code).expect_words(&["cannot decode `source`"]);
+    for (command, code) in [
+        (&RESUME[..], 5),
+        (&ROLLBACK, 5),
+        (&["cleanup"], 5),
+        (&["report"], 1),
+        (&["status"], 0),
+    ] {
+        target
+            .run(command)
+            .expect_code(code)
+            .expect_words(&["cannot decode `source`"]);
     }
     assert_eq!(fs::read(target.journal()).unwrap(), before);
 }

@@ -294,7 +294,7 @@ pub async fn observe_client_writes(ctx: &Context) -> Result<Option<String>> {
     let Some(source) = ctx.find::<Source>() else {
         return Ok(None);
     };
-    if ctx.platform.is_isolated().await? {
+    if ctx.platform.is_isolated().await.unwrap_or(false) {
         // No client has reached it, whatever it serves.
         return Ok(None);
     }
