@@ -38,7 +38,8 @@ fn settings_that_raft_refuses_are_repaired_and_later_edits_survive_the_rollback(
     fs::set_permissions(files.path("data"), PermissionsExt::from_mode(0o777)).unwrap();
     let lines = "api_addr = \"http://0.0.0.0:8200\"\ncluster_addr = \"http://0.0.0.0:8201\"\n\
                  disable_clustering = true\n";
-    let server = start(&files, "repaired", lines, &["--restart=unless-stopped"]);
+    let options = ["--restart=unless-stopped", "--tmpfs=/tmp:mode=700"];
+    let server = start(&files, "repaired", lines, &options);
     let shown = [
         &format!("+cluster_addr = \"http://{}:8201\"", server.0),
         "+disable_clustering = \"false\"",
@@ -105,7 +106,7 @@ fn trial_container_is_like_the_real_one_and_reaches_nothing_of_it() {
 }
 
 #[test]
-fn configuration_that_each_start_renders_is_refused_before_the_outage() {
+fn full_configuration_that_each_start_renders_is_refused_before_the_outage() {
     let files = Files::new();
     let [volume, entrypoint] =
         add_start_script(&files, "cat /hooks/template >/openbao/config/a.hcl");
@@ -141,11 +142,8 @@ fn configuration_that_was_set_back_is_named_with_commands_that_lose_nothing() {
             files.assert_ends(&server, words, 5, &[&named]);
         }
         let said = files.assert_ends(&server, &["resume"], 5, &[&named]);
-        run(&[
-            "sh",
-            "-ec",
-            &said.split_once("next:").unwrap().1.replace("next:", ""),
-        ]);
+        let next = said.split_once("next:").unwrap().1;
+        run(&["sh", "-ec", next]);
         files.unseal(&server);
         assert_eq!(files.read(&server), "newer\nraft\n");
     };

@@ -5,7 +5,7 @@ use crate::unit::{CONFIGURATION, assert_serves};
 
 /// Starts a machine in which systemd can make namespaces, as on a real one.
 fn start_host(name: &str) -> Container {
-    let host = Container::boot(name, &["--cap-add=SYS_ADMIN,NET_ADMIN"]);
+    let host = Container::boot(name, &["--cap-add=SYS_ADMIN,NET_ADMIN,SYS_PTRACE"]);
     host.shell(include_str!("install.sh"));
     host
 }
@@ -95,7 +95,7 @@ fn trial_unit_is_like_the_real_one_and_read_only_configuration_stops_no_rollback
     set_service(
         &host,
         &format!(
-            "LimitNOFILE=999\nRuntimeDirectory=openbao\n{}",
+            "LimitNOFILE=999\nPrivateTmp=no\nReadOnlyPaths=/tmp\nRuntimeDirectory=openbao\n{}",
             hooks.concat()
         ),
     );

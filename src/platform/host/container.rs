@@ -457,14 +457,19 @@ impl Service for Container {
 
     async fn log_tail(&self, lines: usize) -> Result<Vec<String>> {
         let (engine, name) = (self.engine, self.name().to_owned());
-        let read = move || {
-            output(Command::new(engine).args(["logs", "--tail", &lines.to_string(), &name]))
+        let read = move |flags: &[&str]| {
+            let read = output(Command::new(engine).arg("logs").args(flags).arg(&name))?;
+            // The server's errors are in the other stream.
+            let text = [read.stdout, read.stderr].concat();
+            let text = String::from_utf8_lossy(&text);
+            Ok(text.lines().map(str::to_owned).collect::<Vec<_>>())
         };
-        // The server's errors are in the other stream.
-        let read = blocking(read).await?;
-        let text = [read.stdout, read.stderr].concat();
-        let text = String::from_utf8_lossy(&text);
-        Ok(text.lines().map(str::to_owned).collect())
+        blocking(move || match read(&["--tail", &lines.to_string()]) {
+            // Podman 4 may drop the first line of a short log, which is often the only one.
+            Ok(tail) if tail.len() < lines => read(&[]),
+            tail => tail,
+        })
+        .await
     }
 
     fn log_hint(&self) -> String {

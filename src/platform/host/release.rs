@@ -271,11 +271,8 @@ impl HostPlatform {
             self.installation.runner.manager(),
             quote(name)
         );
-        let next = [
-            format!("cp {from} {to}"),
-            format!("{restart}    # unless it still serves from Raft; then unseal it"),
-        ];
-        Ok(Some((why, next.into())))
+        let next = format!("cp {from} {to} && {restart}    # then unseal it");
+        Ok(Some((why, vec![next])))
     }
 
     /// Returns the text from before the switch, from a rollback that kept edits to the next start.

@@ -9,6 +9,7 @@ use serde_json::Value;
 use super::Container;
 use crate::files;
 use crate::platform::host::program::{run, run_command};
+use crate::platform::host::trial::OWN_DIRECTORY;
 use crate::platform::{Error, Result};
 
 /// Fields of `HostConfig` that the twin shares, each with its flag.
@@ -65,6 +66,8 @@ impl Container {
         }
         files::write_private(&file, lines.as_bytes())?;
         create.arg("--env-file").arg(&file);
+        // A restore needs a temporary file, and the real server may have no place for one.
+        create.arg(format!("--env=TMPDIR={OWN_DIRECTORY}"));
         let mut command: Vec<&str> = self.command().map(String::as_str).collect();
         match command[..] {
             // Podman lists its own `--init`, and a command of one word twice.

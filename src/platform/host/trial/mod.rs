@@ -21,15 +21,16 @@ use super::writable::try_replace;
 use crate::bao::{HttpNode, Node, Transport};
 use crate::files::{self, file_error};
 use crate::journal::Armed;
+use crate::model::Meter;
 use crate::platform::local::{Machine, SCRATCH, Service};
-use crate::platform::{Error, RaftSwitch, Result, ScratchServer, Volumes};
+use crate::platform::{Error, RaftSwitch, Result, ScratchServer, TriedTarget, Volumes};
 
 /// The beginning of the names of trial units and containers.
 pub(super) const PREFIX: &str = "baoctl-trial-";
 /// The variable that lets the trial run the server's program alone.
 pub(super) const PLAIN_TRIAL: &str = "BAOCTL_PLAIN_TRIAL";
-/// The directory of the socket in a trial container.
-const SOCKETS: &str = "/baoctl-trial";
+/// The directory of a trial container with its socket and its temporary files.
+pub(super) const OWN_DIRECTORY: &str = "/baoctl-trial";
 const SOCKET: &str = "api.sock";
 /// Time for an empty server to answer.
 const START_LIMIT: Duration = Duration::from_secs(90);
@@ -52,30 +53,48 @@ impl ScratchServer for HostPlatform {
     async fn start_scratch(&self, _: Option<&str>, armed: &Armed) -> Result<Arc<dyn Node>> {
         self.discard_scratch(armed).await?;
         self.version().await?;
-        let (config, installation) = (self.configuration()?, &self.installation);
-        let text = config.on_raft(&RaftSwitch::new(1, None), installation)?;
+        if is_plain() {
+            return self.start_own_scratch().await;
+        }
+        let config = self.configuration()?;
+        let text = config.on_raft(&RaftSwitch::new(1, None), &self.installation)?;
+        self.start_trial(&config.with_text(text)?).await
+    }
+
+    /// Tries the writes of the outage. The scratch server was the target itself.
+    async fn try_target(
+        &self,
+        switch: &RaftSwitch,
+        _nodes: &[String],
+        _: &dyn Meter,
+        _: &Armed,
+    ) -> Result<Option<TriedTarget>> {
+        let (config, name) = (self.configuration()?, &self.installation.name);
+        let (mut tried, mut warnings) = (Vec::new(), Vec::new());
+        if is_plain() {
+            tried.push(format!("the program of {name} on Raft"));
+            warnings.push(format!(
+                "{PLAIN_TRIAL} is set: the set-up of {name} was not tried"
+            ));
+        } else {
+            tried.push(format!("the set-up of {name} on Raft"));
+        }
+        let text = config.on_raft(switch, &self.installation)?;
         if text != config.text {
             try_replace(&config.file)?;
+            tried.push(format!("the write of {}", config.file.display()));
         }
-        let switched = config.with_text(text)?;
-        let start = async {
-            if is_plain() {
-                self.start_own_scratch().await
-            } else {
-                self.start_trial(&switched).await
-            }
-        };
-        let migrate = async {
-            // A server without data gets a snapshot instead.
-            if self.volume(&installation.name).await?.file_data {
-                let member = switched.raft_member(&installation.name)?;
-                self.try_migrate(&installation.name, &member).await?;
-            }
-            Ok(())
-        };
-        let (node, migrated) = tokio::join!(start, migrate);
-        let node = node?;
-        migrated.map(|()| node)
+        // A server without data gets a snapshot instead.
+        if self.volume(name).await?.file_data {
+            let member = config.with_text(text)?.raft_member(name)?;
+            self.try_migrate(name, &member).await?;
+            tried.push("`bao operator migrate`".to_owned());
+        }
+        Ok(Some(TriedTarget {
+            summary: format!("tried {}", tried.join(", ")),
+            warnings,
+            server_name: None,
+        }))
     }
 
     async fn discard_scratch(&self, _: &Armed) -> Result<()> {
@@ -166,7 +185,9 @@ impl HostPlatform {
         let resolve = |path: &Path| path.canonicalize().map_err(file_error("resolve", path));
         let data = Path::new(&config.parsed.path);
         let mut texts = ConfigFiles::new();
-        for (path, text) in redirect_all(config.texts(), data, &Path::new(SOCKETS).join(SOCKET))? {
+        for (path, text) in
+            redirect_all(config.texts(), data, &Path::new(OWN_DIRECTORY).join(SOCKET))?
+        {
             texts.insert(resolve(&path)?, text);
         }
         let copier = MountCopier {
@@ -179,7 +200,7 @@ impl HostPlatform {
         // The server's user is not known yet. Only root may enter the directory above.
         let opened = std::fs::set_permissions(&sockets, PermissionsExt::from_mode(0o777));
         opened.map_err(file_error("open", &sockets))?;
-        let mut volumes = vec![format!("{}:{SOCKETS}:z", sockets.display())];
+        let mut volumes = vec![format!("{}:{OWN_DIRECTORY}:z", sockets.display())];
         let (file, mut copy_of_file) = (resolve(&config.file)?, PathBuf::new());
         for (number, mount) in real.file_mounts().enumerate() {
             let (source, copy) = (resolve(&mount.source)?, directory.join(number.to_string()));

@@ -37,13 +37,16 @@ pub(super) struct MountCopier {
 impl MountCopier {
     /// Returns what the trial mounts for `source`: itself if that is harmless, else `copy`.
     ///
-    /// `None` for a socket or a device, by which the trial could act on the source.
+    /// `None` for a socket, a device or the kernel's files, by which the trial could act on the source.
     pub fn provide(
         &self,
         source: &Path,
         is_writable: bool,
         copy: PathBuf,
     ) -> Result<Option<PathBuf>> {
+        if source.starts_with("/proc") || source.starts_with("/sys") {
+            return Ok(None);
+        }
         let entries = self.list(source);
         let is_special = |(_, it): &(PathBuf, Metadata)| {
             let kind = it.file_type();

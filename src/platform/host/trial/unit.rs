@@ -71,6 +71,7 @@ pub(super) fn create(real: &Unit, name: &str, config: &Configuration) -> Result<
         "[Unit]\nDescription=Trial restore of baoctl\n\n[Service]\n{}{}ExecStart={}\n\
          StateDirectory={name}\nStateDirectoryMode=0700\nPrivateNetwork=yes\nReadOnlyPaths={}\n\
          InaccessiblePaths={}\nUnsetEnvironment=BAO_LOG_FILE VAULT_LOG_FILE\n\
+         Environment=TMPDIR=%S/{name}\n\
          KillMode=control-group\nKillSignal=SIGKILL\nSuccessExitStatus=SIGKILL\n",
         keep_settings(&systemctl(&["cat", "--", &real.id])?, real.name()),
         // A dynamic user has the name of its unit.
