@@ -39,13 +39,14 @@ impl Action for PrepareFollowers {
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
-        let mut nodes = BTreeMap::new();
+        let (mut nodes, mut attach) = (BTreeMap::new(), Vec::new());
         for member in ctx.followers() {
             if ctx.platform.instance(&member).await?.is_some() {
                 continue;
             }
             ctx.meter.waiting(&format!("a node for {member}"));
             if let Some(node) = ctx.platform.prepare_follower(&member, &armed).await? {
+                attach.extend(ctx.platform.measure_attach(&member).await?);
                 nodes.insert(member, node);
                 continue;
             }
@@ -56,7 +57,18 @@ impl Action for PrepareFollowers {
         for member in nodes.keys() {
             check_no_raft_files(ctx, member).await?;
         }
-        Ok(evidence(&FollowerNodes { nodes }).into())
+        let mut evidence = evidence(&FollowerNodes { nodes });
+        // The least has the least of an image's pull. Beside another release, followers start before the outage.
+        let least = attach.into_iter().reduce(f64::min);
+        if let Some(seconds) = least.filter(|it| *it > 0.0 && ctx.source.is_none()) {
+            let message = format!(
+                "a follower's volumes take about {seconds:.0}s to attach: each follower that starts during the \
+                 outage adds that. With --runbook migrate-raft-fast, none does"
+            );
+            ctx.note(Level::Info, message);
+            evidence = evidence.with(&AttachTime { seconds });
+        }
+        Ok(evidence.into())
     }
 
     fn describe_undo(&self, _: &Context) -> Result<Vec<String>> {

@@ -11,7 +11,7 @@ use super::{Error, Result, Timings};
 use crate::bao::{AuditDevice, Mount};
 use crate::journal::State;
 use crate::model::{Finding, ParityCounts, StorageKind};
-use crate::platform::{Client, Instance, PreviousRelease, Release};
+use crate::platform::{Client, Instance, PreviousRelease, Release, TriedTarget};
 
 /// A finding of an action that later ones rely on, perhaps in another process.
 pub trait Fact: Serialize + DeserializeOwned {
@@ -61,6 +61,8 @@ facts! {
     Checks: "checks" from "preflight",
     Release: "release" from "preflight",
     FollowerNodes: "follower-nodes" from "prepare-followers",
+    AttachTime: "attach-time" from "prepare-followers",
+    TriedTarget: "tried-target" from "open-ports` or `trial-restore",
     TestedNodes: "tested-nodes" from "open-ports",
     Configuration: "configuration" from "seal-source",
     Timings: "timings" from "trial-restore",
@@ -176,6 +178,12 @@ pub struct Checks(pub Vec<Finding>);
 pub struct FollowerNodes {
     /// Node by member.
     pub nodes: BTreeMap<String, String>,
+}
+
+/// The time that the volumes of one follower take to attach to its node.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct AttachTime {
+    pub(crate) seconds: f64,
 }
 
 /// Nodes that reach each other on the ports of the members.

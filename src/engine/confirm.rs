@@ -241,6 +241,11 @@ impl Engine {
 
     /// Asks the question of the action itself, unless it was already approved.
     pub(super) async fn confirm_action(&self, action: &StepAction, ctx: &Context) -> Result<()> {
+        if ["suspend-automation", "seal-source"].contains(&action.kind) {
+            // `prepare-followers` may have added to the estimate since the step started.
+            let state = self.state();
+            check_estimate(&self.plan, &state, Impact::Outage, state.max_outage())?;
+        }
         let Some((text, confirmation)) = action.inner.asks(ctx) else {
             return Ok(());
         };

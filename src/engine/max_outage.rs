@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use super::error::HOPELESS_LIMIT;
 use super::execution_plan::{ExecutionPlan, Step, StepAction, StepRange};
 use super::{Engine, Error, Result, RollbackOptions, RunOutcome};
-use crate::context::{Fact, JoiningServer, Source, Timings};
+use crate::context::{AttachTime, Fact, JoiningServer, Source, Timings};
 use crate::event::{Confirmation, Level, OutageEstimate, Question};
 use crate::journal::State;
 use crate::model::Impact;
@@ -57,7 +57,10 @@ pub(super) fn estimate_time_to_serve(
     state: &State,
 ) -> Option<OutageEstimate> {
     let timings = fact::<Timings>(state)?;
-    let estimate = plan.estimate(timings)?;
+    let mut estimate = plan.estimate(timings)?;
+    // Followers that start during the outage get their disks one after another.
+    let attach = fact::<AttachTime>(state).unwrap_or_default();
+    estimate.server += attach.seconds * f64::from(estimate.members.saturating_sub(1));
     Some(OutageEstimate {
         seconds: estimate.seconds(),
         server: estimate.server,

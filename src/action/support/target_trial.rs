@@ -42,8 +42,3 @@ pub(in crate::action) fn waits_for_open_ports(ctx: &Context) -> bool {
     let mut lines = text.lines().filter_map(|it| it.split('#').next());
     ctx.replicas > 1 && lines.any(|it| it.contains("open-ports:"))
 }
-
-impl Fact for TriedTarget {
-    const NAME: &'static str = "tried-target";
-    const FROM: &'static str = "open-ports` or `trial-restore";
-}
