@@ -30,10 +30,29 @@ pub fn without_root(program: &Path) -> Command {
     command
 }
 
-/// Returns a path at which that user finds a file or directory: the checkout may be in root's home.
-pub fn make_reachable(path: &Path, directory: &Path) -> PathBuf {
+/// True if that user can read the path: the checkout may be in root's home.
+fn is_reachable(path: &Path) -> bool {
     let readable = without_root("test".as_ref()).arg("-r").arg(path).status();
-    if readable.unwrap().success() {
+    readable.unwrap().success()
+}
+
+/// Returns a command of PostgreSQL, which refuses root and runs only where it was installed.
+fn server_command(program: &Path) -> Command {
+    let Some(id) = plain_user().filter(|_| !is_reachable(program)) else {
+        return without_root(program);
+    };
+    let mut command = Command::new("setpriv");
+    command
+        .args([format!("--reuid={id}"), format!("--regid={id}")])
+        .args(["--clear-groups", "--securebits=+no_setuid_fixup"])
+        .args(["--inh-caps=+dac_override", "--ambient-caps=+dac_override"])
+        .arg(program);
+    command
+}
+
+/// Returns a path at which that user finds a program.
+pub fn make_reachable(path: &Path, directory: &Path) -> PathBuf {
+    if is_reachable(path) {
         return path.to_owned();
     }
     succeed(Command::new("cp").arg("-a").arg(path).arg(directory));
@@ -64,9 +83,9 @@ impl Postgres {
         for path in [home, &home.join("password")] {
             chown(path, plain_user(), plain_user()).unwrap();
         }
-        let programs = make_reachable(installed, home).join("bin");
+        let programs = installed.join("bin");
         let command = |name: &str, arguments: &str| {
-            let mut command = without_root(&programs.join(name));
+            let mut command = server_command(&programs.join(name));
             command.current_dir(home).env("LC_ALL", "C");
             command.args(arguments.split(' '));
             command
