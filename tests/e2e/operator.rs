@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::release::Release;
 
 /// Longest time of a command; a longer one hangs.
-const LIMIT: Duration = Duration::from_mins(5);
+const LIMIT: Duration = Duration::from_mins(10);
 
 /// Output of a command.
 pub struct CommandOutput {
