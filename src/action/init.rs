@@ -180,9 +180,16 @@ impl Action for Init {
     }
 
     async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
-        // Members of a release on file storage were cleared before it was changed back.
         if ctx.platform.release().await?.storage == StorageKind::Raft {
             clear_raft_files(ctx, &armed).await?;
+        } else {
+            // A rollback that could not stop them has changed the release back all the same.
+            for member in ctx.running().await? {
+                let status = ctx.node(&member)?.seal_status().await;
+                if status.is_ok_and(|it| it.storage_type == StorageKind::Raft.name()) {
+                    ctx.platform.stop_server(&member, &armed).await?;
+                }
+            }
         }
         // Nothing else opens the files that lie aside and what was exported of the cluster.
         if !ctx.has_stored_keys() {

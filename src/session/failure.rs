@@ -8,7 +8,7 @@ use super::next_command::{
 use super::runbook::RunKind;
 use super::serving::{describe_changes, has_changes};
 use super::{Inputs, RunCommand, RunSession, join_flags};
-use crate::action::STORE_KEYS;
+use crate::action::{ROLLBACK_HINT, STORE_KEYS};
 use crate::check;
 use crate::context;
 use crate::engine::{Engine, Error};
@@ -139,6 +139,12 @@ fn next_commands(
                 "{other_keys}    # with the same shares and a token that may make the call ({})",
                 context::token::POLICY
             )],
+            // The copy is out of date: only the rollback below helps.
+            Some(context::Error::Refused { why })
+                if why.contains(ROLLBACK_HINT) && in_outage && !is_rolling_back =>
+            {
+                Vec::new()
+            }
             _ => vec![resume],
         },
     };

@@ -177,15 +177,14 @@ fn status_says_that_a_source_serves_which_something_else_unsealed() {
         target.send("PUT", "openbao-0", "sys/unseal", "", &share),
         200
     );
-    for command in [&["status"][..], &RESUME] {
-        let output = target.run(command);
-        output.expect_words(&["openbao-0 serves clients from its old storage"]);
-        let text = format!("{}{}", output.out, output.err);
-        assert!(
-            !text.contains(&format!("{down};")) && !text.contains("s so far"),
-            "{text}"
-        );
-    }
+    let serves = "openbao-0 serves clients from its old storage";
+    let status = target.run(&["status"]);
+    let text = &status.expect_words(&[serves]).out;
+    assert!(!text.contains(down) && !text.contains("so far"), "{text}");
+    let failed = target.run(&[&RESUME[..], &["--json"]].concat());
+    failed.expect_code(1).expect_words(&[serves]);
+    type_command(&find_next(&failed, "baoctl"), CONSENT).expect_code(0);
+    assert_back(&target);
 }
 
 #[test]

@@ -123,6 +123,9 @@ pub async fn check_source_is_intact(ctx: &Context) -> Result<()> {
         );
     }
     check_program_opens_source(ctx).await?;
+    if !ctx.was_source_down() {
+        Keys::find_old(ctx).await?;
+    }
     if let Some(before) = ctx.find::<PreviousRelease>() {
         ctx.platform.check_previous(&before).await?;
     }

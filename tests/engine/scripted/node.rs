@@ -47,7 +47,8 @@ impl WorldHandle {
         let path = std::any::type_name_of_val(&read);
         let name = || {
             let method = path.split("::{{closure}}").next().unwrap();
-            format!("read {}", method.rsplit("::").next().unwrap())
+            let method = method.rsplit("::").next().unwrap();
+            format!("read {}", method.split('<').next().unwrap())
         };
         if self.faults.read() || self.faults.is_api_away() || self.faults.is_broken(name) {
             return None;
