@@ -85,3 +85,4 @@ steps:
     manual: [update-git]
     actions:
       - resume-automation: {}
+      - check-guard-rails: {}

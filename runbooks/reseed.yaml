@@ -87,3 +87,4 @@ steps:
     manual: [update-git]
     actions:
       - resume-automation: {}
+      - check-guard-rails: {}

@@ -78,3 +78,4 @@ steps:
     manual: [update-git]
     actions:
       - resume-automation: {}
+      - check-guard-rails: {}
