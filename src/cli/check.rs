@@ -84,6 +84,11 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
             (Level::Warn, message, Exit::Preflight)
         }
     };
+    if exit == Exit::Done && plan.has("trial-restore") {
+        let untried = "checks start no server: the run tries the new one before the outage, \
+                       and `--until test-keys` stops after that";
+        ctx.note(Level::Info, untried);
+    }
     output.observe(&Event::Note { level, message });
     Ok(exit)
 }
