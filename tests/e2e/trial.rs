@@ -100,7 +100,7 @@ pub fn trial_refuses_a_missing_token_then_joins_by_the_service_name() -> Figures
 /// Each of these works on file storage.
 pub fn full_trial_refuses_members_that_form_no_cluster() -> Figures {
     for (overlays, words) in [
-        (&["clustering-off"], "disable_clustering"),
+        (&["clustering-off"], "disable clustering cannot be set"),
         (&["probe-of-leader"], "fails its readiness probe"),
     ] {
         let release = Release::install(overlays[0], Kind { overlays, ..PLAIN });
