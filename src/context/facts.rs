@@ -12,6 +12,7 @@ use crate::bao::{AuditDevice, Mount};
 use crate::journal::State;
 use crate::model::{Finding, ParityCounts, StorageKind};
 use crate::platform::{Client, Instance, PreviousRelease, Release, TriedTarget};
+use crate::storage::changes::MountChanges;
 
 /// A finding of an action that later ones rely on, perhaps in another process.
 pub trait Fact: Serialize + DeserializeOwned {
@@ -88,6 +89,8 @@ facts! {
     MatchingConfiguration: "matching-configuration" from "compare-configuration",
     CommandResult: "command-result" from "command",
     EntryComparison: "entry-comparison" from "compare-entries",
+    ExactCopy: "exact-copy" from "restore` or `operator-migrate",
+    LaterChanges: "later-changes" from "compare-entries",
 }
 
 /// The source, a server or a snapshot of one, as preflight found it.
@@ -399,6 +402,22 @@ pub struct RestoredVoters {
     pub sealed: Vec<String>,
     /// Voters that were absent. They must be emptied and join again.
     pub absent: Vec<String>,
+}
+
+/// The new store had exactly the source's entries before its first unseal.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct ExactCopy {
+    /// Number of entries.
+    pub entries: u64,
+}
+
+/// The changes between the copy of the data and the comparison of the voters.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct LaterChanges {
+    /// Those on the leader.
+    pub by_mount: BTreeMap<String, MountChanges>,
+    /// Followers that gave no snapshot, and had applied the leader's Raft index.
+    pub by_index: Vec<String>,
 }
 
 /// The new, permanent cluster of a run that leaves the source's data behind.

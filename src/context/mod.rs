@@ -1,7 +1,6 @@
 //! The context of actions and checks: platform, keys, and facts of earlier actions.
 
 mod cluster_address;
-mod comparison;
 mod configuration;
 mod error;
 mod estimate;
@@ -15,7 +14,6 @@ mod source_server;
 pub mod token;
 
 pub use cluster_address::ClusterAddress;
-pub(crate) use comparison::{ExactCopy, LaterChanges};
 pub use configuration::{read_namespaces, read_tables};
 pub use error::{Error, Result};
 pub(crate) use error::{bail, ensure};
