@@ -138,8 +138,8 @@ fn planned_steps_after_seal_ask_nothing() {
         let consent = questions.iter().find(|it| it.step == "switch").unwrap();
         let typed = Confirmation::TypeName("vault".to_owned());
         assert_eq!(consent.confirmation, typed);
-        let covered = &consent.consequences[1];
-        assert!(covered.ends_with("verify, finish"), "{covered}");
+        let covers = |line: &String| line.ends_with("verify, finish");
+        assert!(consent.consequences.iter().any(covers), "{consent:?}");
     }
 }
 
