@@ -153,7 +153,7 @@ fn configuration_that_was_set_back_is_named_with_commands_that_lose_nothing() {
 }
 
 #[test]
-fn anonymous_volume_is_refused_with_the_option_that_keeps_it() {
+fn full_anonymous_volume_is_refused_with_the_option_that_keeps_it() {
     let files = Files::new();
     let start = |volume: &str| files.start_without_data(unique("anonymous"), &[volume, &image()]);
     let server = start("--volume=/openbao/file");
@@ -248,7 +248,7 @@ fn supervise(server: &Container) -> String {
 }
 
 #[test]
-fn container_that_an_unknown_supervisor_starts_again_is_rolled_back_at_once() {
+fn full_container_that_an_unknown_supervisor_starts_again_is_rolled_back_at_once() {
     let files = Files::new();
     let server = start(&files, "supervised", "", &[]);
     let mut script = Command::new("sh");
