@@ -48,7 +48,7 @@ pub fn full_operator_migrate_from_pebbledb() -> Figures {
 
     let back = ["rollback", "--lose-writes"];
     let output = release.run(&release.with_consent(&back)).expect(0);
-    let told = "entries are unchanged since the seal";
+    let told = "openbao-0 serves from pebbledb storage";
     assert!(output.text.contains(told), "{}", output.text);
     expect_rolled_back(&release);
 
