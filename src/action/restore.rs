@@ -77,8 +77,8 @@ async fn observe_cluster(ctx: &Context) -> Result<ClusterState> {
                 absent.push(member.clone());
                 continue;
             }
-            Some(Err(error)) if error.status().is_some() => return Err(error),
-            // A server answers late while it replaces its data: it is not dead.
+            Some(Err(error)) if error.status().is_some_and(|it| it != 500) => return Err(error),
+            // While it replaces its data a server answers late, or `decryption failed`: it is not dead.
             _ => {
                 silent.push(member.clone());
                 continue;
