@@ -54,7 +54,7 @@ pub fn full_custom_runbook_rolls_back_after_max_outage() -> Figures {
     Figures::default()
 }
 
-/// The ServiceAccount loses its token after the trial, so that each server on Raft exits.
+/// The service account loses its token after the trial, so that each server on Raft exits.
 pub fn full_server_that_keeps_exiting_is_rolled_back_at_once() -> Figures {
     let release = Release::install("exits", PLAIN);
     let command = [&FAST[..], &["--voters", "1", "--max-outage", "1h"]].concat();

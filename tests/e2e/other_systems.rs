@@ -42,7 +42,7 @@ pub fn full_application_resumes_without_its_annotations() -> Figures {
     let toggle = || {
         runtime()
             .block_on(open_platform(&release).toggle(&find(), &armed()))
-            .unwrap()
+            .unwrap();
     };
     let by_hand = || {
         let command = find()

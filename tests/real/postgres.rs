@@ -1,4 +1,4 @@
-//! A real PostgreSQL in a temporary directory, and a source that manages its logins.
+//! A real `PostgreSQL` in a temporary directory, and a source that manages its logins.
 
 use std::fs::{self, File};
 use std::net::TcpListener;
@@ -36,7 +36,7 @@ fn is_reachable(path: &Path) -> bool {
     readable.unwrap().success()
 }
 
-/// Returns a command of PostgreSQL, which refuses root and runs only where it was installed.
+/// Returns a command of `PostgreSQL`, which refuses root and runs only where it was installed.
 fn server_command(program: &Path) -> Command {
     let Some(id) = plain_user().filter(|_| !is_reachable(program)) else {
         return without_root(program);
