@@ -376,6 +376,11 @@ impl Context {
                 Err(error) => return Err(error),
             };
             if last_news.elapsed() >= limit {
+                // Many observations take a member that gives no answer for one that is not ready.
+                if self.outlast_api_failure().await {
+                    last_news = Instant::now();
+                    continue;
+                }
                 return Err(Error::Stuck {
                     what: what.to_owned(),
                     last,

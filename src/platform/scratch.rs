@@ -1,14 +1,16 @@
 //! What is tried and measured before the outage: the scratch server, and the target itself.
 
+use std::path::Path;
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 
 use super::{RaftSwitch, Result};
-use crate::bao::Node;
+use crate::bao::{Keys, Node};
 use crate::journal::Armed;
 use crate::model::Meter;
+use crate::storage::barrier::offline::EntryEdits;
 
 /// The result of a trial of the members as the switch will make them.
 #[doc(hidden)]
@@ -44,6 +46,13 @@ pub trait ScratchServer: Send + Sync {
         _: &Armed,
     ) -> Result<Option<TriedTarget>> {
         Ok(None)
+    }
+    /// Returns the edits of a snapshot that keep the servers of a rehearsal from other systems.
+    ///
+    /// There are none where the servers are real.
+    #[doc(hidden)]
+    async fn protect_copy(&self, _snapshot: &Path, _: &Keys) -> Result<EntryEdits> {
+        Ok(EntryEdits::new())
     }
     /// Returns the seconds that the volumes of a prepared follower took to attach, if that is known.
     #[doc(hidden)]

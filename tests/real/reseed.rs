@@ -247,10 +247,10 @@ fn roll_back_with_export(target: &TestTarget, new: &Keys) {
         "cleanup --grace 0s",
     ];
     target.run(&["cleanup"]).expect_code(5).expect_words(&words);
-    target
-        .run(&["resume"])
-        .expect_code(5)
-        .expect_words(&["baoctl reseed --lose-data --work-dir"]);
+    target.run(&["resume"]).expect_code(5).expect_words(&[
+        "baoctl reseed --lose-data --sops-file",
+        "keys.sops.json --work-dir",
+    ]);
     let clean = ["cleanup", "--grace", "0s", "--confirm-outage", "local"];
     target.run(&clean).expect_code(0);
     let report = target.run(&["report"]);

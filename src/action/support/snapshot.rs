@@ -6,8 +6,6 @@ use super::run_files::SealedCopyFiles;
 use super::trial::raft_tls_of;
 use crate::action::prelude::*;
 use crate::files::{hash_file, remove_file};
-use crate::platform::local::Protection;
-use crate::storage::barrier::offline::{EntryEdits, StoredCopy};
 use crate::storage::convert::edit_snapshot;
 use crate::storage::{
     self, AUDIT_TABLES, Conversion, ConvertOptions, EntryFilter, PLUGIN_CATALOG, ReadOptions,
@@ -18,7 +16,8 @@ use crate::storage::{
 pub async fn prepare_snapshot(ctx: &Context) -> Result<SealedCopy> {
     let snapshot = ctx.fact::<Snapshot>()?.with_current_path(ctx);
     let raft_tls = raft_tls_of(&ctx.fact::<TrialResult>()?)?;
-    let edits = find_protecting_edits(ctx, &snapshot).await?;
+    let keys = Keys::find_old(ctx).await?;
+    let edits = ctx.platform.protect_copy(&snapshot.path, &keys).await?;
     let (edited, meter) = (ctx.file(CLUSTER_SNAPSHOT), ctx.meter.clone());
     let scratch = ctx.platform.run_dir().to_owned();
     let open = move || {
@@ -41,17 +40,6 @@ pub async fn prepare_snapshot(ctx: &Context) -> Result<SealedCopy> {
         entries: made.entries - 1,
         grafted: made.grafted,
     })
-}
-
-/// Returns the edits that keep the servers of a rehearsal from other systems.
-async fn find_protecting_edits(ctx: &Context, snapshot: &Snapshot) -> Result<EntryEdits> {
-    let target = ctx.platform.target();
-    if target.platform != "local" {
-        return Ok(EntryEdits::new());
-    }
-    let copy = StoredCopy::Snapshot(snapshot.path.clone());
-    let shares = Keys::find_old(ctx).await?.decode_shares();
-    blocking(move || Protection::prepare_copy(target.context.as_ref(), &copy, &shares)).await
 }
 
 /// Converts a snapshot of the source into the one that is restored, with this Raft TLS keyring.

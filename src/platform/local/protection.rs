@@ -10,11 +10,13 @@ use serde::{Deserialize, Serialize};
 use tokio::process::{Child, Command};
 
 use super::layout::NodeFiles;
+use super::relay::blocking;
 use super::{LocalPlatform, json, sandbox};
+use crate::bao::Keys;
 use crate::files::{self, file_error};
+use crate::model::Meter;
 use crate::platform::{Error, Result};
 use crate::storage::barrier::offline::{EntryEdits, OfflineError, StoredCopy};
-use crate::storage::shamir::Secret;
 
 const FILE: &str = "protection.json";
 
@@ -46,14 +48,17 @@ impl Protection {
     pub fn load(work_dir: &Path) -> Result<Option<Self>> {
         json::read(&work_dir.join(FILE))
     }
+}
 
-    /// Returns the edits that a copy needs before a server of the work directory opens it. Blocks.
-    pub fn prepare_copy(
-        work_dir: &Path,
-        copy: &StoredCopy,
-        shares: &[Secret],
+impl LocalPlatform {
+    /// Returns the edits that a copy needs before a server of the work directory opens it.
+    pub(super) async fn prepare_copy(
+        &self,
+        copy: StoredCopy,
+        keys: &Keys,
+        meter: &dyn Meter,
     ) -> Result<EntryEdits> {
-        let Some(Self::Unmounted { .. }) = Self::load(work_dir)? else {
+        let Some(Protection::Unmounted { .. }) = Protection::load(self.work_dir())? else {
             return Ok(EntryEdits::new());
         };
         let refuse = |error: OfflineError| {
@@ -62,10 +67,14 @@ impl Protection {
                  remove the mounts that contact other systems"
             ))
         };
-        let open = copy.open(shares).map_err(refuse)?;
-        let mounts = Some(open.list_outside_mounts());
-        json::write(&work_dir.join(FILE), &Self::Unmounted { mounts })?;
-        open.unmount_outside().map_err(refuse)
+        let (file, shares) = (self.work_dir().join(FILE), keys.decode_shares());
+        blocking(meter, move |_| {
+            let open = copy.open(&shares).map_err(refuse)?;
+            let mounts = Some(open.list_outside_mounts());
+            json::write(&file, &Protection::Unmounted { mounts })?;
+            open.unmount_outside().map_err(refuse)
+        })
+        .await
     }
 }
 

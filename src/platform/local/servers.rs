@@ -1,5 +1,6 @@
 //! Starts, stops and observes the servers of a machine.
 
+use std::path::Path;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -11,10 +12,12 @@ use super::own_process::OwnProcess;
 use super::platform::LocalPlatform;
 use super::process;
 use super::volume::move_raft_aside;
-use crate::bao::{HttpNode, Node};
+use crate::bao::{HttpNode, Keys, Node};
 use crate::files;
 use crate::journal::Armed;
+use crate::model::SilentMeter;
 use crate::platform::{Instance, Result, ScratchServer, Servers};
+use crate::storage::barrier::offline::{EntryEdits, StoredCopy};
 
 #[async_trait]
 impl<T: Machine> Servers for T {
@@ -88,6 +91,11 @@ impl ScratchServer for LocalPlatform {
 
     async fn discard_scratch(&self, _: &Armed) -> Result<()> {
         discard_own_scratch(self).await
+    }
+
+    async fn protect_copy(&self, snapshot: &Path, keys: &Keys) -> Result<EntryEdits> {
+        let copy = StoredCopy::Snapshot(snapshot.to_owned());
+        self.prepare_copy(copy, keys, &SilentMeter).await
     }
 }
 

@@ -46,9 +46,7 @@ pub async fn copy_source(
     })
     .await?;
     let copied = StoredCopy::Directory(platform.data_dir(&first, meter).await?);
-    let (work_dir, shares) = (platform.work_dir().to_owned(), keys.decode_shares());
-    let prepare = move |_: &Relay| Protection::prepare_copy(&work_dir, &copied, &shares);
-    let mut edits = blocking(meter, prepare).await?;
+    let mut edits = platform.prepare_copy(copied, &keys, meter).await?;
     // A server accepts only the audit devices of its configuration, and their paths may not exist
     // on this machine.
     edits.extend(AUDIT_TABLES.map(|table| (table.to_owned(), None)));
