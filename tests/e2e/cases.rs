@@ -18,13 +18,12 @@ use crate::{
 /// Name and function of a case.
 pub type Case = (&'static str, fn() -> Figures);
 
-/// Cases that every change must pass.
+/// Cases that every change must pass. The long ones come first, so that all end at about one time.
 pub const CORE: &[Case] = &[
     (
-        "harness_detects_a_damaged_release",
-        harness_detects_a_damaged_release,
+        "resume_after_kill_in_each_step",
+        resume_after_kill_in_each_step,
     ),
-    ("dry_run_changes_nothing", dry_run_changes_nothing),
     (
         "trial_refuses_a_missing_token_then_joins_by_the_service_name",
         trial::trial_refuses_a_missing_token_then_joins_by_the_service_name,
@@ -51,25 +50,18 @@ pub const CORE: &[Case] = &[
         rescue::upgrade_to_2_7_that_stopped_the_server_is_rescued,
     ),
     (
-        "resume_after_kill_in_each_step",
-        resume_after_kill_in_each_step,
-    ),
-    (
         "resume_from_another_machine_during_the_outage",
         resume_from_another_machine_during_the_outage,
     ),
+    (
+        "harness_detects_a_damaged_release",
+        harness_detects_a_damaged_release,
+    ),
+    ("dry_run_changes_nothing", dry_run_changes_nothing),
 ];
 
-/// Other releases, clusters and faults.
+/// Other releases and faults.
 pub const FULL: &[Case] = &[
-    (
-        "full_application_resumes_without_its_annotations",
-        crate::other_systems::full_application_resumes_without_its_annotations,
-    ),
-    (
-        "full_velero_backup_needs_the_volume_of_the_source",
-        crate::other_systems::full_velero_backup_needs_the_volume_of_the_source,
-    ),
     (
         "full_image_without_tar_is_refused_by_the_checks",
         crate::other_systems::full_image_without_tar_is_refused_by_the_checks,
@@ -82,10 +74,6 @@ pub const FULL: &[Case] = &[
     (
         "full_trial_refuses_members_that_form_no_cluster",
         trial::full_trial_refuses_members_that_form_no_cluster,
-    ),
-    (
-        "full_trial_refuses_blocked_api_and_run_fails_on_dead_ingress",
-        trial::full_trial_refuses_blocked_api_and_run_fails_on_dead_ingress,
     ),
     (
         "full_vault_moves_to_the_release_beside_it",
@@ -200,24 +188,8 @@ pub const FULL: &[Case] = &[
         full_migrate_raft_with_limited_token,
     ),
     (
-        "full_automation_is_suspended_during_the_run",
-        automation::full_automation_is_suspended_during_the_run,
-    ),
-    (
         "full_backup_job_of_the_platform_is_run_and_verified",
         automation::full_backup_job_of_the_platform_is_run_and_verified,
-    ),
-    (
-        "full_backup_by_velero_is_awaited",
-        automation::full_backup_by_velero_is_awaited,
-    ),
-    (
-        "full_flux_takes_the_release_back_after_the_merge",
-        flux::full_flux_takes_the_release_back_after_the_merge,
-    ),
-    (
-        "full_flux_keeps_the_release_after_a_rollback",
-        flux::full_flux_keeps_the_release_after_a_rollback,
     ),
     ("full_operator_migrate_with_image_without_shell", || {
         let kind = Kind {
@@ -278,20 +250,12 @@ pub const FULL: &[Case] = &[
     ),
     ("full_reseed_and_rollback", reseed::full_reseed_and_rollback),
     (
-        "full_custom_runbook_rolls_back_after_max_outage",
-        max_outage::full_custom_runbook_rolls_back_after_max_outage,
-    ),
-    (
         "full_snapshot_restores_a_lost_cluster",
         restore_snapshot::full_snapshot_restores_a_lost_cluster,
     ),
     (
         "full_release_managed_by_kubectl",
         drivers::full_release_managed_by_kubectl,
-    ),
-    (
-        "full_release_managed_by_argo_cd",
-        drivers::full_release_managed_by_argo_cd,
     ),
     (
         "full_release_changed_by_hand",
@@ -321,14 +285,6 @@ pub const FULL: &[Case] = &[
         "full_cleanup_removes_leftovers",
         rollback::full_cleanup_removes_leftovers,
     ),
-    (
-        "full_resume_after_apiserver_restarts",
-        faults::full_resume_after_apiserver_restarts,
-    ),
-    (
-        "full_run_finishes_after_a_minute_without_apiserver",
-        faults::full_run_finishes_after_a_minute_without_apiserver,
-    ),
     ("full_pod_deleted_in_step_join", || {
         faults::delete_pod_in_step("join")
     }),
@@ -339,14 +295,6 @@ pub const FULL: &[Case] = &[
         faults::delete_pod_in_step("restore")
     }),
     (
-        "full_missing_node_stops_the_run_before_the_outage",
-        faults::full_missing_node_stops_the_run_before_the_outage,
-    ),
-    (
-        "full_run_survives_a_stopped_kubelet",
-        faults::full_run_survives_a_stopped_kubelet,
-    ),
-    (
         "full_run_finishes_without_its_terminal",
         faults::full_run_finishes_without_its_terminal,
     ),
@@ -355,20 +303,76 @@ pub const FULL: &[Case] = &[
         faults::full_process_that_slept_changes_nothing,
     ),
     (
-        "full_rollback_with_a_dead_node",
-        faults::full_rollback_with_a_dead_node,
-    ),
-    (
-        "full_blocked_port_is_found_before_the_outage",
-        faults::full_blocked_port_is_found_before_the_outage,
-    ),
-    (
         "full_follower_that_took_a_key_written_back_is_replaced",
         faults::full_follower_that_took_a_key_written_back_is_replaced,
     ),
     (
         "full_second_operator_is_refused",
         faults::full_second_operator_is_refused,
+    ),
+];
+
+/// Cases of the full set that change the whole cluster. Each runs alone.
+pub const EXCLUSIVE: &[Case] = &[
+    (
+        "full_application_resumes_without_its_annotations",
+        crate::other_systems::full_application_resumes_without_its_annotations,
+    ),
+    (
+        "full_velero_backup_needs_the_volume_of_the_source",
+        crate::other_systems::full_velero_backup_needs_the_volume_of_the_source,
+    ),
+    (
+        "full_trial_refuses_blocked_api_and_run_fails_on_dead_ingress",
+        trial::full_trial_refuses_blocked_api_and_run_fails_on_dead_ingress,
+    ),
+    (
+        "full_automation_is_suspended_during_the_run",
+        automation::full_automation_is_suspended_during_the_run,
+    ),
+    (
+        "full_backup_by_velero_is_awaited",
+        automation::full_backup_by_velero_is_awaited,
+    ),
+    (
+        "full_flux_takes_the_release_back_after_the_merge",
+        flux::full_flux_takes_the_release_back_after_the_merge,
+    ),
+    (
+        "full_flux_keeps_the_release_after_a_rollback",
+        flux::full_flux_keeps_the_release_after_a_rollback,
+    ),
+    (
+        "full_custom_runbook_rolls_back_after_max_outage",
+        max_outage::full_custom_runbook_rolls_back_after_max_outage,
+    ),
+    (
+        "full_release_managed_by_argo_cd",
+        drivers::full_release_managed_by_argo_cd,
+    ),
+    (
+        "full_resume_after_apiserver_restarts",
+        faults::full_resume_after_apiserver_restarts,
+    ),
+    (
+        "full_run_finishes_after_a_minute_without_apiserver",
+        faults::full_run_finishes_after_a_minute_without_apiserver,
+    ),
+    (
+        "full_missing_node_stops_the_run_before_the_outage",
+        faults::full_missing_node_stops_the_run_before_the_outage,
+    ),
+    (
+        "full_run_survives_a_stopped_kubelet",
+        faults::full_run_survives_a_stopped_kubelet,
+    ),
+    (
+        "full_rollback_with_a_dead_node",
+        faults::full_rollback_with_a_dead_node,
+    ),
+    (
+        "full_blocked_port_is_found_before_the_outage",
+        faults::full_blocked_port_is_found_before_the_outage,
     ),
 ];
 

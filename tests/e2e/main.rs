@@ -31,25 +31,40 @@ mod table;
 mod trial;
 mod vault;
 
+use std::sync::RwLock;
+
 use libtest_mimic::{Arguments, Trial};
+
+/// Cases that run side by side, unless `--test-threads` says otherwise. They mostly wait.
+const CASES_AT_ONCE: usize = 2;
+
+/// Held for writing by a case whose faults must not hit another case.
+static CLUSTER: RwLock<()> = RwLock::new(());
 
 fn main() {
     let mut arguments = Arguments::from_args();
-    // One case at a time: a fault must not hit another case.
-    arguments.test_threads = Some(1);
-    let full = std::env::var_os("BAOCTL_E2E_FULL").is_some();
-    let core = cases::CORE.iter().map(|case| (*case, false));
-    let more = cases::FULL.iter().map(|case| (*case, !full));
-    let trials = core
-        .chain(more)
-        .map(|((name, case), ignored)| {
-            Trial::test(name, move || {
+    // Another chart may give its objects outside the namespace the same names in each case.
+    let has_own_chart = std::env::var_os("BAOCTL_E2E_CHART").is_none();
+    let threads = if has_own_chart { CASES_AT_ONCE } else { 1 };
+    arguments.test_threads.get_or_insert(threads);
+    let is_core_only = std::env::var_os("BAOCTL_E2E_FULL").is_none();
+    let mut trials = Vec::new();
+    for (list, is_ignored, is_exclusive) in [
+        (cases::CORE, false, false),
+        (cases::FULL, is_core_only, false),
+        (cases::EXCLUSIVE, is_core_only, true),
+    ] {
+        trials.extend(list.iter().map(|&(name, case)| {
+            let run = move || {
+                // A lock that a failed case has poisoned is held all the same.
+                let _alone = is_exclusive.then(|| CLUSTER.write());
+                let _shared = (!is_exclusive).then(|| CLUSTER.read());
                 table::record(name, case);
                 Ok(())
-            })
-            .with_ignored_flag(ignored)
-        })
-        .collect();
+            };
+            Trial::test(name, run).with_ignored_flag(is_ignored)
+        }));
+    }
     let conclusion = libtest_mimic::run(&arguments, trials);
     table::print();
     conclusion.exit();

@@ -58,21 +58,15 @@ impl CommandOutput {
             3,
             "{summary}"
         );
-        println!("    outage by part:");
-        for part in summary["outage_parts"].as_array().unwrap() {
-            println!(
-                "      {:<22} {:>5.1} s",
-                part[0].as_str().unwrap(),
-                part[1].as_f64().unwrap()
-            );
-        }
+        let parts = summary["outage_parts"].as_array().unwrap().iter();
+        let parts = parts.map(|it| format!("{} {:.1}", it[0], it[1].as_f64().unwrap()));
         let outage = summary["outage_seconds"].as_f64().unwrap();
-        println!(
-            "      {:<22} {outage:>5.1} s, seal to first active node",
-            "in all"
-        );
         let expected = summary["expected"]["seconds"].as_f64().unwrap();
-        println!("      {:<22} {expected:>5.1} s", "expected");
+        println!(
+            "    {}: outage {outage:.1} s, expected {expected:.1} s: {}",
+            crate::table::current_case(),
+            parts.collect::<Vec<_>>().join(", ")
+        );
         outage
     }
 }

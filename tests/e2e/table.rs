@@ -1,5 +1,6 @@
 //! Table of the cases with their times and outages.
 
+use std::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Mutex;
 use std::time::Instant;
@@ -22,8 +23,18 @@ struct Row {
 
 static ROWS: Mutex<Vec<Row>> = Mutex::new(Vec::new());
 
+thread_local! {
+    static CASE: Cell<&'static str> = const { Cell::new("") };
+}
+
+/// Returns the name of the case that this thread runs.
+pub fn current_case() -> &'static str {
+    CASE.get()
+}
+
 /// Runs a case and records its figures.
 pub fn record(name: &'static str, case: fn() -> Figures) {
+    CASE.set(name);
     let began = Instant::now();
     let end = catch_unwind(AssertUnwindSafe(case));
     ROWS.lock().unwrap().push(Row {
@@ -45,12 +56,12 @@ pub fn print() {
     }
     let seconds = |figure: Option<f64>| figure.map_or("-".to_owned(), |it| format!("{it:.1} s"));
     println!(
-        "{:<42} {:<7} {:>9} {:>9} {:>9}",
+        "{:<64} {:<7} {:>9} {:>9} {:>9}",
         "case", "result", "took", "outage", "client's"
     );
     for row in rows.iter() {
         println!(
-            "{:<42} {:<7} {:>9} {:>9} {:>9}",
+            "{:<64} {:<7} {:>9} {:>9} {:>9}",
             row.name,
             row.result,
             seconds(Some(row.took)),
