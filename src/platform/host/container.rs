@@ -170,12 +170,21 @@ impl Container {
         let filter = name.map(|name| format!("--filter=name={name}"));
         let mut args = vec!["ps", "--all", "--quiet", "--no-trunc"];
         args.extend(filter.as_deref());
-        let ids = run(engine, &args)?;
-        let ids: Vec<&str> = ids.split_whitespace().collect();
-        if ids.is_empty() {
-            return Ok(Vec::new());
+        let listed = run(engine, &args)?;
+        let mut ids: Vec<&str> = listed.split_whitespace().collect();
+        while !ids.is_empty() {
+            let error = match Self::inspect(engine, &ids) {
+                Ok(found) => return Ok(found),
+                Err(error) => error,
+            };
+            // Other containers come and go, and one that is gone fails the whole call.
+            let (count, left) = (ids.len(), run(engine, &args)?);
+            ids.retain(|id| left.contains(id));
+            if ids.len() == count {
+                return Err(error);
+            }
         }
-        Self::inspect(engine, &ids)
+        Ok(Vec::new())
     }
 
     fn inspect(engine: &'static str, ids: &[&str]) -> Result<Vec<Self>> {
@@ -479,7 +488,38 @@ impl Service for Container {
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::fs::PermissionsExt;
+
     use super::*;
+
+    /// No real engine lets a test end a container between two calls.
+    #[test]
+    fn container_that_ends_during_the_search_is_left_out() {
+        let directory = tempfile::tempdir().unwrap();
+        let engine = directory.path().join("engine");
+        let script = r#"#!/bin/sh
+            case "$*" in
+              ps*broken) echo broken ;;
+              ps*) echo server; [ -e "$0.asked" ] || echo job; touch "$0.asked" ;;
+              "container inspect server") echo '[{"Name": "server"}]' ;;
+              *) echo "no such container" >&2; exit 125 ;;
+            esac"#;
+        // A file that this process has had open for writing may be busy while others fork.
+        let write = Command::new("sh")
+            .args(["-c", r#"printf %s "$1" > "$0""#])
+            .args([engine.to_str().unwrap(), script])
+            .status();
+        assert!(write.unwrap().success());
+        std::fs::set_permissions(&engine, PermissionsExt::from_mode(0o700)).unwrap();
+        let engine: &str = engine.display().to_string().leak();
+        let found = Container::list(engine, None).unwrap();
+        assert_eq!(
+            Vec::from_iter(found.iter().map(Container::name)),
+            ["server"]
+        );
+        let error = Container::list(engine, Some("broken")).unwrap_err();
+        assert!(error.to_string().contains("no such container"), "{error}");
+    }
 
     #[test]
     fn server_is_found_by_its_image_its_command_or_its_volumes() {
