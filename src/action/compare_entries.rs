@@ -1,7 +1,7 @@
 //! Compares every entry of the leader with the source, and each follower with the leader.
 //!
-//! The new store was the same as the source before its first unseal. So what differs now has changed
-//! since. A standby gives a snapshot of its own store: no leader has to step down.
+//! The new store was the same as the source before its first unseal. So what differs now has
+//! changed since. A standby gives a snapshot of its own store: no leader has to step down.
 
 use std::collections::BTreeMap;
 

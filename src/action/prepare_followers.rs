@@ -58,7 +58,8 @@ impl Action for PrepareFollowers {
             check_no_raft_files(ctx, member).await?;
         }
         let mut evidence = evidence(&FollowerNodes { nodes });
-        // The least has the least of an image's pull. Beside another release, followers start before the outage.
+        // The least has the least of an image's pull. Beside another release, followers start
+        // before the outage.
         let least = attach.into_iter().reduce(f64::min);
         if let Some(seconds) = least.filter(|it| *it > 0.0 && ctx.source.is_none()) {
             let message = format!(

@@ -78,7 +78,8 @@ async fn observe_cluster(ctx: &Context) -> Result<ClusterState> {
                 continue;
             }
             Some(Err(error)) if error.status().is_some_and(|it| it != 500) => return Err(error),
-            // While it replaces its data a server answers late, or `decryption failed`: it is not dead.
+            // While it replaces its data a server answers late, or `decryption failed`: it is not
+            // dead.
             _ => {
                 silent.push(member.clone());
                 continue;

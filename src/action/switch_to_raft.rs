@@ -114,7 +114,8 @@ impl Action for PreviewSwitch {
         Ok(Evidence::new(summary).with(&before).into())
     }
 
-    /// The first preview is undone last, when the source serves again: it completes the switch back.
+    /// The first preview is undone last, when the source serves again: it completes the switch
+    /// back.
     fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {
         let actions = ctx.state.actions().iter();
         let previews = actions.filter(|(_, it)| it.kind == "preview-switch");

@@ -94,7 +94,11 @@ pub async fn run_checks(ctx: &Context) -> Result<Checked> {
     };
     let mut inspected = ctx.platform.inspect().await?;
     // Its key stays where it is.
-    let of_key = ["cluster-unseal-secret", "cluster-unseal-hook"];
+    let of_key = [
+        "cluster-unseal-secret",
+        "cluster-unseal-hook",
+        "cluster-unsealer",
+    ];
     inspected.retain(|it| !(ctx.adds_members && of_key.contains(&it.id.as_str())));
     for finding in inspected {
         findings.add(finding);

@@ -25,8 +25,8 @@ use crate::session::{
 /// Carry out a whole migration on local servers
 ///
 /// The source has sample data, or a copy of yours. At the end every entry is compared, and the sample data is read back
-/// through every member. Servers on your own data reach nothing outside: they run in a sandbox, or else
-/// without the mounts that contact other systems.
+/// through every member. Servers on your own data reach nothing outside: they run in a sandbox, or
+/// else without the mounts that contact other systems.
 #[derive(Debug, clap::Args)]
 #[allow(clippy::struct_excessive_bools)] // Each is a flag of its own.
 #[command(after_help = "\

@@ -34,7 +34,8 @@ pub trait ScratchServer: Send + Sync {
     async fn start_scratch(&self, version: Option<&str>, armed: &Armed) -> Result<Arc<dyn Node>>;
     /// Removes the scratch server with its data.
     async fn discard_scratch(&self, armed: &Armed) -> Result<()>;
-    /// Lets empty members, as the switch will make them, form a cluster on these nodes, and removes them.
+    /// Lets empty members, as the switch will make them, form a cluster on these nodes, and removes
+    /// them.
     ///
     /// `None` where the platform has no such trial apart from its scratch server.
     #[doc(hidden)]
@@ -54,7 +55,8 @@ pub trait ScratchServer: Send + Sync {
     async fn protect_copy(&self, _snapshot: &Path, _: &Keys) -> Result<EntryEdits> {
         Ok(EntryEdits::new())
     }
-    /// Returns the seconds that the volumes of a prepared follower took to attach, if that is known.
+    /// Returns the seconds that the volumes of a prepared follower took to attach, if that is
+    /// known.
     #[doc(hidden)]
     async fn measure_attach(&self, _member: &str) -> Result<Option<f64>> {
         Ok(None)

@@ -66,6 +66,10 @@ pub const FULL: &[Case] = &[
         "full_image_without_tar_is_refused_by_the_checks",
         crate::other_systems::full_image_without_tar_is_refused_by_the_checks,
     ),
+    (
+        "full_unsealer_and_secret_without_the_key_are_refused_by_the_checks",
+        trial::full_unsealer_and_secret_without_the_key_are_refused_by_the_checks,
+    ),
     ("full_platform_behaviour", platform::full_platform_behaviour),
     (
         "full_server_that_keeps_exiting_is_rolled_back_at_once",

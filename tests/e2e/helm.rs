@@ -1,4 +1,5 @@
-//! What `helm` writes: the injector's webhook, policies that refuse a write, and a `helm` that fails.
+//! What `helm` writes: the injector's webhook, policies that refuse a write, and a `helm` that
+//! fails.
 
 use std::os::unix::fs::PermissionsExt;
 

@@ -19,7 +19,8 @@ fn patch(release: &Release, object: &str, patch: &Value) {
     release.kubectl(&["patch", object, "--type=merge", "-p", &patch.to_string()]);
 }
 
-/// An `ApplicationSet` replaces the annotations. Another process resumes the sync, and so does the printed command.
+/// An `ApplicationSet` replaces the annotations. Another process resumes the sync, and so does the
+/// printed command.
 pub fn full_application_resumes_without_its_annotations() -> Figures {
     let release = Release::install("application-set", PLAIN);
     let (namespace, object) = (&release.namespace, "application/openbao");

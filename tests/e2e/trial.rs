@@ -24,7 +24,8 @@ metadata: {name: public}
 spec: {defaultBackend: {service: {name: public, port: {number: 443}}}}
 ";
 
-/// Expects a refusal with these words, a source that was never sealed, and no leftover of the trial.
+/// Expects a refusal with these words, a source that was never sealed, and no leftover of the
+/// trial.
 fn expect_refusal(release: &Release, command: &[&str], words: &str) {
     let output = release.run(&release.with_consent(command));
     let text = &output.text;
@@ -95,6 +96,50 @@ pub fn trial_refuses_a_missing_token_then_joins_by_the_service_name() -> Figures
     let reached = "Service openbao-active leads to an unsealed member";
     assert!(output.text.contains(reached), "{}", output.text);
     verify_migration(&release, &output)
+}
+
+/// Both would stop the run only after it had said that it is ready.
+pub fn full_unsealer_and_secret_without_the_key_are_refused_by_the_checks() -> Figures {
+    let release = Release::install("unsealer", PLAIN);
+    let check = |code: i32, words: &str| {
+        let output = release.run(&["check", "--json"]).expect(code);
+        assert!(output.text.contains(words), "{}", output.text);
+    };
+    let script =
+        "while :; do sleep 10; bao operator unseal -address=http://openbao:8200 $KEY; done";
+    let image = format!("--image={}", crate::client::IMAGE);
+    release.kubectl(&[
+        "create",
+        "deployment",
+        "opener",
+        &image,
+        "--",
+        "sh",
+        "-c",
+        script,
+    ]);
+    release.kubectl(&["rollout", "status", "deployment/opener"]);
+    check(5, "Deployment e2e-unsealer/opener would unseal the source");
+    release.kubectl(&[
+        "annotate",
+        "pod",
+        "-l",
+        "app=opener",
+        "baoctl/unseals=false",
+    ]);
+    check(0, "found no workload that unseals the server");
+
+    let rename = r#"[{"op": "move", "from": "/data/unseal-key", "path": "/data/unseal.key"}]"#;
+    release.kubectl(&[
+        "patch",
+        "secret",
+        "openbao-unseal",
+        "--type=json",
+        "-p",
+        rename,
+    ]);
+    check(5, "Secret openbao-unseal has no field unseal-key");
+    Figures::default()
 }
 
 /// Each of these works on file storage.

@@ -1,4 +1,5 @@
-//! What OpenBao 2.0 to 2.4 do, on a current server: no package has the old ones.
+//! What OpenBao 2.0 to 2.4 do, and what earlier set-ups leave, on a current server: no package has
+//! the old ones.
 
 use std::fs;
 
@@ -66,4 +67,17 @@ fn audit_device_made_through_the_api_is_rescued_with_the_data() {
     call(&target, "POST", "legacy/rescued", &json!({"v": 1}));
     let log = target.work().join("nodes/openbao-0/audit/api.log");
     assert!(fs::read_to_string(log).unwrap().contains("legacy/rescued"));
+}
+
+/// The seal encrypted the entry, and a migration to a Shamir seal leaves it behind.
+#[test]
+fn recovery_key_of_an_earlier_auto_unseal_does_not_fail_the_trial_restore() {
+    let target = TestTarget::with_source(&["--entries=20"]);
+    let entry = target
+        .work()
+        .join("nodes/openbao-0/data/core/_recovery-key");
+    fs::write(entry, baoctl::storage::data_dir::encode(&[0x0a; 64])).unwrap();
+    target
+        .migrate("migrate-raft", "test-keys")
+        .expect_words(&["entries decrypted"]);
 }

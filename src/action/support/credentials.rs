@@ -52,7 +52,8 @@ pub(crate) async fn warn_of_outage(ctx: &Context, seconds: Option<f64>) -> Optio
 
 /// Warns of what a rollback breaks at other systems, and returns those lines for the question.
 pub(crate) async fn warn_of_rollback(ctx: &Context, loss: Option<&LostWrites>) -> Vec<String> {
-    // A reseeded cluster has none of the source's leases. An interrupted rollback has warned already.
+    // A reseeded cluster has none of the source's leases. An interrupted rollback has warned
+    // already.
     let Some(loss) = loss.filter(|_| !ctx.has_stored_keys() && !ctx.state.has_started_undo())
     else {
         return Vec::new();

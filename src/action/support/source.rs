@@ -51,7 +51,7 @@ pub async fn check_source_is_sealed(ctx: &Context) -> Result<()> {
         );
         ensure!(
             ctx.node(&member)?.seal_status().await?.sealed,
-            "{member} was unsealed during the run. {ROLLBACK_HINT}"
+            "{member} was unsealed during the run: stop the program that did it. {ROLLBACK_HINT}"
         );
     }
     Ok(())

@@ -26,13 +26,16 @@ const PARALLEL_READS: usize = 16;
 /// The server replaces a Raft TLS keyring after 24 hours.
 const MAX_AGE: Duration = Duration::from_hours(12);
 /// Entries outside the barrier, and one that the raw endpoint answers with a 400.
-const UNREADABLE: [&str; 7] = [
+const UNREADABLE: [&str; 9] = [
     "core/cluster/local/info",
     // Of HashiCorp Vault.
     "core/cluster/local/name",
     "core/hsm/barrier-unseal-keys",
     "core/keyring",
     "core/raft/tls",
+    // These two stay behind when an auto-unseal is migrated to a Shamir seal.
+    "core/recovery-config",
+    "core/recovery-key",
     "core/seal-config",
     "core/shamir-kek",
 ];

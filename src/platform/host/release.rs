@@ -243,7 +243,8 @@ impl HostPlatform {
         Ok(())
     }
 
-    /// Describes a configuration that has lost its switch to Raft, with the commands that repair it.
+    /// Describes a configuration that has lost its switch to Raft, with the commands that repair
+    /// it.
     ///
     /// It is for a server that has served from Raft. The repaired text goes into a file of the run.
     pub(crate) fn describe_set_back(

@@ -26,7 +26,8 @@ const SNAPSHOT_GROUP: &str = "snapshot.storage.k8s.io";
 /// Time in which the controller may repeat a snapshot that it could not take.
 const RETRY_LIMIT: SignedDuration = SignedDuration::from_mins(5);
 
-/// Judges a `VolumeSnapshot` of this age. Its controller retries after an error, and then clears it.
+/// Judges a `VolumeSnapshot` of this age. Its controller retries after an error, and then clears
+/// it.
 fn snapshot_state(status: &Value, age: SignedDuration) -> JobState {
     if status["readyToUse"] == true {
         JobState::Complete

@@ -1,6 +1,7 @@
 //! The leases in a copy, and the passwords that its engines have for other systems.
 //!
-//! Sources: `leaseEntry` in `vault/expiration.go` of OpenBao, and its engines `database` and `openldap`.
+//! Sources: `leaseEntry` in `vault/expiration.go` of OpenBao, and its engines `database` and
+//! `openldap`.
 
 use std::collections::BTreeMap;
 
@@ -71,7 +72,8 @@ impl Credentials {
             } else if let Some(engine) = engines.iter().find(|it| key.starts_with(&it.entries)) {
                 let name = &key[engine.entries.len()..];
                 if ACCOUNTS.contains(&name.split('/').next().unwrap_or_default()) {
-                    // Engines also keep other formats there, such as a list of revoked certificates.
+                    // Engines also keep other formats there, such as a list of revoked
+                    // certificates.
                     let entry = serde_json::from_slice(&decrypt()?).unwrap_or_default();
                     let digests = hash_secrets(&entry, name.starts_with("password/"));
                     if !digests.is_empty() {

@@ -172,8 +172,8 @@ impl OpenCopy {
 
     /// Returns the edits after which a server on this copy contacts no other system.
     ///
-    /// They remove such mounts from the tables, the audit devices, and the address of the old leader.
-    /// The mounts' entries and leases stay: without its engine a lease cannot be revoked.
+    /// They remove such mounts from the tables, the audit devices, and the address of the old
+    /// leader. The mounts' entries and leases stay: without its engine a lease cannot be revoked.
     pub fn unmount_outside(&self) -> Result<EntryEdits> {
         let keys = self.core_keys.iter();
         let removed = keys.filter(|key| matches!(table_name(key), "audit" | "lock" | "leader"));

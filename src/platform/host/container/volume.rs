@@ -54,7 +54,8 @@ impl Container {
         texts.unwrap_or_else(|| format!("{}{}", host["Binds"], host["Mounts"]))
     }
 
-    /// Names the anonymous volumes with a server's data that no container uses, and how to mount one.
+    /// Names the anonymous volumes with a server's data that no container uses, and how to mount
+    /// one.
     pub fn describe_lost_volumes(&self, path: &Path) -> Option<String> {
         let unused = ["volume", "ls", "--quiet", "--filter=dangling=true"];
         let unused = run(self.engine, &unused).ok()?;

@@ -37,7 +37,8 @@ pub(super) struct MountCopier {
 impl MountCopier {
     /// Returns what the trial mounts for `source`: itself if that is harmless, else `copy`.
     ///
-    /// `None` for a socket, a device or the kernel's files, by which the trial could act on the source.
+    /// `None` for a socket, a device or the kernel's files, by which the trial could act on the
+    /// source.
     pub fn provide(
         &self,
         source: &Path,

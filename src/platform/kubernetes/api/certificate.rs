@@ -25,7 +25,8 @@ pub(crate) fn matching_name<'names>(pem: &[u8], names: &'names [String]) -> Opti
         .map(String::as_str)
 }
 
-/// True if a server accepts the certificate for this host: also by a wildcard that this library refuses.
+/// True if a server accepts the certificate for this host: also by a wildcard that this library
+/// refuses.
 pub(crate) fn is_valid_for(pem: &[u8], host: &str) -> bool {
     let wildcard = host.split_once('.').map(|(_, rest)| format!("*.{rest}"));
     matching_name(pem, &[host.to_owned()]).is_some()

@@ -47,8 +47,8 @@ impl fmt::Debug for Cluster {
 impl Cluster {
     /// Connects by a kubeconfig and one of its contexts.
     ///
-    /// The defaults are the kubeconfig of `kubectl` and its current context. The proxy is that of the
-    /// kubeconfig's cluster, or else `HTTPS_PROXY` with the exceptions in `NO_PROXY`.
+    /// The defaults are the kubeconfig of `kubectl` and its current context. The proxy is that of
+    /// the kubeconfig's cluster, or else `HTTPS_PROXY` with the exceptions in `NO_PROXY`.
     pub async fn connect(
         kubeconfig: Option<&Path>,
         context: Option<&str>,

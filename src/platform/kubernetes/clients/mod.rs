@@ -2,6 +2,7 @@
 
 mod addresses;
 mod states;
+pub(super) mod unsealers;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,6 +15,7 @@ use serde_json::json;
 
 use self::addresses::Addresses;
 use self::states::{Workloads, count_failures, synced_client};
+use self::unsealers::is_unsealer;
 use super::KubernetesPlatform;
 use super::api::apply::merge_patch;
 use super::api::client::{ignore_missing, unless_forbidden};
@@ -45,6 +47,46 @@ const SYSTEMS: [(&str, &str); 2] = [
 const FORCE_SYNC: &str = "force-sync";
 
 impl KubernetesPlatform {
+    /// Finds the clients, and the workloads that unseal the servers.
+    pub(super) async fn search_clients(&self) -> Result<(FoundClients, Vec<Client>)> {
+        let mut addresses = Addresses::new(&self.layout.set, &self.options.namespace)?;
+        let mut found = FoundClients::default();
+        for (group, kind) in SOURCES {
+            let visit = |object| addresses.add_source(kind, &object);
+            self.search(group, kind, &mut found, visit).await?;
+        }
+        let mut clients = Vec::new();
+        for kind in SYNCED {
+            let visit = |object| {
+                if let Some(service) = addresses.find(&object) {
+                    clients.push(Client {
+                        service,
+                        ..synced_client(kind, &object)
+                    });
+                }
+            };
+            self.search(EXTERNAL_SECRETS, kind, &mut found, visit)
+                .await?;
+        }
+        let (mut workloads, mut unsealers) = (Workloads::default(), Workloads::default());
+        let visit = |pod| {
+            if self.is_own_pod(&pod) {
+                return;
+            }
+            let service = addresses.find(&pod);
+            if is_unsealer(&pod, &self.options.namespace, service.is_some()) {
+                unsealers.add_pod(&pod, String::new(), None);
+            }
+            if let Some(service) = service {
+                workloads.add_pod(&pod, service, None);
+            }
+        };
+        self.search("", "Pod", &mut found, visit).await?;
+        clients.extend(workloads.into_clients());
+        let unsealers = unsealers.into_clients().collect();
+        Ok((FoundClients { clients, ..found }, unsealers))
+    }
+
     /// Visits each object of a kind, or says why it cannot.
     async fn search(
         &self,
@@ -100,34 +142,7 @@ impl KubernetesPlatform {
 #[async_trait]
 impl Clients for KubernetesPlatform {
     async fn find_clients(&self) -> Result<FoundClients> {
-        let mut addresses = Addresses::new(&self.layout.set, &self.options.namespace)?;
-        let mut found = FoundClients::default();
-        for (group, kind) in SOURCES {
-            let visit = |object| addresses.add_source(kind, &object);
-            self.search(group, kind, &mut found, visit).await?;
-        }
-        let mut clients = Vec::new();
-        for kind in SYNCED {
-            let visit = |object| {
-                if let Some(service) = addresses.find(&object) {
-                    clients.push(Client {
-                        service,
-                        ..synced_client(kind, &object)
-                    });
-                }
-            };
-            self.search(EXTERNAL_SECRETS, kind, &mut found, visit)
-                .await?;
-        }
-        let mut workloads = Workloads::default();
-        let visit = |pod| {
-            if let Some(service) = addresses.find(&pod).filter(|_| !self.is_own_pod(&pod)) {
-                workloads.add_pod(&pod, service, None);
-            }
-        };
-        self.search("", "Pod", &mut found, visit).await?;
-        clients.extend(workloads.into_clients());
-        Ok(FoundClients { clients, ..found })
+        Ok(self.search_clients().await?.0)
     }
 
     async fn client_states(

@@ -34,6 +34,17 @@ pub(crate) async fn check_unseal_secret(platform: &KubernetesPlatform) -> Result
             pass(format!("the release has no Secret {name}"))
         });
     };
+    let (field, fields) = (&platform.secrets.field, found.data.iter().flatten());
+    let fields: Vec<&str> = fields.map(|(name, _)| name.as_str()).collect();
+    if !fields.contains(&field.as_str()) {
+        return Ok(fail(
+            format!("Secret {name} has no field {field}; its fields are {fields:?}"),
+            format!(
+                "name the field with the unseal keys: --unseal-secret {name}:FIELD. If it has none, \
+                 name a Secret that does not exist: --unseal-secret none"
+            ),
+        ));
+    }
     if found.immutable == Some(true) {
         return Ok(fail(
             format!("Secret {name} is immutable, so its key cannot be stashed"),

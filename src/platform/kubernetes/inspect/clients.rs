@@ -1,14 +1,48 @@
-//! Check of the addresses by which clients reach the server.
+//! Checks of the workloads that reach the server.
 
-use super::{pass, warn};
+use super::{fail, failed_check, pass, warn};
 use crate::model::Finding;
 use crate::platform::kubernetes::KubernetesPlatform;
-use crate::platform::{Client, Clients, FoundClients, Result, name_some};
+use crate::platform::kubernetes::clients::unsealers::UNSEALS;
+use crate::platform::{Client, FoundClients, name_some};
 
-/// Warns of clients that would reach sealed members once there are several.
-pub(crate) async fn check_clients(platform: &KubernetesPlatform) -> Result<Finding> {
-    let found = platform.find_clients().await?;
-    Ok(check_addresses(&found, &platform.layout.set))
+/// Warns of clients that would reach sealed members once there are several, and refuses unsealers.
+pub(crate) async fn check_clients(platform: &KubernetesPlatform) -> [(&'static str, Finding); 2] {
+    let (clients, unsealers) = match platform.search_clients().await {
+        Ok((found, unsealers)) => (
+            check_addresses(&found, &platform.layout.set),
+            check_unsealers(&unsealers, found.forbidden.contains(&"Pod")),
+        ),
+        Err(error) => (failed_check(&error), failed_check(&error)),
+    };
+    [
+        ("cluster-clients", clients),
+        ("cluster-unsealer", unsealers),
+    ]
+}
+
+fn check_unsealers(unsealers: &[Client], is_forbidden: bool) -> Finding {
+    let names: Vec<String> = unsealers.iter().map(Client::to_string).collect();
+    if !names.is_empty() {
+        return fail(
+            format!(
+                "{} would unseal the source during the outage",
+                name_some(&names)
+            ),
+            format!(
+                "stop it until the run has ended, for example with `kubectl scale --replicas=0`. \
+                 Afterwards it has to unseal each member. If it does not unseal this server, \
+                 annotate its pod with {UNSEALS}=false"
+            ),
+        );
+    }
+    if is_forbidden {
+        return warn(
+            "no permission to list the pods of all namespaces",
+            "stop every program that unseals the server until the run has ended",
+        );
+    }
+    pass("found no workload that unseals the server")
 }
 
 /// The probe keeps the pod of a sealed member ready, so only `-active` leaves it out.

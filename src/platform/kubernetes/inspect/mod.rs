@@ -18,13 +18,13 @@ use self::cluster::{
 };
 use self::permissions::check_permissions;
 use self::template::{
-    check_hook, check_liveness, check_memory, check_retention, check_start_order, check_tmp,
+    check_hook, check_liveness, check_memory, check_readiness, check_retention, check_tmp,
     check_update_strategy,
 };
 use crate::model::Finding;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::secrets::mounts::containers_with_fixed_key;
-use crate::platform::{Error, Result};
+use crate::platform::{Error, Result, Servers};
 
 /// Makes every check. One that fails is a finding too, and does not prevent the others.
 pub(crate) async fn inspect_release(platform: &KubernetesPlatform) -> Result<Vec<Finding>> {
@@ -34,7 +34,10 @@ pub(crate) async fn inspect_release(platform: &KubernetesPlatform) -> Result<Vec
     let of_template = [
         ("cluster-update-strategy", check_update_strategy(&set)),
         ("cluster-pvc-retention", check_retention(&set)),
-        ("cluster-readiness-probe", check_start_order(&set)),
+        (
+            "cluster-readiness-probe",
+            check_readiness(&set, platform.members().len()),
+        ),
         (
             "cluster-liveness-probe",
             check_liveness(&set, platform.generates_values()),
@@ -59,7 +62,6 @@ pub(crate) async fn inspect_release(platform: &KubernetesPlatform) -> Result<Vec
         ("cluster-backup-jobs", check_backup_jobs(platform).await),
         ("cluster-audit-space", check_audit_space(platform).await),
         ("cluster-services", check_services(platform).await),
-        ("cluster-clients", check_clients(platform).await),
         (
             "cluster-disruption-budget",
             check_budgets(platform, &set).await,
@@ -73,6 +75,7 @@ pub(crate) async fn inspect_release(platform: &KubernetesPlatform) -> Result<Vec
     let of_cluster =
         of_cluster.map(|(id, found)| (id, found.unwrap_or_else(|it| failed_check(&it))));
     let all = of_template.into_iter().chain(optional).chain(of_cluster);
+    let all = all.chain(check_clients(platform).await);
     Ok(all.map(|(id, finding)| with_id(id, finding)).collect())
 }
 

@@ -5,7 +5,7 @@ use k8s_openapi::api::apps::v1::StatefulSet;
 use super::{fail, pass, warn};
 use crate::model::Finding;
 use crate::platform::kubernetes::pods::probe::{
-    accept_every_state, has_ordered_start, liveness_path, server_of,
+    accept_every_state, accept_standbys, has_ordered_start, liveness_path, server_of,
 };
 
 /// With less memory, a restore of much data may be killed.
@@ -50,9 +50,17 @@ pub(crate) fn check_retention(set: &StatefulSet) -> Finding {
     )
 }
 
-/// Reports the order in which members start.
-pub(crate) fn check_start_order(set: &StatefulSet) -> Finding {
-    if has_ordered_start(set) {
+/// Reports the order in which members start, and a probe that only their leader passes.
+///
+/// The switch may bring another probe, so only the trial refuses.
+pub(crate) fn check_readiness(set: &StatefulSet, members: usize) -> Finding {
+    if let Some(path) = accept_standbys(set).filter(|_| members > 1) {
+        warn(
+            "only the leader will pass the readiness probe: no node can be drained, and members \
+             that start in order wait for each other forever",
+            format!("set its path to '{path}' (with the chart, server.readinessProbe.path)"),
+        )
+    } else if has_ordered_start(set) {
         pass(
             "the readiness probe fails while sealed: each member starts when the one before it is unsealed",
         )

@@ -48,6 +48,25 @@ fn fails_while_sealed(set: &StatefulSet) -> bool {
     probe.exec.is_some()
 }
 
+/// Returns the path with which the readiness probe accepts an unsealed standby, unless it does.
+pub(crate) fn accept_standbys(set: &StatefulSet) -> Option<String> {
+    let probe = server_of(set)?.readiness_probe.as_ref()?;
+    let path = probe.http_get.as_ref()?.path.as_deref()?;
+    let (base, query) = path.split_once('?').unwrap_or((path, ""));
+    // The server reads it with Go's `ParseBool`.
+    let is_true = |value: &str| matches!(&*value.to_ascii_lowercase(), "1" | "t" | "true");
+    let mut values = query
+        .split('&')
+        .filter_map(|it| it.strip_prefix("standbyok="));
+    if !base.contains("sys/health") || values.any(is_true) || passes(path, "standbycode=") {
+        return None;
+    }
+    let others = query.split('&');
+    let others = others.filter(|it| !it.is_empty() && !it.starts_with("standbyok"));
+    let words: Vec<&str> = others.chain(["standbyok=true"]).collect();
+    Some(format!("{base}?{}", words.join("&")))
+}
+
 /// True if the kubelet restarts a server that it cannot reach from outside the pod.
 pub(crate) fn needs_network_access(set: &StatefulSet) -> bool {
     server_of(set).is_some_and(|it| {
@@ -190,6 +209,28 @@ mod tests {
                 "containers": [{"name": "openbao", "readinessProbe": probe}]}}}
         }))
         .unwrap()
+    }
+
+    #[test]
+    fn readiness_probe_that_only_the_leader_passes_gets_standbyok() {
+        let repair = |query: &str| {
+            let probe = serde_json::json!({"httpGet": {"path": format!("/v1/sys/health{query}"), "port": 8200}});
+            accept_standbys(&set(None, &probe)).map(|it| it.replace("/v1/sys/health", ""))
+        };
+        assert_eq!(repair("").unwrap(), "?standbyok=true");
+        assert_eq!(
+            repair("?standbyok=false&sealedcode=204").unwrap(),
+            "?sealedcode=204&standbyok=true"
+        );
+        for query in [
+            "?standbyok=true",
+            "?sealedcode=204&standbyok=1",
+            "?standbycode=200",
+        ] {
+            assert_eq!(repair(query), None, "{query}");
+        }
+        let exec = serde_json::json!({"exec": {"command": ["bao", "status"]}});
+        assert_eq!(accept_standbys(&set(None, &exec)), None);
     }
 
     #[test]

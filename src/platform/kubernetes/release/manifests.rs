@@ -82,8 +82,8 @@ impl KubernetesPlatform {
         Ok((set, conflicts))
     }
 
-    /// Generates the previous objects. Fields that came with Raft vanish, because they are no longer
-    /// applied.
+    /// Generates the previous objects. Fields that came with Raft vanish, because they are no
+    /// longer applied.
     async fn previous_objects(&self, previous: &ReleaseSpec) -> Result<ReleaseObjects> {
         if ServerConfig::parse(&previous.config)?.kind()? == StorageKind::Raft {
             // It had fewer members. What it needs on Raft is applied again, or it would vanish.

@@ -59,7 +59,8 @@ impl KubernetesPlatform {
         }
     }
 
-    /// Returns the revision in force, or the last one: a failed `helm rollback` leaves none in force.
+    /// Returns the revision in force, or the last one: a failed `helm rollback` leaves none in
+    /// force.
     pub(super) async fn deployed_revision(&self) -> Result<u64> {
         let history = self.list_revisions().await?;
         self.deployed_in(&history)

@@ -71,7 +71,8 @@ impl TrialMember<'_> {
         Ok(keys)
     }
 
-    /// Lets the server join by its own `retry_join`. It unseals only when Raft has brought it the keyring.
+    /// Lets the server join by its own `retry_join`. It unseals only when Raft has brought it the
+    /// keyring.
     pub(super) async fn join(&self, keys: &Keys, armed: &Armed) -> Result<()> {
         let observe = async |_| {
             if self.node.seal_status().await.ok()?.initialized {
@@ -107,8 +108,7 @@ impl TrialMember<'_> {
                 .ready
                 .then_some(())
         };
-        let what = "fails its readiness probe, so the next member would never start (a probe of sys/health \
-                    needs `standbyok=true`)";
+        let what = "fails its readiness probe, so the next member would never start";
         self.await_state(what, LIMIT, observe).await
     }
 

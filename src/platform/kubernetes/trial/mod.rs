@@ -23,6 +23,7 @@ use super::api::labels::labels;
 use super::api::objects::from_json;
 use super::network::policy::PLAIN;
 use super::network::ports::{may_select, uncovered};
+use super::pods::probe::accept_standbys;
 use super::release::target::SwitchedRelease;
 use crate::journal::Armed;
 use crate::model::{Meter, kubectl};
@@ -85,7 +86,8 @@ impl KubernetesPlatform {
         )))
     }
 
-    /// Finds the labels and host names of the trial pods, and puts them under the members' policies.
+    /// Finds the labels and host names of the trial pods, and puts them under the members'
+    /// policies.
     async fn prepare_trial<'a>(
         &'a self,
         release: &'a SwitchedRelease,
@@ -194,6 +196,14 @@ impl KubernetesPlatform {
         follower.join(&keys, armed).await?;
         let set = pods.release.set.spec.as_ref();
         if set.and_then(|it| it.pod_management_policy.as_deref()) != Some("Parallel") {
+            // With `sealedcode` the pod is ready from its start, and for some probes longer.
+            if let Some(path) = accept_standbys(&pods.release.set) {
+                return Err(Error::Refused(format!(
+                    "{} fails its readiness probe as a standby, so the next member would not start. \
+                     Set the probe's path to '{path}'",
+                    follower.name
+                )));
+            }
             leader.await_ready().await?;
             follower.await_ready().await?;
         }

@@ -40,7 +40,8 @@ pub(super) struct TrialPods<'a> {
 }
 
 impl TrialPods<'_> {
-    /// Builds the pod that stands for a member. `peers` has the address of each name that it joins by.
+    /// Builds the pod that stands for a member. `peers` has the address of each name that it joins
+    /// by.
     pub(super) fn build(
         &self,
         name: &str,
@@ -50,7 +51,8 @@ impl TrialPods<'_> {
     ) -> Pod {
         let set = self.release.set.spec.clone().unwrap_or_default();
         let mut spec = set.template.spec.unwrap_or_default();
-        // Sidecars unseal, configure and back up. Init containers stay: they bring plugins and certificates.
+        // Sidecars unseal, configure and back up. Init containers stay: they bring plugins and
+        // certificates.
         spec.containers
             .retain(|it| it.name == self.layout.container);
         if let Some(before) = &mut spec.init_containers {
@@ -124,7 +126,8 @@ impl TrialPods<'_> {
         spec.volumes = Some(volumes);
     }
 
-    /// True for a volume of a member, one that only sidecars use, and one that the pod must write to.
+    /// True for a volume of a member, one that only sidecars use, and one that the pod must write
+    /// to.
     fn needs_empty_volume(&self, spec: &PodSpec, volume: &Volume) -> bool {
         let mounts_in = |containers: &[Container]| {
             let mounts = containers.iter().filter_map(|it| it.volume_mounts.clone());
