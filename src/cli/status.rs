@@ -7,15 +7,15 @@ use serde_json::json;
 
 use super::target::TargetArgs;
 use crate::attach::find_open_question;
-use crate::context::{NO_FILE_STORAGE, check_facts, lacks_file_storage};
-use crate::engine::ExecutionPlan;
+use crate::context::{NO_FILE_STORAGE, SealedSource, check_facts, lacks_file_storage};
+use crate::engine::{ExecutionPlan, fact};
 use crate::journal::{self, State};
 use crate::model::Mode;
 use crate::platform::kubernetes;
 use crate::runbook::Loaded;
 use crate::session::{
     Exit, KEEP, MemberStatus, OpenTarget, Result, STOPPED, copied_state, describe_max_outage,
-    describe_service, find_serving, observe_members,
+    describe_service, find_leader, find_serving, observe_members,
 };
 use crate::ui;
 
@@ -188,8 +188,17 @@ fn describe_phase(target: &OpenTarget, status: &Status, state: &State) -> String
         None if status.locked_by.is_some() => "running".to_owned(),
         None if state.is_cleaning_up() => stopped(" during the cleanup", "cleanup"),
         None if state.is_rolling_back() => stopped(" during the rollback", "rollback"),
+        None if is_source_unsealed(state, &status.members) => stopped("", "rollback"),
         None => stopped("", "resume"),
     }
+}
+
+/// True if something else has unsealed the source that the run sealed: the run cannot continue.
+fn is_source_unsealed(state: &State, members: &[MemberStatus]) -> bool {
+    state.is_in_outage()
+        && fact::<SealedSource>(state).is_some()
+        && find_serving(state, members).is_some()
+        && find_leader(state, members).is_none()
 }
 
 fn print_text(target: &OpenTarget, status: &Status) {

@@ -171,7 +171,9 @@ fn status_says_that_a_source_serves_which_something_else_unsealed() {
     let keys = target.keys(SecretName::Unseal).unwrap();
     target.migrate("operator-migrate", "switch");
     let down = "clients are not served";
-    target.run(&["status"]).expect_words(&[down]);
+    target
+        .run(&["status"])
+        .expect_words(&[down, "next: `baoctl resume"]);
     let share = json!({"key": keys.shares[0].expose_secret()});
     assert_eq!(
         target.send("PUT", "openbao-0", "sys/unseal", "", &share),
@@ -179,7 +181,7 @@ fn status_says_that_a_source_serves_which_something_else_unsealed() {
     );
     let serves = "openbao-0 serves clients from its old storage";
     let status = target.run(&["status"]);
-    let text = &status.expect_words(&[serves]).out;
+    let text = &status.expect_words(&[serves, "next: `baoctl rollback"]).out;
     assert!(!text.contains(down) && !text.contains("so far"), "{text}");
     let failed = target.run(&[&RESUME[..], &["--json"]].concat());
     failed.expect_code(1).expect_words(&[serves]);

@@ -42,8 +42,9 @@ pub(super) async fn check_audit_logs(
     let files = audit_files(platform).await?;
     if files.is_empty() {
         return Ok(vec![warn(
-            "no audit device writes to a file",
-            "declare one in the release, with a volume for it: nothing else records who read a secret",
+            "no audit stanza names a file; a device that was made through the API is not checked",
+            "unless the server has a device, declare one in the release, with a volume for it: \
+             nothing else records who read a secret",
         )]);
     }
     let (mut problems, mut least) = (Vec::new(), 100);
