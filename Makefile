@@ -1,5 +1,5 @@
 # Two commands do all the set-up: `make rehearse` and `make test`.
-.PHONY: postgresql conda kustomize install rehearse check test test-crashes test-servers lint deny bench generated bao e2e e2e-full cluster-up cluster-down clean
+.PHONY: postgresql conda kustomize install rehearse check test test-crashes test-servers lint deny bench generated picture bao e2e e2e-full cluster-up cluster-down clean
 
 BAO := .cache/bao/2.6.2/bao
 # Serves from `pebbledb`, which 2.6 does not have, and not from `file`.
@@ -9,18 +9,23 @@ POSTGRESQL := .cache/postgresql/17/bin/postgres
 RATTLER := .cache/tools/rattler
 DENY_VERSION := 0.19.0
 DENY := .cache/tools/cargo-deny-$(DENY_VERSION)/bin/cargo-deny
-# Tests of real servers that run at once.
-SERVER_TESTS := 5
+# Tests of real servers, and of hosts, that run at once.
+SERVER_TESTS := 6
+HOST_TESTS := 2
 # Programs of tests/ but for the long ones and those that need a cluster.
 TESTS := $(patsubst tests/%.rs,%,$(wildcard tests/*.rs)) $(patsubst tests/%/main.rs,%,$(wildcard tests/*/main.rs))
 QUICK_TESTS := $(filter-out engine real e2e host kubernetes_%,$(TESTS))
 
 export BAOCTL_BAO := $(abspath $(BAO))
 
-## Migrates a real server on this machine, for real: gets `bao`, builds, runs.
+# The commit chooses among the points of a crash where not all are tried.
+BAOCTL_CRASH_OFFSET ?= $(shell echo $$((0x0$$(git rev-parse HEAD 2>/dev/null | cut -c1-4))))
+CRASH_POINTS = BAOCTL_CRASH_STRIDE=$(or $(BAOCTL_CRASH_STRIDE),$(1)) BAOCTL_CRASH_OFFSET=$(BAOCTL_CRASH_OFFSET)
+
+## Migrates a real server on this machine, for real: gets `bao`, builds, runs. PROFILE=dev builds faster.
+PROFILE ?= release
 rehearse: $(BAO)
-	cargo build --release --locked
-	target/release/baoctl rehearse $(ARGS)
+	cargo run --profile $(PROFILE) --locked -- rehearse $(ARGS)
 
 ## Installs the binary, manual pages and completions below PREFIX; DESTDIR is for packages. BINARY names one that is built.
 PREFIX ?= /usr/local
@@ -40,7 +45,7 @@ endif
 check: kustomize
 	cargo fmt --check
 	cargo clippy --locked --all-targets -- -D warnings
-	BAOCTL_CRASH_STRIDE=8 cargo test --locked --lib --bins $(QUICK_TESTS:%=--test %) --test engine $(ARGS)
+	$(call CRASH_POINTS,8) cargo test --locked --lib --bins $(QUICK_TESTS:%=--test %) --test engine $(ARGS)
 
 ## Every test that needs no cluster. The crash tests need a processor, those on real servers mostly wait: they run side by side.
 test: bao kustomize postgresql
@@ -48,7 +53,7 @@ test: bao kustomize postgresql
 	$(MAKE) --no-print-directory --keep-going --output-sync=target -j2 test-crashes test-servers
 
 test-crashes:
-	nice -n 15 cargo test --locked --no-fail-fast --lib --bins $(QUICK_TESTS:%=--test %) --test engine $(ARGS)
+	$(call CRASH_POINTS,1) nice -n 15 cargo test --locked --no-fail-fast --lib --bins $(QUICK_TESTS:%=--test %) --test engine $(ARGS)
 
 test-servers:
 	cargo test --locked --test real $(ARGS) -- --test-threads $(SERVER_TESTS)
@@ -56,12 +61,16 @@ test-servers:
 ## The core of what runs on a real Kubernetes cluster, and on hosts. Starts the cluster of tests/cluster, unless BAOCTL_E2E_KUBECONFIG
 ## names another. One case alone: `make e2e ARGS=migrate_raft_with_path_probe`.
 e2e: bao
+	cargo test --locked --no-run --test e2e --test host --test kubernetes_lock
+ifndef ARGS
+	tests/host/image
+	cargo test --locked --test host -- --test-threads $(HOST_TESTS) $(if $(BAOCTL_E2E_FULL),,--skip full_)
+endif
 ifndef BAOCTL_E2E_KUBECONFIG
 	tests/cluster/cluster up
 endif
 	cargo test --locked --test e2e -- $(ARGS)
 ifndef ARGS
-	cargo test --locked --test host -- --test-threads 1 --nocapture $(if $(BAOCTL_E2E_FULL),,--skip full_)
 	BAOCTL_E2E_KUBECONFIG=$(or $(BAOCTL_E2E_KUBECONFIG),$(abspath .cache/cluster/run/admin.kubeconfig)) \
 	  cargo test --locked --test kubernetes_lock
 endif
@@ -91,6 +100,11 @@ generated:
 	target/debug/baoctl completions bash > completions/baoctl.bash
 	target/debug/baoctl completions zsh > completions/_baoctl
 	target/debug/baoctl completions fish > completions/baoctl.fish
+
+## Draws the README's picture again, from a real rehearsal.
+picture: $(BAO)
+	cargo build --profile $(PROFILE) --locked
+	cargo run --locked --example picture -- target/$(PROFILE:dev=debug)/baoctl docs/rehearse.svg
 
 ## The real servers, as the package index has them for Python.
 bao: $(BAO) $(NEWER_BAO)

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use crate::scenario::{ONE, RESTORING, RUNBOOKS, Scenario, run_to_end};
 use crate::scripted::{
-    Consent, Fault, Faults, Lab, Mishap, ProcessEnd, in_virtual_time, run_schedules,
+    Consent, Fault, Faults, Lab, Mishap, ProcessEnd, in_virtual_time, run_each_schedule,
+    run_schedules,
 };
 use baoctl::action::ActionSpec;
 use baoctl::engine::{Error, RunOutcome};
@@ -50,7 +51,7 @@ fn second_signal_stops_at_once() {
     let scenario = Scenario::of("migrate-raft-fast", ONE);
     let points = scenario.undisturbed().points();
     let cut_off = AtomicUsize::new(0);
-    let runs = run_schedules((2..points.len() - 2).step_by(3), &points, |point| {
+    let runs = run_each_schedule((2..points.len() - 2).step_by(3), &points, |point| {
         let lab = scenario.lab();
         in_virtual_time(async {
             let faults = Arc::new(Faults::at(point, Fault::Signals(2)));

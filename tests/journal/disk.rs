@@ -1,5 +1,6 @@
 //! A disk that fills up under a journal.
 
+use std::io::Write;
 use std::path::Path;
 use std::process::Command;
 
@@ -31,6 +32,9 @@ impl Drop for Small<'_> {
 fn full_disk_stops_run_and_free_space_resumes_it() {
     let directory = tempfile::tempdir().unwrap();
     let Some(small) = Small::mount(directory.path()) else {
+        // Written past the capture of the test's output, which shows only failures.
+        let skipped = "skipped: the test of a full disk needs the right to mount a tmpfs\n";
+        std::io::stderr().write_all(skipped.as_bytes()).unwrap();
         return;
     };
     let path = small.0.join("run.jsonl");

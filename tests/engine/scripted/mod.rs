@@ -14,6 +14,6 @@ mod world;
 pub use faults::{Fault, Faults, Loss, Witness};
 pub use lab::{Consent, Lab, ProcessEnd, Shares, in_virtual_time};
 pub use raft::RaftFiles;
-pub use schedules::{Dice, crash_everywhere, run_schedules, undisturbed};
+pub use schedules::{Dice, crash_everywhere, run_each_schedule, run_schedules, undisturbed};
 pub use server::Server;
 pub use world::{KeySet, Mishap, NEW_SECRET};

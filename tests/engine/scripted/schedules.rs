@@ -46,15 +46,28 @@ pub fn crash_everywhere(create: fn() -> Lab, mishap: Option<Mishap>, from: &str)
 
 /// Calls `each` with every number on two threads, and reports all failures.
 ///
-/// Returns how many schedules ran, which `BAOCTL_CRASH_STRIDE` reduces.
+/// Returns how many schedules ran. `BAOCTL_CRASH_STRIDE` reduces that, and `BAOCTL_CRASH_OFFSET`
+/// chooses among them.
 pub fn run_schedules(
     numbers: impl Iterator<Item = usize>,
     names: &[String],
     each: impl Fn(usize) -> Result<(), String> + Sync,
 ) -> usize {
     // `make check` tries some of them, `make test` all.
-    let stride = std::env::var("BAOCTL_CRASH_STRIDE").map_or(1, |stride| stride.parse().unwrap());
-    let numbers: Vec<usize> = numbers.step_by(stride).collect();
+    let read = |name, default| std::env::var(name).map_or(default, |it| it.parse().unwrap());
+    let (stride, all) = (read("BAOCTL_CRASH_STRIDE", 1), Vec::from_iter(numbers));
+    assert!(!all.is_empty(), "there is no schedule to run");
+    let first = read("BAOCTL_CRASH_OFFSET", 0) % stride.min(all.len());
+    run_each_schedule(all.into_iter().skip(first).step_by(stride), names, each)
+}
+
+/// Like [`run_schedules`], but leaves none out: for a test that counts rare outcomes.
+pub fn run_each_schedule(
+    numbers: impl Iterator<Item = usize>,
+    names: &[String],
+    each: impl Fn(usize) -> Result<(), String> + Sync,
+) -> usize {
+    let numbers = Vec::from_iter(numbers);
     let (next, failures) = (AtomicUsize::new(0), Mutex::new(Vec::new()));
     let work = || {
         while let Some(number) = numbers.get(next.fetch_add(1, Ordering::Relaxed)) {
