@@ -46,7 +46,7 @@ Exit codes:
   9  the run stopped after the step of --until, and clients are down; `baoctl resume` continues
   129, 130, 143  stopped by SIGHUP, SIGINT, SIGTERM; `baoctl resume` continues
 
-Documentation: https://github.com/baoctl/baoctl";
+Documentation: `man baoctl`, and the directory docs/ in a checkout";
 
 /// True for a flag that a command shares with others and has no use for.
 fn is_useless(command: &str, flag: &str) -> bool {

@@ -29,7 +29,8 @@ fn consent_counts_the_leases_that_end_within_the_estimate() {
     question.expect_words(&["clients are not served for about"]);
     assert!(!(question.out + &question.err).contains("leases that end"));
 
-    // The backup has an hour for it. Without its database the lease stays, however slow this test is.
+    // The backup has an hour for it. Without its database the lease stays, however slow this test
+    // is.
     renew(&target, &short, "5s");
     drop(database);
     ask().expect_words(&["leases that end during the outage: 1 in database/."]);

@@ -113,7 +113,7 @@ fn every_check_is_in_the_reference() {
 }
 
 #[test]
-fn tests_named_in_traps_exist() {
+fn tests_named_in_traps_and_guarantees_exist() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let found = Command::new("git")
         .args(["grep", "-hoE", "[a-z0-9_]+", "--", "src", "tests"])
@@ -122,7 +122,7 @@ fn tests_named_in_traps_exist() {
         .unwrap();
     let names = String::from_utf8(found.stdout).unwrap();
     let names: BTreeSet<&str> = names.lines().collect();
-    let traps = committed("docs/traps.md");
+    let traps = committed("docs/traps.md") + &committed("docs/guarantees.md");
     let quoted = traps.split('`').skip(1).step_by(2);
     // Names of tests are sentences. Other names, of settings and functions, are shorter.
     let is_test = |it: &&str| {
