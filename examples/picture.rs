@@ -27,7 +27,7 @@ fn main() -> Result<()> {
     let [program, out] = &arguments[..] else {
         return Err("usage: picture BAOCTL FILE".into());
     };
-    let mut terminal = vt100::Parser::new(ROWS, COLUMNS, 0);
+    let mut terminal = vt100::Parser::new(ROWS.try_into()?, COLUMNS.try_into()?, 0);
     terminal.process(&rehearse(Path::new(program))?);
     Ok(std::fs::write(out, draw(terminal.screen())?)?)
 }
