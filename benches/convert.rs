@@ -106,7 +106,6 @@ fn measure_comparison(bao: &Path, directory: &Path) {
     let migration = theirs(bao, &data, directory);
     let seconds = common::median((0..5).map(|_| {
         let begin = Instant::now();
-        baoctl::files::hash_file(&directory.join("bench.snap")).expect("the sealed copy");
         // The manifest is a list of the same size.
         diff_entries(&mut open(), &mut open()).expect("the manifest");
         let store = list_store(&directory.join("raft/vault.db")).expect("the store");

@@ -8,6 +8,7 @@
 use super::prelude::*;
 use super::support::parity::exact::check_migrated_store;
 use super::support::release::{check_automation_is_suspended, check_release_is_on_raft};
+use super::support::run_files::SealedCopyFiles;
 use super::support::sealed_copy::ensure_sealed_copy;
 use super::support::source::{check_source_is_unchanged, take_source_off_raft};
 use crate::model::Unit;
@@ -77,7 +78,11 @@ impl Action for OperatorMigrate {
         check_automation_is_suspended(ctx).await?;
         check_release_is_on_raft(ctx).await?;
         check_source_is_unchanged(ctx).await?;
-        let copied = ensure_sealed_copy(ctx).await?;
+        let copied: SealedCopy = ctx.fact()?;
+        // The comparison reads only its lists, so clients do not wait for the hash of its snapshot.
+        if !SealedCopyFiles::of(ctx).are_complete(&copied) {
+            ensure_sealed_copy(ctx).await?;
+        }
         ctx.meter.total(Unit::Entries, copied.entries);
         let (run, meter) = (ctx.run.to_string(), ctx.meter.as_ref());
         ctx.platform

@@ -9,7 +9,7 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader, Write};
 use std::path::Path;
 
-use sha2::{Digest as _, Sha256};
+use ring::digest::SHA256;
 
 use super::error::StorageError;
 use super::key_index::KeyIndex;
@@ -27,9 +27,12 @@ pub struct Digest {
 impl Digest {
     /// Computes the digest of `content`.
     pub fn of(content: &[u8]) -> Self {
+        // Unlike `sha2`, this has fast code for processors without SHA instructions too.
+        let mut sha256 = [0; 32];
+        sha256.copy_from_slice(ring::digest::digest(&SHA256, content).as_ref());
         Self {
             bytes: content.len() as u64,
-            sha256: Sha256::digest(content).into(),
+            sha256,
         }
     }
 }
@@ -274,7 +277,10 @@ fn parse(line: &str, key: &mut String) -> Option<Digest> {
     hex::decode_to_slice(parts.next()?, &mut sha256).ok()?;
     let bytes = parts.next()?.parse().ok()?;
     key.clear();
-    let mut letters = parts.next()?.chars();
+    let text = parts.next()?;
+    let (plain, escaped) = text.split_at(text.find('\\').unwrap_or(text.len()));
+    key.push_str(plain);
+    let mut letters = escaped.chars();
     while let Some(letter) = letters.next() {
         key.push(match letter {
             '\\' => match letters.next()? {

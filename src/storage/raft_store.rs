@@ -161,6 +161,8 @@ fn take_varint(rest: &mut &[u8]) -> Option<u64> {
 struct Store {
     file: File,
     path: PathBuf,
+    /// The length of the file.
+    size: u64,
     page_size: u64,
     /// The page at the root of the tree.
     root: u64,
@@ -178,6 +180,7 @@ impl Store {
     fn open(path: &Path) -> Result<Self, StorageError> {
         let file = File::open(path).map_err(file_error("open", path))?;
         let mut store = Self {
+            size: file.metadata().map_err(file_error("examine", path))?.len(),
             file,
             path: path.to_owned(),
             page_size: 0,
@@ -205,22 +208,23 @@ impl Store {
 
     /// Reads a page with those that continue it.
     fn page(&self, id: u64) -> Result<Vec<u8>, StorageError> {
-        let read = |length: u64| {
+        let read = |pages: u64| {
             let damaged = || self.damaged("a page");
             let at = id.checked_mul(self.page_size).ok_or_else(damaged)?;
-            let length = usize::try_from(length).map_err(|_| damaged())?;
-            let size = self.file.metadata().map_or(0, |it| it.len());
-            if at.saturating_add(length as u64) > size {
+            let length = pages * self.page_size;
+            if at.saturating_add(length) > self.size {
                 return Err(damaged());
             }
-            let mut page = vec![0; length];
+            let mut page = vec![0; usize::try_from(length).map_err(|_| damaged())?];
             let read = self.file.read_exact_at(&mut page, at);
             read.map_err(file_error("read", &self.path))?;
             Ok::<_, StorageError>(page)
         };
-        let header = read(HEADER as u64)?;
-        let more = number(&header, 12, 4).unwrap_or_default();
-        read((more + 1) * self.page_size)
+        let first = read(1)?;
+        match number(&first, 12, 4).unwrap_or_default() {
+            0 => Ok(first),
+            more => read(more + 1),
+        }
     }
 
     /// Returns the elements of a bucket; none if it does not exist.
