@@ -28,13 +28,13 @@ fn main() -> Result<()> {
         return Err("usage: picture BAOCTL FILE".into());
     };
     let mut terminal = vt100::Parser::new(ROWS.try_into()?, COLUMNS.try_into()?, 0);
-    terminal.process(&rehearse(Path::new(program))?);
+    terminal.process(rehearse(Path::new(program))?.as_bytes());
     Ok(std::fs::write(out, draw(terminal.screen())?)?)
 }
 
-/// Returns all that a rehearsal writes to a terminal.
-fn rehearse(program: &Path) -> Result<Vec<u8>> {
-    let directory = tempfile::Builder::new().prefix("demo").tempdir()?;
+/// Returns all that a rehearsal writes to a terminal, with paths relative to its directory.
+fn rehearse(program: &Path) -> Result<String> {
+    let directory = tempfile::tempdir()?;
     let terminal = native_pty_system().openpty(PtySize {
         rows: ROWS,
         cols: COLUMNS,
@@ -48,15 +48,16 @@ fn rehearse(program: &Path) -> Result<Vec<u8>> {
     command.env_remove("NO_COLOR");
     let mut child = terminal.slave.spawn_command(command)?;
     drop(terminal.slave);
-    let mut output = Vec::new();
+    let mut output = String::new();
     terminal
         .master
         .try_clone_reader()?
-        .read_to_end(&mut output)?;
+        .read_to_string(&mut output)?;
     if !child.wait()?.success() {
-        return Err(String::from_utf8_lossy(&output).into());
+        return Err(output.into());
     }
-    Ok(output)
+    let prefix = format!("{}/", directory.path().canonicalize()?.display());
+    Ok(output.replace(&prefix, ""))
 }
 
 fn draw(screen: &Screen) -> Result<String> {
