@@ -514,7 +514,7 @@ mod tests {
         let engine: &str = engine.display().to_string().leak();
         let found = Container::list(engine, None).unwrap();
         assert_eq!(
-            Vec::from_iter(found.iter().map(Container::name)),
+            found.iter().map(Container::name).collect::<Vec<_>>(),
             ["server"]
         );
         let error = Container::list(engine, Some("broken")).unwrap_err();

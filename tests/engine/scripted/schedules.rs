@@ -55,7 +55,8 @@ pub fn run_schedules(
 ) -> usize {
     // `make check` tries some of them, `make test` all.
     let read = |name, default| std::env::var(name).map_or(default, |it| it.parse().unwrap());
-    let (stride, all) = (read("BAOCTL_CRASH_STRIDE", 1), Vec::from_iter(numbers));
+    let stride = read("BAOCTL_CRASH_STRIDE", 1);
+    let all: Vec<usize> = numbers.collect();
     assert!(!all.is_empty(), "there is no schedule to run");
     let first = read("BAOCTL_CRASH_OFFSET", 0) % stride.min(all.len());
     run_each_schedule(all.into_iter().skip(first).step_by(stride), names, each)
@@ -67,7 +68,7 @@ pub fn run_each_schedule(
     names: &[String],
     each: impl Fn(usize) -> Result<(), String> + Sync,
 ) -> usize {
-    let numbers = Vec::from_iter(numbers);
+    let numbers: Vec<usize> = numbers.collect();
     let (next, failures) = (AtomicUsize::new(0), Mutex::new(Vec::new()));
     let work = || {
         while let Some(number) = numbers.get(next.fetch_add(1, Ordering::Relaxed)) {
