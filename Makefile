@@ -59,7 +59,7 @@ test-servers:
 	cargo test --locked --test real $(ARGS) -- --test-threads $(SERVER_TESTS)
 
 ## The core of what runs on a real Kubernetes cluster, and on hosts. Starts the cluster of tests/cluster, unless BAOCTL_E2E_KUBECONFIG
-## names another. One case alone: `make e2e ARGS=migrate_raft_with_path_probe`.
+## names another. One case alone: `make e2e ARGS=migrate_raft_with_path_probe`. SKIP leaves cases out.
 e2e: bao
 	cargo test --locked --no-run --test e2e --test host --test kubernetes_lock
 ifndef ARGS
@@ -69,7 +69,7 @@ endif
 ifndef BAOCTL_E2E_KUBECONFIG
 	tests/cluster/cluster up
 endif
-	cargo test --locked --test e2e -- $(ARGS)
+	cargo test --locked --test e2e -- $(ARGS) $(SKIP:%=--skip %)
 ifndef ARGS
 	BAOCTL_E2E_KUBECONFIG=$(or $(BAOCTL_E2E_KUBECONFIG),$(abspath .cache/cluster/run/admin.kubeconfig)) \
 	  cargo test --locked --test kubernetes_lock
