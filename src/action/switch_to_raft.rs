@@ -5,6 +5,7 @@ use super::support::cluster::{
     await_status, check_no_raft_files, clear_raft_files, describe_clear,
 };
 use super::support::keys::check_old_key_is_stashed;
+use super::support::new_cluster::is_serving;
 use super::support::release::{
     keep_reconcilers_suspended, list_switches, note_manual_steps, raft_switch, tidy_up_release,
 };
@@ -235,14 +236,13 @@ impl Action for SwitchToRaft {
     async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
         let before: PreviousRelease = ctx.fact()?;
         // After `land` they would switch the release to Raft again. Before that Git has the source.
-        match keep_reconcilers_suspended(ctx, &armed).await {
-            Err(error) if !ctx.state.may_have_client_writes() => {
-                ctx.note(
-                    Level::Warn,
-                    format!("cannot keep Flux or Argo CD suspended: {error}"),
-                );
+        if let Err(error) = keep_reconcilers_suspended(ctx, &armed).await {
+            // Stopping here helps only while clients still have a server.
+            if ctx.state.may_have_client_writes() && is_serving(ctx).await.unwrap_or(true) {
+                return Err(error);
             }
-            kept => kept?,
+            let why = format!("cannot keep Flux or Argo CD suspended: {error}");
+            ctx.note(Level::Warn, why);
         }
         // Members with data of clients may serve: all of them stop before the release changes.
         if clears_first_member(ctx) && ctx.platform.release().await?.storage == StorageKind::Raft {
