@@ -9,6 +9,7 @@ POSTGRESQL := .cache/postgresql/17/bin/postgres
 RATTLER := .cache/tools/rattler
 DENY_VERSION := 0.19.0
 DENY := .cache/tools/cargo-deny-$(DENY_VERSION)/bin/cargo-deny
+SCRIPT_LINTERS := .cache/tools/script-linters/bin
 # Tests of real servers, and of hosts, that run at once.
 SERVER_TESTS := 6
 HOST_TESTS := 2
@@ -22,10 +23,11 @@ export BAOCTL_BAO := $(abspath $(BAO))
 BAOCTL_CRASH_OFFSET ?= $(shell echo $$((0x0$$(git rev-parse HEAD 2>/dev/null | cut -c1-4))))
 CRASH_POINTS = BAOCTL_CRASH_STRIDE=$(or $(BAOCTL_CRASH_STRIDE),$(1)) BAOCTL_CRASH_OFFSET=$(BAOCTL_CRASH_OFFSET)
 
-## Migrates a real server on this machine, for real: gets `bao`, builds, runs. PROFILE=dev builds faster.
+## Migrates a real server on this machine, for real: gets `bao`, builds, runs. PROFILE=dev builds faster;
+## BINARY names a program that is built.
 PROFILE ?= release
 rehearse: $(BAO)
-	cargo run --profile $(PROFILE) --locked -- rehearse $(ARGS)
+	$(or $(BINARY),cargo run --profile $(PROFILE) --locked --) rehearse $(ARGS)
 
 ## Installs the binary, manual pages and completions below PREFIX; DESTDIR is for packages. BINARY names one that is built.
 PREFIX ?= /usr/local
@@ -79,8 +81,9 @@ endif
 e2e-full:
 	BAOCTL_E2E_FULL=1 $(MAKE) e2e
 
-## Format, clippy, licences, duplicates and sources of the dependencies.
-lint: deny
+## Format, clippy, ruff and shellcheck; licences, duplicates and sources of the dependencies.
+lint: deny $(SCRIPT_LINTERS)/ruff
+	.ci/lint-scripts $(SCRIPT_LINTERS)
 	cargo fmt --check
 	cargo clippy --locked --all-targets -- -D warnings
 	cargo clippy --locked --test e2e --test host --test kubernetes_lock -- -D warnings
@@ -147,6 +150,9 @@ cluster-down:
 
 $(DENY):
 	$(MAKE) --no-print-directory conda INTO=.cache/tools/cargo-deny-$(DENY_VERSION) PACKAGES=cargo-deny==$(DENY_VERSION)
+
+$(SCRIPT_LINTERS)/ruff:
+	$(MAKE) --no-print-directory conda INTO=$(abspath $(SCRIPT_LINTERS)/..) PACKAGES="ruff shellcheck"
 
 clean:
 	cargo clean
