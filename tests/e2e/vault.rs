@@ -43,7 +43,7 @@ fn move_vault(case: &str, members: u32) -> Figures {
         .run(&["check", "--vault", "vault", "--json"])
         .expect(0);
     for words in [
-        "vault-0, version 1.13.1",
+        "vault-0, version 1.21.4",
         "community edition of HashiCorp Vault",
         "secrets engine aws/ (aws: openbao-plugin-secrets-aws)",
         "auth method github/ (github: openbao-plugin-auth-github)",

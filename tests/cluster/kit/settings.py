@@ -9,7 +9,7 @@ HELM_4 = "4.2.0"
 CONTROLLERS = {"helm-controller": "1.6.1", "kustomize-controller": "1.9.6", "external-secrets": "0.10.7"}
 SOPS = "3.11.0"
 # The last version under the Mozilla Public License that builds from its module.
-VAULT = "1.13.1"
+VAULT = "1.21.4"
 # At least this one builds them.
 GO = "1.25.8"
 BAO = "2.6.2"
@@ -41,7 +41,7 @@ LOCK = Path("/run/baoctl-cluster.lock")
 KUBERNETES_TOOLS = TOOLS / f"kubernetes-{KUBERNETES}" / "bin"
 KUBECTL = KUBERNETES_TOOLS / "kubectl"
 SOPS_TOOL = TOOLS / f"sops-{SOPS}" / "sops"
-VAULT_TOOL = TOOLS / f"vault-{VAULT}" / "vault"
+VAULT_TOOL = TOOLS / f"vault-{VAULT}" / "bin" / "vault"
 HELM_TOOL = TOOLS / f"helm-{HELM}" / "bin" / "helm"
 HELM_4_TOOL = TOOLS / f"helm-{HELM_4}" / "bin" / "helm"
 COREDNS_TOOL = TOOLS / f"coredns-{COREDNS}" / "coredns"

@@ -40,18 +40,21 @@ def build():
     """Installs and builds everything that `up` needs and that is missing."""
     install_packages()
     for program, packages in CONDA_PACKAGES.items():
-        if not program.exists():
-            run("make", "-C", settings.ROOT, "conda", f"INTO={program.parents[1]}", f"PACKAGES={' '.join(packages)}")
+        install_from_conda(program, packages)
     # That of conda-forge is too old for this Kubernetes.
     if not settings.COREDNS_TOOL.exists():
         build_tool(settings.COREDNS_TOOL.parent, settings.HERE / "go" / "coredns", ".", "", ["coredns"])
 
 
 def vault() -> Path:
-    """Returns the program of HashiCorp Vault. Builds it the first time."""
-    if not settings.VAULT_TOOL.exists():
-        build_tool(settings.VAULT_TOOL.parent, settings.HERE / "go" / "vault", ".", "", ["vault"])
+    """Returns the program of HashiCorp Vault. Installs it the first time."""
+    install_from_conda(settings.VAULT_TOOL, [f"vault=={settings.VAULT}"])
     return settings.VAULT_TOOL
+
+
+def install_from_conda(program: Path, packages: list[str]) -> None:
+    if not program.exists():
+        run("make", "-C", settings.ROOT, "conda", f"INTO={program.parents[1]}", f"PACKAGES={' '.join(packages)}")
 
 
 def install_packages():
