@@ -87,7 +87,7 @@ fn leave_pending_upgrade(release: &Release) {
     assert!(history.contains("pending-upgrade"), "{history}");
 }
 
-/// Traps 18, 38 and 39. The first run is rolled back, and the second one dies with its `helm`.
+/// The first run is rolled back, and the second one dies with its `helm`.
 pub fn full_data_that_needs_2_6_is_rescued_with_that_version() -> Figures {
     let release = Release::install("downgraded", PLAIN);
     let verify = add_data_for_2_6(&release);

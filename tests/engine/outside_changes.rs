@@ -145,7 +145,7 @@ fn missing_migrated_store_is_detected() {
     assert_eq!(lab.world().inits, 0);
 }
 
-/// Trap 14: the trial restore says nothing about keys and data that have changed since.
+/// The trial restore says nothing about keys and data that have changed since.
 #[test]
 fn keyring_changed_since_trial_restore_stops_run() {
     let scenario = Scenario::of("migrate-raft", ONE);
@@ -321,7 +321,7 @@ fn client_writes_before_comparison_are_no_difference() {
     }
 }
 
-/// Trap 1: a keyring that the server is about to replace is not grafted.
+/// A keyring that the server is about to replace is not grafted.
 #[test]
 fn outdated_trial_restore_prevents_seal() {
     let scenario = Scenario::of("migrate-raft", ONE);

@@ -218,7 +218,7 @@ fn operator_migrate_resumes_after_ctrl_c() {
     }
 }
 
-/// Trap 32: the error names the command that removes the lock, and that command works.
+/// The error names the command that removes the lock, and that command works.
 #[test]
 fn migration_lock_of_a_crashed_foreign_migration_is_refused() {
     let target = TestTarget::with_source(&["--entries", "800"]);
@@ -260,7 +260,7 @@ fn migration_lock_of_a_crashed_foreign_migration_is_refused() {
     assert_protected(&data);
 }
 
-/// Trap 10: a server on file storage does not start on the old data directory, which is complete.
+/// A server on file storage does not start on the old data directory, which is complete.
 fn assert_protected(data: &Path) {
     let directory = tempfile::tempdir().unwrap();
     let config = directory.path().join("stale.hcl");

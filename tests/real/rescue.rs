@@ -125,7 +125,8 @@ fn child_namespaces_of_a_stopped_server_are_moved_with_a_root_token() {
     }
 }
 
-/// Traps 18, 38 and 39, where baoctl cannot change the version.
+/// With child namespaces, the server panics at the second unseal after the move, where baoctl
+/// cannot change the version.
 #[test]
 fn data_that_2_7_cannot_serve_is_refused_before_any_change() {
     let target = TestTarget::with_source(&["--entries", "50", "--namespaces"]);

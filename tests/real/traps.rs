@@ -43,19 +43,20 @@ fn kill_during_restore(leader: bool) -> serde_json::Value {
     summary
 }
 
-/// Trap 2.
+/// The leader dies during the restore, and the others serve an empty cluster.
 #[test]
 fn leader_that_dies_during_the_restore_leads_to_a_second_restore() {
     assert_whole(&kill_during_restore(true));
 }
 
-/// Trap 3.
+/// A follower that missed the restore stays a voter with the data of the temporary cluster.
 #[test]
 fn follower_that_misses_the_restore_joins_again() {
     assert_whole(&kill_during_restore(false));
 }
 
-/// Trap 3, before anything is sent.
+/// A follower that missed the restore stays a voter with the data of the temporary cluster, before
+/// anything is sent.
 #[test]
 fn voter_that_was_killed_before_the_restore_is_restored_too() {
     let target = TestTarget::until("unseal", &[]);
@@ -66,7 +67,7 @@ fn voter_that_was_killed_before_the_restore_is_restored_too() {
     assert_whole(&target.finish());
 }
 
-/// Traps 5, 11 and 12.
+/// A restore overwrites a live cluster.
 #[test]
 fn migration_with_a_deleted_journal_repeats_neither_init_nor_restore() {
     for step in ["init", "restore"] {
@@ -83,7 +84,7 @@ fn migration_with_a_deleted_journal_repeats_neither_init_nor_restore() {
     }
 }
 
-/// Trap 9: a Secret sync writes the key back, and the hook of a follower answers its join challenge
+/// A Secret sync writes the key back, and the hook of a follower answers its join challenge
 /// with it.
 #[test]
 fn follower_that_took_a_key_written_back_is_replaced() {
@@ -135,7 +136,7 @@ fn cut_journal_before(target: &TestTarget, kind: &str) {
     fs::write(target.journal(), format!("{}\n", kept.join("\n"))).unwrap();
 }
 
-/// Traps 11 and 12, with an older journal.
+/// Automation initialises the empty server, or `baoctl` does so twice, with an older journal.
 #[test]
 fn init_that_is_missing_in_the_journal_is_a_conflict() {
     let target = TestTarget::until("init", &[]);
@@ -149,7 +150,7 @@ fn init_that_is_missing_in_the_journal_is_a_conflict() {
     assert_eq!(before.cluster_id, after.cluster_id);
 }
 
-/// Trap 5, with an older journal.
+/// A restore overwrites a live cluster, with an older journal.
 #[test]
 fn restore_that_is_missing_in_the_journal_is_not_repeated() {
     let target = TestTarget::until("restore", &[]);
@@ -174,7 +175,7 @@ fn restore_that_is_missing_in_the_journal_is_not_repeated() {
     assert!(aside.is_empty(), "{aside:?}");
 }
 
-/// Trap 7.
+/// Servers cache the number of shares and the threshold.
 #[test]
 fn temporary_cluster_has_the_shares_and_threshold_of_the_source() {
     let target = TestTarget::until("unseal", &["--shares", "3", "--threshold", "2"]);
@@ -184,7 +185,7 @@ fn temporary_cluster_has_the_shares_and_threshold_of_the_source() {
     }
 }
 
-/// Trap 10.
+/// The source starts again and writes after the final archive.
 #[test]
 fn migration_lock_keeps_a_file_server_from_starting() {
     let target = TestTarget::until("switch", &[]);
@@ -208,7 +209,7 @@ fn migration_lock_keeps_a_file_server_from_starting() {
     assert!(text.contains("migration"), "{text}");
 }
 
-/// Trap 13: the scratch node is gone afterwards, and the source is unchanged.
+/// The scratch node is gone afterwards, and the source is unchanged.
 #[test]
 fn trial_restore_runs_without_mounts_and_leases() {
     let target = TestTarget::with_source(&["--entries", "100"]);
@@ -252,7 +253,7 @@ fn trial_restore_runs_without_mounts_and_leases() {
     );
 }
 
-/// Trap 18.
+/// With child namespaces, the server panics at the second unseal after the move.
 #[test]
 fn migrate_raft_refuses_child_namespaces() {
     let target = TestTarget::with_source(&["--entries", "50"]);
@@ -283,7 +284,7 @@ fn migrate_raft_refuses_child_namespaces() {
     );
 }
 
-/// Trap 27.
+/// The server version changes during the migration.
 #[test]
 fn change_of_the_server_version_is_refused() {
     let target = TestTarget::with_source(&["--entries", "50"]);
@@ -301,7 +302,7 @@ fn change_of_the_server_version_is_refused() {
     ]);
 }
 
-/// Trap 20.
+/// If the audit stanzas differ from the audit devices, the restored server restarts in a loop.
 #[test]
 fn different_audit_stanza_is_refused() {
     let target = TestTarget::with_source(&["--entries", "50"]);
@@ -322,7 +323,7 @@ fn different_audit_stanza_is_refused() {
         .expect_words(&["server-audit: fail", "`bao audit disable PATH`"]);
 }
 
-/// Traps 10 and 24: the change is found before anything is restored.
+/// The change is found before anything is restored.
 #[test]
 fn change_of_the_data_directory_after_its_copy_is_detected() {
     let target = TestTarget::until("unseal", &[]);
@@ -339,7 +340,7 @@ fn change_of_the_data_directory_after_its_copy_is_detected() {
     assert_whole(&target.finish());
 }
 
-/// Trap 14: a server saves its keyring from time to time, and may rotate it. The tested shares
+/// A server saves its keyring from time to time, and may rotate it. The tested shares
 /// still open it, so no second trial restore prolongs the outage.
 #[test]
 fn rotated_keyring_needs_no_second_trial_restore() {
@@ -365,7 +366,7 @@ fn rotated_keyring_needs_no_second_trial_restore() {
     assert_eq!(first["data_keys"].as_object().unwrap().len(), 1);
 }
 
-/// Trap 23: a standby sends a snapshot of its own store.
+/// A standby sends a snapshot of its own store.
 #[test]
 fn each_voter_is_compared_with_its_own_snapshot() {
     let target = TestTarget::until("restore", &[]);
