@@ -138,6 +138,9 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l keys-fd -
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l confirm-outage -d 'Answer the questions that ask you to type the namespace, before an outage or a loss of data. For local servers: local' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads. The run checks first that it can change it, and commits the change to a new branch at its end; see `baoctl land`' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l cluster-dir -d 'Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l from-snapshot -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l cluster-id -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l sops-file -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l dry-run -d 'Print each call and change nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
@@ -146,6 +149,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l json -d '
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -s q -l quiet -d 'Print only failures and the summary'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -s v -l verbose -d 'Print each call and more details'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l accept-single-backup -d 'Continue with the run\'s own backup alone, although Velero or a driver with VolumeSnapshots could make another'
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l lose-data
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l vault -d 'Release of the Vault, as `helm list` names it' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l platform -d 'Platform of the server [default: the one that the other flags are for, else local]' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'

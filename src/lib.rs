@@ -3,7 +3,8 @@
 //! Each layer imports only layers below it (a test holds that):
 //!
 //! ```text
-//! cli  session  attach  report  ui  engine  runbook  action  check  context  gitops  platform  bao  storage  journal  event  files  model
+//! cli  session  attach  report  ui  engine  operation  runbook  action  check  context
+//! gitops  platform  bao  storage  journal  event  files  earlier  model
 //! ```
 //!
 //! See `docs/architecture.md` for what each may know.
@@ -14,13 +15,16 @@ pub mod bao;
 pub mod check;
 pub mod cli;
 pub mod context;
+mod earlier;
 pub mod engine;
 pub mod event;
 pub mod files;
 pub mod gitops;
 pub mod journal;
 pub mod model;
+mod operation;
 pub mod platform;
+mod released;
 pub mod report;
 pub mod runbook;
 pub mod session;

@@ -3,33 +3,37 @@
 use super::prelude::*;
 use super::support::cluster_copy::back_up_cluster;
 use super::support::live_copy::copy_live_data;
-use super::support::source_cluster::is_source_on_raft;
 use crate::files::hash_file;
 
 /// See [`super::ActionSpec::BackUp`].
 pub struct BackUp;
 
+/// Returns the title and the calls of the backup.
+fn describe_backup(ctx: &Context) -> (&'static str, Vec<String>) {
+    if ctx.origin().is_on_raft() {
+        let calls = calls!["leader: GET sys/storage/raft/snapshot"];
+        return ("save a snapshot of the cluster and read it back", calls);
+    }
+    let first = ctx.of_source().first().unwrap_or_default();
+    let tar = ctx.file("backup.tar").display().to_string();
+    let calls = calls![
+        "{first}: archive the data directory to {tar}",
+        "read every entry of the archive, and record its SHA-256",
+    ];
+    (
+        "archive the data directory and read the archive back",
+        calls,
+    )
+}
+
 #[async_trait]
 impl Action for BackUp {
     fn title(&self, ctx: &Context) -> String {
-        let what = if ctx.adds_members || is_source_on_raft(ctx) {
-            "save a snapshot of the cluster and read it back"
-        } else {
-            "archive the data directory and read the archive back"
-        };
-        what.to_owned()
+        describe_backup(ctx).0.to_owned()
     }
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
-        if ctx.adds_members || is_source_on_raft(ctx) {
-            return Ok(calls!["leader: GET sys/storage/raft/snapshot"]);
-        }
-        let (first, tar) = (ctx.of_source().first()?, ctx.file("backup.tar"));
-        let tar = tar.display();
-        Ok(calls![
-            "{first}: archive the data directory to {tar}",
-            "read every entry of the archive, and record its SHA-256",
-        ])
+        Ok(describe_backup(ctx).1)
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
@@ -45,7 +49,7 @@ impl Action for BackUp {
     }
 
     async fn apply(&self, ctx: &Context, _: Armed) -> Result<Outcome> {
-        let backup = if ctx.adds_members || is_source_on_raft(ctx) {
+        let backup = if ctx.origin().is_on_raft() {
             back_up_cluster(&ctx.of_source()).await?
         } else {
             copy_live_data(ctx, "backup", false).await?

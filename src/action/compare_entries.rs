@@ -26,10 +26,19 @@ const SOURCE_IS_SAFE: &str = "The source's data is unchanged";
 const NAMED: usize = 5;
 const LOG_LINES: usize = 500;
 
+/// True for a cluster that had its data before the run: its leader is the reference.
+fn has_own_data(ctx: &Context) -> bool {
+    ctx.origin() == DataOrigin::Cluster
+}
+
 #[async_trait]
 impl Action for CompareEntries {
     fn title(&self, ctx: &Context) -> String {
-        let reference = if ctx.adds_members { "leader" } else { "source" };
+        let reference = if has_own_data(ctx) {
+            "leader"
+        } else {
+            "source"
+        };
         format!("compare every entry of each voter with the {reference}")
     }
 
@@ -37,7 +46,7 @@ impl Action for CompareEntries {
         let values = ctx.file("final.snap.values");
         let values = values.display();
         let mut calls = calls!["leader: PUT sys/wrapping/wrap, valid for one second"];
-        if ctx.snapshot.is_some() {
+        if ctx.origin() == DataOrigin::Snapshot {
             calls.extend(calls!["leader: GET sys/mounts, sys/auth, sys/audit"]);
         }
         calls.extend(calls![
@@ -55,7 +64,7 @@ impl Action for CompareEntries {
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
-        if ctx.source.is_some() {
+        if ctx.origin().is_other_release() {
             let (source, is_unchanged) = (ctx.of_source(), is_data_as_copied(ctx).await?);
             // A helper pod would keep the volume on its node.
             source.platform.remove_leftovers(&armed).await?;
@@ -66,7 +75,7 @@ impl Action for CompareEntries {
                 source.first()?
             );
         }
-        let sealed = if ctx.adds_members {
+        let sealed = if has_own_data(ctx) {
             None
         } else {
             Some(ensure_sealed_copy(ctx).await?.entries)

@@ -5,7 +5,6 @@ use super::support::data_keys::is_keyring_resave;
 use super::support::run_files::SealedCopyFiles;
 use super::support::sealed_copy::{can_old_keys_open, changed_entries, make_sealed_copy};
 use super::support::source::{ROLLBACK_HINT, check_source_is_sealed};
-use super::support::source_cluster::{is_source_on_raft, source_members};
 use super::support::trial::{TrialData, raft_tls_of, run_trial_restore};
 use crate::context::migration_lock::find_own_lock;
 use crate::storage::{ReadOptions, SourceState};
@@ -25,8 +24,8 @@ impl Action for CopySealedData {
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
         let (first, files) = (ctx.of_source().first()?, SealedCopyFiles::of(ctx));
         let (tar, snapshot) = (files.archive.display(), files.snapshot.display());
-        let mut calls = if is_source_on_raft(ctx) {
-            let members = source_members(ctx)?.join(", ");
+        let mut calls = if ctx.origin().is_on_raft() {
+            let members = ctx.of_source().platform.members().join(", ");
             calls![
                 "{members}: copy `vault.db`",
                 "convert the copy with the last write to {snapshot}",
@@ -102,7 +101,7 @@ async fn repeat_trial_restore(
     armed: &Armed,
 ) -> Result<TrialResult> {
     let (files, raft_tls) = (SealedCopyFiles::of(ctx), Some(raft_tls_of(trial)?));
-    let data = if is_source_on_raft(ctx) {
+    let data = if ctx.origin().is_on_raft() {
         TrialData::Snapshot {
             snapshot: Snapshot {
                 path: files.snapshot,

@@ -138,6 +138,7 @@ impl ActionSpec {
                 undo,
                 limit: Duration::from_secs(timeout.into()),
             }),
+            Self::Part { part } => Box::new(pause::Part(part)),
             Self::Pause {
                 question,
                 skippable,

@@ -1,4 +1,4 @@
-//! Asks a person before the run continues.
+//! What a person does: an answer before the run continues, or a manual step.
 
 use super::prelude::*;
 use crate::event::Confirmation;
@@ -40,5 +40,33 @@ impl Action for Pause {
 
     async fn apply(&self, _: &Context, _: Armed) -> Result<Outcome> {
         Ok(Evidence::new("answered with yes").into())
+    }
+}
+
+/// See [`super::ActionSpec::Part`].
+pub struct Part(pub String);
+
+#[async_trait]
+impl Action for Part {
+    fn applies(&self, _: &Context) -> bool {
+        false
+    }
+
+    fn title(&self, _: &Context) -> String {
+        format!("manual step `{}`", self.0)
+    }
+
+    async fn describe(&self, _: &Context) -> Result<Vec<String>> {
+        Ok(Vec::new())
+    }
+
+    async fn observe(&self, _: &Context) -> Result<Observation> {
+        Ok(Observation::NotApplicable(
+            "baoctl leaves it out".to_owned(),
+        ))
+    }
+
+    async fn apply(&self, _: &Context, _: Armed) -> Result<Outcome> {
+        bail!("a manual step changes nothing")
     }
 }

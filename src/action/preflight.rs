@@ -16,45 +16,8 @@ impl Action for Preflight {
     }
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
-        if let Some(cluster) = &ctx.cluster_address {
-            let at = &cluster.api;
-            return Ok(calls![
-                "this server: inspect its volume and its configuration, preview the switch to Raft",
-                "{at}: GET sys/seal-status, sys/audit, sys/storage/raft/configuration; PUT \
-                 sys/capabilities-self",
-                "each member of the cluster: connect to its port",
-            ]);
-        }
-        let mut calls = if let Some(from) = &ctx.snapshot {
-            let path = from.path.display();
-            calls![
-                "read {path} to its end: checksums, order, entries",
-                "open its sealed checksums, its keyring and its cluster's identity with the unseal \
-                 shares",
-                "each member: GET sys/seal-status",
-            ]
-        } else if ctx.adds_members {
-            calls![
-                "leader: GET sys/seal-status, sys/audit, sys/storage/raft/configuration, \
-                 autopilot/state and snapshot, auth/token/lookup-self; PUT sys/capabilities-self"
-            ]
-        } else {
-            let first = ctx.of_source().first()?;
-            let mut calls = calls![
-                "{first}: GET sys/seal-status, sys/mounts, sys/auth, sys/audit, \
-                 auth/token/lookup-self; LIST sys/policies/acl; PUT sys/capabilities-self",
-                "{first}: hash every file of the data directory",
-            ];
-            if ctx.source.is_some() {
-                calls.extend(calls!["or, on Raft: GET sys/storage/raft/snapshot"]);
-            }
-            calls
-        };
-        calls.extend(calls![
-            "each member: inspect its volume and its process",
-            "preview the switch to Raft",
-        ]);
-        Ok(calls)
+        let calls = ctx.checks.iter().map(|group| describe_group(ctx, *group));
+        Ok(calls.collect::<Result<Vec<_>>>()?.concat())
     }
 
     /// The checks change nothing, so a dry run makes them too.
@@ -85,4 +48,51 @@ impl Action for Preflight {
     async fn apply(&self, _: &Context, _: Armed) -> Result<Outcome> {
         bail!("the preflight checks change nothing")
     }
+}
+
+/// Lists the calls of a group of checks.
+fn describe_group(ctx: &Context, group: CheckGroup) -> Result<Vec<String>> {
+    let first = ctx.of_source().first()?;
+    let of_server = calls![
+        "{first}: GET sys/seal-status, sys/mounts, sys/auth, sys/audit, auth/token/lookup-self; \
+         LIST sys/policies/acl; PUT sys/capabilities-self",
+        "{first}: hash every file of the data directory",
+    ];
+    let on_raft = calls!["or, on Raft: GET sys/storage/raft/snapshot"];
+    let of_members = calls![
+        "each member: inspect its volume and its process",
+        "preview the switch to Raft",
+    ];
+    Ok(match group {
+        CheckGroup::Platform | CheckGroup::PlatformWithKey | CheckGroup::Repository => Vec::new(),
+        CheckGroup::Server => [of_server, on_raft].concat(),
+        CheckGroup::Source => [of_server, of_members].concat(),
+        CheckGroup::OtherRelease => [of_server, on_raft, of_members].concat(),
+        CheckGroup::Snapshot => {
+            let path = ctx.given_snapshot()?.path.display();
+            let calls = calls![
+                "read {path} to its end: checksums, order, entries",
+                "open its sealed checksums, its keyring and its cluster's identity with the unseal \
+                 shares",
+                "each member: GET sys/seal-status",
+            ];
+            [calls, of_members].concat()
+        }
+        CheckGroup::NewMembers => {
+            let calls = calls![
+                "leader: GET sys/seal-status, sys/audit, sys/storage/raft/configuration, \
+                 autopilot/state and snapshot, auth/token/lookup-self; PUT sys/capabilities-self"
+            ];
+            [calls, of_members].concat()
+        }
+        CheckGroup::JoiningServer => {
+            let at = &ctx.cluster()?.api;
+            calls![
+                "this server: inspect its volume and its configuration, preview the switch to Raft",
+                "{at}: GET sys/seal-status, sys/audit, sys/storage/raft/configuration; PUT \
+                 sys/capabilities-self",
+                "each member of the cluster: connect to its port",
+            ]
+        }
+    })
 }

@@ -61,7 +61,7 @@ impl Action for PrepareFollowers {
         // The least has the least of an image's pull. Beside another release, followers start
         // before the outage.
         let least = attach.into_iter().reduce(f64::min);
-        if let Some(seconds) = least.filter(|it| *it > 0.0 && ctx.source.is_none()) {
+        if let Some(seconds) = least.filter(|it| *it > 0.0 && !ctx.origin().is_other_release()) {
             let message = format!(
                 "a follower's volumes take about {seconds:.0}s to attach: each follower that starts during the \
                  outage adds that. With --runbook migrate-raft-fast, none does"

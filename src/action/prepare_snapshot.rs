@@ -19,8 +19,7 @@ impl Action for PrepareSnapshot {
     }
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
-        let from = ctx.snapshot.as_ref().map(|from| from.path.clone());
-        let (from, to) = (from.unwrap_or_default(), ctx.file("final.snap"));
+        let (from, to) = (&ctx.given_snapshot()?.path, ctx.file("final.snap"));
         let (from, to) = (from.display(), to.display());
         Ok(calls![
             "read {from}, and check that it is unchanged",

@@ -18,7 +18,7 @@ impl Action for ReadKeys {
         } else {
             calls!["read the unseal Secret of the release"]
         };
-        if ctx.snapshot.is_none() && !ctx.was_source_down() {
+        if ctx.origin().is_served() {
             let first = ctx.of_source().first()?;
             calls.push(format!("{first}: GET auth/token/lookup-self"));
         }
@@ -51,7 +51,7 @@ impl Action for ReadKeys {
             bail!("{}", Keys::MISMATCH.join(". "));
         }
         // Without a server, the preflight checks opened the data with these keys.
-        if ctx.find::<Snapshot>().is_none() && !source.was_down {
+        if ctx.origin().is_served() {
             let ctx = &ctx.of_source();
             let member = if source.storage == StorageKind::Raft {
                 await_active_member(ctx).await?

@@ -2,7 +2,6 @@
 
 use super::prelude::*;
 use super::support::release::join_names;
-use super::support::source_cluster::is_source_on_raft;
 use crate::check::{compare_unseal_key, split_source_reconcilers};
 use crate::platform::SuspendedBy;
 
@@ -47,7 +46,7 @@ impl Action for ReturnToSource {
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
-        if is_source_on_raft(ctx)
+        if ctx.origin() == DataOrigin::RaftRelease
             && let Some(found) = split_source_reconcilers(ctx).await?.0.first()
         {
             bail!(

@@ -170,6 +170,13 @@ pub enum ActionSpec {
         #[serde(default)]
         skippable: bool,
     },
+    /// Stands for a manual step in an earlier runbook.
+    #[doc(hidden)]
+    #[schemars(skip)]
+    Part {
+        /// Its name.
+        part: String,
+    },
 }
 
 /// The impact of a program, as its runbook declares it.
@@ -305,6 +312,7 @@ impl ActionSpec {
                 DeclaredImpact::Outage => ("command", Outage),
             },
             Self::Pause { .. } => ("pause", Read),
+            Self::Part { .. } => (crate::earlier::PART, Read),
         }
     }
 }

@@ -50,9 +50,8 @@ impl Action for StashUnsealKey {
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
         // A snapshot may be restored where a cluster on Raft was lost, or the release may have been
         // switched without its data.
-        let has_live_source =
-            !ctx.is_source_apart() && ctx.other_cluster().is_none() && !ctx.state.is_in_outage();
-        if has_live_source {
+        let is_own_source = !ctx.origin().is_apart() && ctx.other_cluster().is_none();
+        if is_own_source && !ctx.state.is_in_outage() {
             ensure!(
                 ctx.platform.release().await?.storage != StorageKind::Raft,
                 "another run has switched the release to Raft, and the unseal Secret has that \

@@ -5,7 +5,6 @@
 
 use super::prelude::*;
 use super::support::source::{check_source_is_sealed, check_source_is_unchanged};
-use super::support::source_cluster::source_members;
 
 /// See [`super::ActionSpec::StopSource`].
 pub struct StopSource;
@@ -32,7 +31,7 @@ impl Action for StopSource {
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
-        let (ctx, members) = (&ctx.of_source(), source_members(ctx)?);
+        let (ctx, members) = (&ctx.of_source(), ctx.of_source().platform.members());
         for member in &members {
             if ctx.platform.instance(member).await?.is_some() {
                 return Ok(Observation::Pending);

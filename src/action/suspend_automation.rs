@@ -169,7 +169,7 @@ fn evidence(ctx: &Context, all: &[Automation]) -> Evidence {
     let summary = if suspended.is_empty() {
         "the Jobs of the release run again".to_owned()
     } else {
-        let done = if ctx.adds_members {
+        let done = if ctx.origin() == DataOrigin::Cluster {
             "members added"
         } else {
             "migrated"

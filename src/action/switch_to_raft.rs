@@ -32,7 +32,7 @@ pub struct SwitchToRaft {
 ///
 /// Otherwise that is the source, and the undo of `replace-source` clears it.
 fn clears_first_member(ctx: &Context) -> bool {
-    !ctx.is_temporary_cluster() || ctx.is_source_apart()
+    !ctx.is_temporary_cluster() || ctx.origin().is_apart()
 }
 
 /// Refuses Raft files that no server has opened. The preflight checks may be long ago.
@@ -158,7 +158,7 @@ impl Action for SwitchToRaft {
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
-        let is_restore = ctx.is_source_apart();
+        let is_restore = ctx.origin().is_apart();
         let has_tried = ctx.earlier_intents() > 0;
         // An earlier attempt may have started members that were down.
         if is_restore && !has_tried {
@@ -191,7 +191,7 @@ impl Action for SwitchToRaft {
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
-        if ctx.source.is_none() {
+        if !ctx.origin().is_other_release() {
             ctx.fact::<SealedCopy>()?;
         }
         let is_on_raft = ctx.platform.release().await?.storage == StorageKind::Raft;
@@ -209,7 +209,7 @@ impl Action for SwitchToRaft {
         let switch = raft_switch(ctx, self.replicas);
         let before: PreviousRelease = ctx.fact()?;
         note_manual_steps(ctx, ReleaseChange::SwitchToRaft(&switch), &before).await?;
-        if ctx.was_source_down() && !is_on_raft {
+        if ctx.origin() == DataOrigin::StoppedServer && !is_on_raft {
             // A pod that crashes again and again would start on Raft by itself, as soon as it gets
             // the new configuration, but with its old environment.
             ctx.platform.stop_server(&ctx.first()?, &armed).await?;
@@ -246,7 +246,7 @@ impl Action for SwitchToRaft {
         }
         // Members with data of clients may serve: all of them stop before the release changes.
         if clears_first_member(ctx) && ctx.platform.release().await?.storage == StorageKind::Raft {
-            if ctx.is_source_apart() {
+            if ctx.origin().is_apart() {
                 check_members_are_empty(ctx).await?;
             }
             clear_raft_files(ctx, &armed).await?;

@@ -1,7 +1,6 @@
 //! Restores a copy on a scratch node, and decrypts every entry with the old keys.
 
 use super::prelude::*;
-use super::support::source_cluster::is_source_on_raft;
 use super::support::target_trial::{TRIAL_CALLS, try_target, waits_for_open_ports};
 use super::support::trial::{TrialData, run_trial_restore};
 use crate::storage::{ReadOptions, SourceState};
@@ -41,35 +40,32 @@ impl Action for TrialRestore {
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
-        let on_raft = is_source_on_raft(ctx);
-        let (data, timings) = if let Some(snapshot) = ctx.find::<Snapshot>() {
-            let snapshot = snapshot.with_current_path(ctx);
-            let data = TrialData::Snapshot {
-                snapshot,
-                raft_tls: None,
-            };
-            (data, Timings::default())
-        } else {
-            let backup: Backup = ctx.fact()?;
-            let data = if on_raft {
-                TrialData::Snapshot {
-                    snapshot: Snapshot {
-                        path: backup.archive,
-                        sha256: backup.sha256,
-                    },
-                    raft_tls: None,
-                }
-            } else {
-                TrialData::Archive {
+        let raft_tls = None;
+        let (data, timings, has_stores) = match ctx.origin() {
+            DataOrigin::Snapshot => {
+                let snapshot = ctx.fact::<Snapshot>()?.with_current_path(ctx);
+                let data = TrialData::Snapshot { snapshot, raft_tls };
+                (data, Timings::default(), false)
+            }
+            DataOrigin::RaftRelease | DataOrigin::Cluster => {
+                let backup: Backup = ctx.fact()?;
+                let (path, sha256) = (backup.archive, backup.sha256);
+                let snapshot = Snapshot { path, sha256 };
+                let data = TrialData::Snapshot { snapshot, raft_tls };
+                (data, backup.timings, true)
+            }
+            DataOrigin::Server | DataOrigin::StoppedServer | DataOrigin::OtherRelease => {
+                let backup: Backup = ctx.fact()?;
+                let data = TrialData::Archive {
                     tar: backup.archive,
                     options: ReadOptions::new(SourceState::Live),
-                    raft_tls: None,
-                }
-            };
-            (data, backup.timings)
+                    raft_tls,
+                };
+                (data, backup.timings, false)
+            }
         };
         let (trial, mut timings) = run_trial_restore(ctx, data, timings, &armed).await?;
-        if on_raft {
+        if has_stores {
             // The stores of stopped members are read in helper pods.
             timings.copy += timings.end;
         }

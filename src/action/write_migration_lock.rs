@@ -5,7 +5,6 @@
 
 use super::prelude::*;
 use super::support::source::check_source_is_sealed;
-use super::support::source_cluster::is_source_on_raft;
 use crate::context::migration_lock::{KEY, encode_lock, find_own_lock, remove_own_lock};
 
 /// See [`super::ActionSpec::WriteMigrationLock`].
@@ -29,7 +28,7 @@ impl Action for WriteMigrationLock {
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
-        if is_source_on_raft(ctx) {
+        if ctx.origin().is_on_raft() {
             let why = "a store on Raft has no such lock: all members of the source stay stopped";
             return Ok(Observation::NotApplicable(why.to_owned()));
         }

@@ -1,4 +1,6 @@
-//! Checks of a cluster that gets more members: it serves, is healthy, and its new members are empty.
+//! Checks of a release that keeps its data: it serves, is healthy, and its new members are empty.
+
+use std::sync::Arc;
 
 use secrecy::SecretString;
 
@@ -6,9 +8,10 @@ use super::Findings;
 use super::server::audit::check_audit;
 use super::server::{check_keys, check_seal_kind, check_version};
 use super::snapshot_file::SnapshotFile;
-use crate::bao::{Health, Node};
+use crate::bao::{Health, Node, SealStatus};
 use crate::context::{
-    CLUSTER_SNAPSHOT, Context, Keys, Result, Source, blocking, observe_member_health,
+    CLUSTER_SNAPSHOT, Configuration, Context, Keys, Result, Source, blocking,
+    observe_member_health, token,
 };
 use crate::files::remove_file;
 use crate::model::StorageKind;
@@ -43,6 +46,56 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Opti
     }
     findings.pass("release-members", found);
 
+    let checked = check_leader(ctx, findings, &token::TO_REMOVE_MEMBERS).await?;
+    let Some((node, status, configuration)) = checked else {
+        return Ok(None);
+    };
+    check_audit(ctx, &status, &configuration.audit, findings).await?;
+    let token = Keys::find_old(ctx).await?.token;
+    let members = ctx.platform.members();
+    let (existing, new) = members.split_at(members.len().min(now as usize));
+    check_voters(ctx, findings, node.as_ref(), &token, existing).await?;
+    check_new_members(ctx, findings, new).await?;
+
+    let data = read_data(ctx, node.as_ref(), &token).await?;
+    super::space::check(ctx, new, data.bytes, findings).await?;
+    // The cluster has its limit of entries already.
+    let switch = RaftSwitch::new(wanted, None);
+    super::release::check_switch(ctx, &switch, findings).await?;
+    Ok(Some(describe_source(status, StorageKind::Raft, data)))
+}
+
+/// Runs the checks of a run that leaves the server on its storage.
+pub(super) async fn check_server(ctx: &Context, findings: &mut Findings) -> Result<Option<Source>> {
+    let Some((node, status, _)) = check_leader(ctx, findings, &[]).await? else {
+        return Ok(None);
+    };
+    let storage = ctx.platform.release().await?.storage;
+    let data = if storage == StorageKind::Raft {
+        read_data(ctx, node.as_ref(), &Keys::find_old(ctx).await?.token).await?
+    } else {
+        super::data::check(ctx, None, findings).await?
+    };
+    Ok(Some(describe_source(status, storage, data)))
+}
+
+fn describe_source(status: SealStatus, storage: StorageKind, data: Source) -> Source {
+    Source {
+        version: status.version,
+        storage,
+        shares: status.n,
+        threshold: status.t,
+        cluster_id: status.cluster_id.unwrap_or_default(),
+        ..data
+    }
+}
+
+/// Returns the member that serves clients, if the keys are good for it and for `more` calls.
+async fn check_leader(
+    ctx: &Context,
+    findings: &mut Findings,
+    more: &[token::Needed],
+) -> Result<Option<(Arc<dyn Node>, SealStatus, Configuration)>> {
     let Some(leader) = find_leader(ctx).await? else {
         findings.fail(
             "server-reachable",
@@ -59,29 +112,8 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Opti
     );
     check_seal_kind(findings, &status);
     check_version(ctx, findings, &status).await?;
-    let Some(configuration) = check_keys(ctx, findings, &leader, status.t).await? else {
-        return Ok(None);
-    };
-    check_audit(ctx, &status, &configuration.audit, findings).await?;
-    let token = Keys::find_old(ctx).await?.token;
-    let members = ctx.platform.members();
-    let (existing, new) = members.split_at(members.len().min(now as usize));
-    check_voters(ctx, findings, node.as_ref(), &token, existing).await?;
-    check_new_members(ctx, findings, new).await?;
-
-    let data = read_data(ctx, node.as_ref(), &token).await?;
-    super::space::check(ctx, new, data.bytes, findings).await?;
-    // The cluster has its limit of entries already.
-    let switch = RaftSwitch::new(wanted, None);
-    super::release::check_switch(ctx, &switch, findings).await?;
-    Ok(Some(Source {
-        version: status.version,
-        storage: StorageKind::Raft,
-        shares: status.n,
-        threshold: status.t,
-        cluster_id: status.cluster_id.unwrap_or_default(),
-        ..data
-    }))
+    let configuration = check_keys(ctx, findings, &leader, status.t, more).await?;
+    Ok(configuration.map(|it| (node, status, it)))
 }
 
 /// Describes the data of a cluster, from a snapshot that it removes again.

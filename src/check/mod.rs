@@ -25,7 +25,7 @@ pub use other_release::{find_source_reconcilers, split_source_reconcilers};
 pub use repository::{compare_unseal_key, wanted_release};
 pub use snapshot::find_existing_data;
 
-use crate::context::{Context, Error, JoiningServer, Result, Snapshot, Source};
+use crate::context::{CheckGroup, Context, Error, JoiningServer, Result, Snapshot, Source};
 use crate::event::{Event, Observer};
 use crate::model::{CheckStatus, Finding, StorageKind};
 use crate::platform::{self, RaftSwitch, Volume};
@@ -92,38 +92,38 @@ pub async fn run_checks(ctx: &Context) -> Result<Checked> {
         observer: ctx.observer.clone(),
         list: Vec::new(),
     };
-    let mut inspected = ctx.platform.inspect().await?;
-    // Its key stays where it is.
-    let of_key = [
-        "cluster-unseal-secret",
-        "cluster-unseal-hook",
-        "cluster-unsealer",
-    ];
-    inspected.retain(|it| !(ctx.adds_members && of_key.contains(&it.id.as_str())));
-    for finding in inspected {
-        findings.add(finding);
+    let (mut source, mut snapshot, mut joining) = (None, None, None);
+    for group in ctx.checks {
+        let findings = &mut findings;
+        match group {
+            CheckGroup::Platform | CheckGroup::PlatformWithKey => {
+                let inspected = match (ctx.platform.in_cluster(), group) {
+                    (Some(release), CheckGroup::PlatformWithKey) => release.inspect_with_key(),
+                    _ => ctx.platform.inspect(),
+                };
+                for finding in inspected.await? {
+                    findings.add(finding);
+                }
+            }
+            CheckGroup::Repository => repository::check(ctx, findings).await?,
+            CheckGroup::Source => source = check_source(ctx, findings).await?,
+            CheckGroup::OtherRelease => source = other_release::check(ctx, findings).await?,
+            CheckGroup::NewMembers => source = cluster::check(ctx, findings).await?,
+            CheckGroup::Server => source = cluster::check_server(ctx, findings).await?,
+            CheckGroup::Snapshot => {
+                let checked = snapshot::check(ctx, ctx.given_snapshot()?, findings).await?;
+                (source, snapshot) = checked.unzip();
+            }
+            CheckGroup::JoiningServer => {
+                joining = joining_server::check(ctx, ctx.cluster()?, findings).await?;
+            }
+        }
     }
-    if let Some(address) = &ctx.cluster_address {
-        let joining = joining_server::check(ctx, address, &mut findings).await?;
-        return Ok(Checked {
-            findings: findings.list,
-            source: None,
-            snapshot: None,
-            joining,
-        });
-    }
-    repository::check(ctx, &mut findings).await?;
-    let (source, snapshot) = match &ctx.snapshot {
-        Some(from) => snapshot::check(ctx, from, &mut findings).await?.unzip(),
-        None if ctx.adds_members => (cluster::check(ctx, &mut findings).await?, None),
-        None if ctx.source.is_some() => (other_release::check(ctx, &mut findings).await?, None),
-        None => (check_source(ctx, &mut findings).await?, None),
-    };
     Ok(Checked {
         findings: findings.list,
         source,
         snapshot,
-        joining: None,
+        joining,
     })
 }
 

@@ -45,7 +45,7 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Opti
     let Some(member) = serving else {
         return Ok(None);
     };
-    let Some(configuration) = check_keys(source, findings, &member, status.t).await? else {
+    let Some(configuration) = check_keys(source, findings, &member, status.t, &[]).await? else {
         return Ok(None);
     };
     check_target_engines(findings, &release.version, &configuration);

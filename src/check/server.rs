@@ -52,7 +52,7 @@ pub(super) async fn check(
     check_seal(findings, &status);
     findings.pass("server-unsealed", format!("{first} is unsealed"));
     check_version(ctx, findings, &status).await?;
-    let Some(configuration) = check_keys(ctx, findings, &first, status.t).await? else {
+    let Some(configuration) = check_keys(ctx, findings, &first, status.t, &[]).await? else {
         return Ok(None);
     };
     check_audit(ctx, &status, &configuration.audit, findings).await?;
@@ -134,6 +134,7 @@ pub(super) async fn check_keys(
     findings: &mut Findings,
     member: &str,
     threshold: u32,
+    more: &[token::Needed],
 ) -> Result<Option<Configuration>> {
     let node = ctx.node(member)?;
     let Some(keys) = check_shares(ctx, findings, threshold).await? else {
@@ -145,7 +146,7 @@ pub(super) async fn check_keys(
         findings.fail("keys-token", why, next);
         return Ok(None);
     }
-    if !check_token(ctx, findings, node.as_ref(), &keys.token).await? {
+    if !check_token(findings, node.as_ref(), &keys.token, more).await? {
         return Ok(None);
     }
     Ok(Some(read_tables(node.as_ref(), &keys.token).await?))
@@ -208,10 +209,10 @@ pub(super) async fn check_unseal_secret(
 
 /// Returns true if the token is valid long enough and may make each call.
 async fn check_token(
-    ctx: &Context,
     findings: &mut Findings,
     node: &dyn Node,
     token: &SecretString,
+    more: &[token::Needed],
 ) -> Result<bool> {
     let is_refusal = |error: &bao::Error| matches!(error.status(), Some(400..500));
     let details = match node.lookup_self(token).await {
@@ -242,11 +243,6 @@ async fn check_token(
             "make it with `bao token create -orphan`, unless you know that the parent lives long enough",
         );
     }
-    let more: &[token::Needed] = if ctx.adds_members {
-        &token::TO_REMOVE_MEMBERS
-    } else {
-        &[]
-    };
     let denied = match token::find_denied_calls(node, token, more).await {
         Ok(denied) => denied,
         Err(Error::Node(error)) if is_refusal(&error) => {

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use anyhow::Context as _;
 use clap::Args;
 
 use super::keys::KeysArgs;
@@ -18,7 +19,7 @@ use crate::ui::{self, Clock, Output};
 
 /// Prints a document that may be saved in a file: a cut-off one is an error.
 pub(super) fn print_document(text: &str) -> Result<Exit> {
-    let printed = ui::print_text(text).map_err(|error| format!("cannot write the output: {error}"));
+    let printed = ui::print_text(text).context("cannot write the output");
     printed.or_exit(Exit::Failed, &["the same command with another output file"])?;
     Ok(Exit::Done)
 }
@@ -222,16 +223,22 @@ impl SnapshotArgs {
         let default = snapshot.map_or(RunKind::Migrate, |_| RunKind::Restore);
         let loaded = load_runbook(name_or_file.unwrap_or(default.default_runbook()))?;
         let name = &loaded.runbook.name;
-        let kind = RunKind::of(&loaded.runbook);
-        if kind == RunKind::Vault {
-            let why = format!("the runbook `{name}` moves the data of a HashiCorp Vault");
-            return Err(CommandError::new(Exit::Usage, why).hint("baoctl check --vault RELEASE"));
-        }
-        if kind == RunKind::Join {
-            let why = format!("the runbook `{name}` needs a cluster on another machine");
-            return Err(CommandError::new(Exit::Usage, why).hint("baoctl join ADDRESS --dry-run"));
-        }
-        let restores = kind == RunKind::Restore;
+        let restores = match RunKind::of(&loaded.runbook) {
+            RunKind::Vault => {
+                let why = format!("the runbook `{name}` moves the data of a HashiCorp Vault");
+                return Err(
+                    CommandError::new(Exit::Usage, why).hint("baoctl check --vault RELEASE")
+                );
+            }
+            RunKind::Join => {
+                let why = format!("the runbook `{name}` needs a cluster on another machine");
+                return Err(
+                    CommandError::new(Exit::Usage, why).hint("baoctl join ADDRESS --dry-run")
+                );
+            }
+            RunKind::Restore => true,
+            RunKind::Migrate | RunKind::Reseed | RunKind::Scale => false,
+        };
         if restores == snapshot.is_some() {
             return Ok(loaded);
         }
@@ -286,14 +293,15 @@ pub(super) fn check_readable(option: &str, path: &Path) -> Result<PathBuf> {
         }
         std::path::absolute(path)
     });
-    opened.map_err(|error| {
-        let why = format!("{option} {}: {error}", path.display());
-        CommandError::new(Exit::Usage, why).hint(format!("the same command with {option} PATH"))
-    })
+    let opened = opened.with_context(|| format!("{option} {}", path.display()));
+    opened.or_exit(
+        Exit::Usage,
+        &[&format!("the same command with {option} PATH")],
+    )
 }
 
 /// Returns the absolute path of a file: a later command may run in another directory.
 pub(super) fn absolute(option: &str, path: Option<&Path>) -> Result<Option<PathBuf>> {
     let path = path.map(std::path::absolute).transpose();
-    path.map_err(|error| CommandError::new(Exit::Usage, format!("{option}: {error}")))
+    path.context(option.to_owned()).or_exit(Exit::Usage, &[])
 }

@@ -8,8 +8,9 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use super::args::OutputArgs;
 use super::target::RELEASE;
 use super::{
-    attach, check, cleanup, completions, hosts, join, land, man, migrate_raft, migrate_vault,
-    rehearse, report, reseed, restore, resume, rollback, runbook, scale, snapshot, status, watch,
+    attach, check, cleanup, completions, earlier, hosts, join, land, man, migrate_raft,
+    migrate_vault, rehearse, report, reseed, restore, resume, rollback, runbook, scale, snapshot,
+    status, watch,
 };
 use crate::attach::{can_ask, is_run_process};
 use crate::session::{Exit, OrExit, Result, stop_on_signal};
@@ -118,20 +119,23 @@ enum Command {
 
 /// Parses the command line, runs the command and prints its error.
 pub fn main() -> ExitCode {
-    let matches = command_line().try_get_matches();
-    let parsed = matches.and_then(|matches| Ok((Cli::from_arg_matches(&matches)?, matches)));
-    let (cli, matches) = match parsed {
-        Ok(parsed) => parsed,
+    // Neither the help nor the completions have this command.
+    let lock = earlier::Lock::command().name("lock").hide(true);
+    let matches = command_line().subcommand(lock).try_get_matches();
+    let exit = matches.and_then(|matches| {
+        Ok(match matches.subcommand_matches("lock") {
+            Some(lock) => wait_for(earlier::run(earlier::Lock::from_arg_matches(lock)?)),
+            None if hosts::are_named(&matches) => block_on(hosts::run(matches, command_line())),
+            None => run(Cli::from_arg_matches(&matches)?.command),
+        })
+    });
+    let exit = match exit {
+        Ok(exit) => exit,
         Err(error) => {
             // Help and version come this way too; a closed pipe is no reason to panic.
             let _ = error.print();
             return u8::try_from(error.exit_code()).unwrap_or(2).into();
         }
-    };
-    let exit = if hosts::are_named(&matches) {
-        block_on(hosts::run(matches, command_line()))
-    } else {
-        run(cli.command)
     };
     let exit = exit.unwrap_or_else(|error| {
         let next: Vec<&str> = error.next.iter().map(String::as_str).collect();

@@ -6,6 +6,7 @@
 mod ssh;
 mod status;
 
+use anyhow::Context as _;
 use clap::parser::ValueSource;
 use clap::{ArgAction, ArgMatches, FromArgMatches};
 
@@ -326,8 +327,8 @@ impl Hosts<'_> {
         let words = ["status", "--json", "--platform=host"].map(str::to_owned);
         let text = machine.read(&[&words[..], &self.server].concat(), None)?;
         let status = serde_json::from_str(&text);
-        let why = |error| format!("{}: cannot read its status: {error}", machine.0);
-        status.map_err(why).or_exit(Exit::Failed, &[])
+        let what = || format!("{}: cannot read its status", machine.0);
+        status.with_context(what).or_exit(Exit::Failed, &[])
     }
 }
 

@@ -3,6 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use anyhow::Context as _;
 use clap::Command;
 use clap_mangen::Man;
 
@@ -26,7 +27,7 @@ pub(super) fn run(args: &Args, command: Command) -> Result<Exit> {
         }
         None => render(Man::new(command)).and_then(|page| ui::print_text(&page)),
     };
-    let written = written.map_err(|error| format!("write the manual: {error}"));
+    let written = written.context("write the manual");
     written.or_exit(Exit::Failed, &["baoctl man --out DIR"])?;
     Ok(Exit::Done)
 }

@@ -1,8 +1,9 @@
 //! `baoctl migrate-raft`.
 
 use super::args::RepositoryArgs;
+use super::earlier::MigrateArgs;
 use super::run::StartArgs;
-use crate::session::{Exit, Result, RunKind, RunOptions};
+use crate::session::{Exit, Result, RunOptions};
 
 /// Move a server from file storage to a Raft cluster
 ///
@@ -40,13 +41,18 @@ pub struct Args {
     accept_single_backup: bool,
     #[command(flatten)]
     repository: RepositoryArgs,
+    #[command(flatten)]
+    earlier: MigrateArgs,
 }
 
 pub(super) async fn run(args: Args) -> Result<Exit> {
+    let (kind, earlier) = args
+        .earlier
+        .translate(args.start.runbook.runbook.as_deref())?;
     let options = RunOptions {
         repository: args.repository.source()?,
         single_backup: args.accept_single_backup,
-        ..RunOptions::default()
+        ..earlier
     };
-    args.start.start(RunKind::Migrate, options).await
+    args.start.start(kind, options).await
 }

@@ -6,6 +6,7 @@ mod check;
 mod cleanup;
 mod command;
 mod completions;
+mod earlier;
 mod hosts;
 mod join;
 mod keys;

@@ -1,15 +1,16 @@
 //! `baoctl rehearse`.
 
-use std::fmt::Display;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use anyhow::Context as _;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 
 use super::args::{OutputArgs, RunbookArgs, SnapshotArgs, StepArgs, check_readable};
 use crate::attach::Host;
 use crate::event::{Event, Level, Observer};
 use crate::model::{Mode, StorageKind, quote};
+use crate::operation::{self, OldData};
 use crate::platform::Error;
 use crate::platform::local::{
     CreateOptions, LocalPlatform, Protection, SampleOptions, copy_source, find_bao, keep_keys_of,
@@ -18,8 +19,8 @@ use crate::platform::local::{
 use crate::platform::prelude::*;
 use crate::runbook::Loaded;
 use crate::session::{
-    CommandError, Exit, KEEP, OpenTarget, OrExit, Result, RunKind, RunOptions, RunSession,
-    check_range, check_unlocked, show_action,
+    CommandError, Exit, KEEP, OpenTarget, OrExit, Result, RunOptions, RunSession, check_range,
+    check_unlocked, show_action,
 };
 
 /// Carry out a whole migration on local servers
@@ -55,7 +56,12 @@ pub struct Args {
     source: StorageKind,
     /// Use a copy of this data directory instead of sample data: a directory or a tar of it. With --source pebbledb: the
     /// directory of the store
-    #[arg(long, value_name = "DIR", conflicts_with = "from_snapshot")]
+    #[arg(
+        long,
+        alias = "from-tree",
+        value_name = "DIR",
+        conflicts_with = "from_snapshot"
+    )]
     data_dir: Option<PathBuf>,
     #[command(flatten)]
     snapshot: SnapshotArgs,
@@ -170,7 +176,7 @@ async fn rehearse(args: Args, runbook: Loaded, bao: &Path, host: &Host) -> Resul
         max_outage: args.steps.max_outage,
         snapshot: args.snapshot.source()?,
         // The servers are the rehearsal's own.
-        lose_data: RunKind::of(&runbook.runbook) == RunKind::Reseed,
+        lose_data: operation::of(&runbook.runbook).profile().old_data == OldData::Abandoned,
         ..RunOptions::default()
     };
     let session = RunSession::start(target, runbook, Mode::Rehearsal, options).await?;
@@ -272,12 +278,10 @@ async fn remove_earlier(work_dir: &Path, discard: bool) -> Result<()> {
         };
         return refuse(why, &["status", "rehearse --discard"]);
     }
-    let failed = |error: &dyn Display| {
-        let why = format!("remove the earlier rehearsal in {dir}: {error}");
-        CommandError::new(Exit::Failed, why)
-    };
-    earlier.kill_all().await.map_err(|error| failed(&error))?;
-    std::fs::remove_dir_all(work_dir).map_err(|error| failed(&error))
+    let what = || format!("remove the earlier rehearsal in {dir}");
+    earlier.kill_all().await.or_exit(Exit::Failed, &[])?;
+    let removed = std::fs::remove_dir_all(work_dir).with_context(what);
+    removed.or_exit(Exit::Failed, &[])
 }
 
 /// Creates the source with its data, or empty members for a snapshot.

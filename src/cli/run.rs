@@ -15,7 +15,7 @@ pub struct StartArgs {
     #[command(flatten)]
     pub(super) target: TargetArgs,
     #[command(flatten)]
-    runbook: RunbookArgs,
+    pub(super) runbook: RunbookArgs,
     /// Print each call and change nothing
     #[arg(long)]
     dry_run: bool,
@@ -57,15 +57,7 @@ impl StartArgs {
         kind: RunKind,
         own: impl FnOnce(&OpenTarget) -> Result<RunOptions>,
     ) -> Result<Exit> {
-        let other_command = match kind {
-            RunKind::Restore | RunKind::Reseed => {
-                Some("the same command with --context NAME --namespace NAME")
-            }
-            RunKind::Scale => Some(
-                "baoctl migrate-raft --host MACHINE,MACHINE,MACHINE --keys-file FILE    # a voter on each",
-            ),
-            _ => None,
-        };
+        let other_command = kind.details().on_host;
         if let Some(next) = other_command.filter(|_| self.target.kind() == PlatformKind::Host) {
             let why = format!("`baoctl {}` works on Kubernetes only", kind.command());
             return Err(CommandError::new(Exit::Usage, why).hint(next));

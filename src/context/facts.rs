@@ -31,6 +31,11 @@ pub(super) fn decode_fact<F: Fact>(value: &Value) -> Result<F> {
     })
 }
 
+/// Reads a fact from the state of a run.
+pub fn fact<F: Fact>(state: &State) -> Option<F> {
+    decode_fact(state.fact(F::NAME)?).ok()
+}
+
 /// Refuses a journal with a fact that cannot be decoded: it would count as absent.
 pub(crate) fn check_facts(state: &State) -> Result<()> {
     state

@@ -8,6 +8,7 @@ mod facts;
 mod keys;
 mod member_health;
 pub mod migration_lock;
+mod origin;
 mod run_context;
 pub mod sealed_data;
 mod source_server;
@@ -21,6 +22,7 @@ pub use estimate::{EstimateBuilder, SLEEP, Timings};
 pub use facts::*;
 pub use keys::{Keys, ROOT_TOKEN, UNSEAL_KEY, decode_share, read_shares};
 pub use member_health::{MemberHealth, observe_member_health};
+pub use origin::{CheckGroup, DataOrigin};
 pub use run_context::{
     ADD_MEMBERS, API_LIMIT, CLUSTER_SNAPSHOT, CONVERTED_DIRECTORY, ChildNamespaces, Context,
     CopyWaiter, DATA_ACTIONS, JOIN_CLUSTER, Marker, Readiness, RepositorySource, STORE_KEYS,

@@ -14,7 +14,7 @@ use uuid::Uuid;
 
 use super::facts::decode_fact;
 use super::keys::Keys;
-use super::{ClusterAddress, Error, Fact, OtherCluster, Result, Snapshot, Source};
+use super::{CheckGroup, ClusterAddress, DataOrigin, Error, Fact, OtherCluster, Result, Source};
 use crate::bao::Node;
 use crate::event::{Event, Level, Observer};
 use crate::journal::{Mark, State};
@@ -102,6 +102,12 @@ pub struct Context {
     pub stops_other_cluster: bool,
     /// True if the run adds members to a cluster that has its data.
     pub adds_members: bool,
+    /// Where the operation takes the data from, before preflight has observed that.
+    #[doc(hidden)]
+    pub planned_origin: DataOrigin,
+    /// The preflight checks of the operation.
+    #[doc(hidden)]
+    pub checks: &'static [CheckGroup],
     /// The state of the run when the action began; empty without a journal.
     pub state: Arc<State>,
     /// Facts that are not in `state` yet, or never will be in a dry run.
@@ -172,6 +178,12 @@ impl Context {
             children: ChildNamespaces::Broken,
             stops_other_cluster: false,
             adds_members: false,
+            planned_origin: DataOrigin::Server,
+            checks: &[
+                CheckGroup::Platform,
+                CheckGroup::Repository,
+                CheckGroup::Source,
+            ],
             state: Arc::default(),
             facts: Arc::default(),
             meter: Arc::new(SilentMeter),
@@ -195,7 +207,8 @@ impl Context {
     pub fn has_sent_data(&self) -> bool {
         let mut actions = self.state.actions().values();
         let is_sent = |kind: &str| DATA_ACTIONS.contains(&kind);
-        self.adds_members || actions.any(|it| is_sent(&it.kind) && it.has_started())
+        self.origin() == DataOrigin::Cluster
+            || actions.any(|it| is_sent(&it.kind) && it.has_started())
     }
 
     /// True if the new cluster is permanent: its own keys are stored, or may be.
@@ -206,11 +219,6 @@ impl Context {
     /// True if the members on Raft hold no data that must be kept.
     pub fn is_temporary_cluster(&self) -> bool {
         !self.has_sent_data() && !self.has_stored_keys()
-    }
-
-    /// True if no server served the source's data when the run started.
-    pub fn was_source_down(&self) -> bool {
-        self.find::<Source>().is_some_and(|source| source.was_down)
     }
 
     /// Returns the cluster that had taken the place of the source's server, if there was one.
@@ -228,9 +236,10 @@ impl Context {
         }
     }
 
-    /// True if no member of the target is the source: its members hold no data before the run.
-    pub fn is_source_apart(&self) -> bool {
-        self.source.is_some() || self.find::<Snapshot>().is_some()
+    /// Returns the snapshot that the operator named.
+    pub(crate) fn given_snapshot(&self) -> Result<&SnapshotSource> {
+        let named = self.snapshot.as_ref();
+        named.ok_or_else(|| Error::refused("no snapshot is named: use `baoctl restore FILE`"))
     }
 
     /// Returns the first member: the source, later the one that is initialised.

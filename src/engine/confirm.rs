@@ -3,9 +3,7 @@
 use super::error::{ANSWER_LIMIT, HOPELESS_LIMIT};
 use super::execution_plan::{Step, StepAction};
 use super::interrupt::CTRL_C;
-use super::max_outage::{
-    check_estimate, estimate_next_outage, estimate_time_to_serve, had_no_clients,
-};
+use super::max_outage::{check_estimate, estimate_next_outage, estimate_time_to_serve};
 use super::run::Engine;
 use super::{Error, Result, fact};
 use crate::action::credentials::warn_of_outage;
@@ -41,12 +39,15 @@ impl Engine {
         };
         let impact = remaining.map(impact).max().unwrap_or(Impact::Read);
         check_estimate(&self.plan, &state, impact, state.max_outage())?;
-        let is_down = had_no_clients(&state);
+        let is_down = self.plan.starts_without_clients(&state);
+        // Without an outage of the operation itself, only a program of the runbook interrupts clients.
+        let needs_consent = !has_consent && self.plan.operation().profile().consent.is_some();
+        let asks_consent = needs_consent && impact > Impact::Change;
         let confirmation = match impact {
             Impact::Read => return Ok(()),
             Impact::Change => Confirmation::YesNo,
             // There is no outage to agree to.
-            Impact::Outage | Impact::Once if is_down && !has_consent => Confirmation::YesNo,
+            Impact::Outage | Impact::Once if is_down && needs_consent => Confirmation::YesNo,
             Impact::Outage | Impact::Once => Confirmation::TypeName(self.confirmation_name.clone()),
         };
         let steps = &self.plan.steps;
@@ -67,7 +68,7 @@ impl Engine {
                 _ => "the server is down already: clients are not served yet".to_owned(),
             },
             Impact::Read | Impact::Change => "clients are served as before".to_owned(),
-            _ if has_consent => "this program may interrupt clients".to_owned(),
+            _ if !needs_consent => "this program may interrupt clients".to_owned(),
             _ => match estimate_next_outage(&self.plan, &state) {
                 None => "clients are not served until the new cluster is ready".to_owned(),
                 Some(expected) => format!(
@@ -76,19 +77,19 @@ impl Engine {
                 ),
             },
         }];
-        if impact > Impact::Change && !has_consent && !state.is_in_outage() {
+        if asks_consent && !state.is_in_outage() {
             let seconds = time_to_serve.map(|it| it.seconds);
             consequences.extend(warn_of_outage(&self.context(&step.actions[0]), seconds).await);
         }
         let downgrade = fact::<Source>(&state).and_then(|it| it.downgrade);
-        if let Some(version) = downgrade.filter(|_| impact > Impact::Change && !has_consent) {
+        if let Some(version) = downgrade.filter(|_| asks_consent) {
             consequences.push(format!(
                 "the release is downgraded to OpenBao {version}, which this data needs"
             ));
         }
         let until = self.range.until.as_deref();
         let until = until
-            .and_then(|id| self.plan.position(id))
+            .and_then(|id| self.plan.find_step(id).ok())
             .unwrap_or(steps.len() - 1);
         let later = steps[..=until].iter().skip(index + 1);
         let platform = self.ctx.platform.target().platform;
@@ -96,7 +97,7 @@ impl Engine {
         let manual = manual.filter_map(|it| it.instruction(&platform));
         let later: Vec<&str> = later.map(|step| step.id.as_str()).collect();
         let mut rollback = &step.rollback;
-        if impact > Impact::Change && !has_consent && !later.is_empty() {
+        if asks_consent && !later.is_empty() {
             let later = later.join(", ");
             consequences.push(format!("baoctl then continues without questions: {later}"));
             let limit = self.describe_rollback_limit(&state);

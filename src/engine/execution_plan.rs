@@ -4,9 +4,11 @@ use std::ops::RangeInclusive;
 
 use super::{Error, Result};
 use crate::action::Action;
-use crate::context::{self, ChildNamespaces, Context, EstimateBuilder, Timings};
+use crate::context::{self, Context, EstimateBuilder, Timings};
+use crate::earlier;
 use crate::journal::{ActionId, Record, State};
 use crate::model::{Impact, StepStatus};
+use crate::operation::{self, Operation, Progress, Service, Started};
 use crate::runbook::{self, ManualStep, Runbook};
 
 /// Measured cost of each action beside its own work. `PAUSE` is in seconds, `READS` in reads of an
@@ -93,9 +95,14 @@ impl ExecutionPlan {
         self.steps.iter().flat_map(|step| &step.actions)
     }
 
-    /// Returns the index of a step, or an error that names the steps.
+    /// Returns the index of a step by any of its names, or an error that names the steps.
     pub(super) fn find_step(&self, id: &str) -> Result<usize> {
-        self.position(id).ok_or_else(|| Error::NoSuchStep {
+        let others = earlier::STEPS.iter().filter(|it| it.0 == id).map(|it| it.1);
+        let found = [id]
+            .into_iter()
+            .chain(others)
+            .find_map(|it| self.position(it));
+        found.ok_or_else(|| Error::NoSuchStep {
             runbook: self.name.clone(),
             given: id.to_owned(),
             steps: self.steps.iter().map(|step| step.id.clone()).collect(),
@@ -125,29 +132,35 @@ impl ExecutionPlan {
         self.actions().any(|action| action.kind == kind)
     }
 
-    /// Returns how the plan treats child namespaces.
-    pub fn children(&self) -> ChildNamespaces {
-        if self.has("move-namespaces") {
-            ChildNamespaces::Moved
-        } else if self.has("abandon-data") {
-            ChildNamespaces::LeftBehind
-        } else {
-            ChildNamespaces::Broken
-        }
+    /// Returns what a run of the plan means.
+    pub(crate) fn operation(&self) -> &'static dyn Operation {
+        operation::find(|kind| self.has(kind))
     }
 
-    /// True when the plan restores a snapshot in place of a source.
-    ///
-    /// Clients are not served before its end, and there is no old data to roll back to.
-    pub fn restores_snapshot(&self) -> bool {
-        self.has("prepare-snapshot")
+    /// Returns how far a run of the plan has come.
+    pub(crate) fn progress<'a>(&self, state: &'a State) -> Progress<'a> {
+        let started = self.actions().filter_map(|action| {
+            let known = state.action(&action.step, action.index)?;
+            (known.intents > 0).then_some(Started {
+                kind: action.kind,
+                impact: action.impact,
+                is_undone: known.undone,
+            })
+        });
+        let started = started.collect();
+        Progress { state, started }
+    }
+
+    /// True if the source was down before the run, which so begins no outage.
+    pub(crate) fn starts_without_clients(&self, state: &State) -> bool {
+        self.operation().service_before(state) == Service::Down
     }
 
     /// True after the action that the operator's consent to the outage is for.
     pub(super) fn has_point_of_consent_passed(&self, state: &State) -> bool {
-        let needs_consent = ["seal-source", "prepare-snapshot"];
+        let consent = self.operation().profile().consent;
         let mut actions = self.actions();
-        actions.any(|action| needs_consent.contains(&action.kind) && action.is_done(state))
+        actions.any(|action| consent == Some(action.kind) && action.is_done(state))
     }
 
     /// Returns the index of a step, from 0.

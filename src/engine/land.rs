@@ -6,14 +6,14 @@ use super::execution_plan::{ExecutionPlan, Step, number_actions};
 use super::{Engine, Result, RunOutcome};
 use crate::action::{Action, Observation, ReturnToSource};
 use crate::event::Level;
-use crate::journal::{LAND, Record};
+use crate::journal::{LAND, RETURN_TO_SOURCE, Record};
 use crate::model::Impact;
 
 impl ExecutionPlan {
     /// Creates the plan that returns a release to its source.
     pub fn landing(watch: Duration) -> Self {
         let action: Box<dyn Action> = Box::new(ReturnToSource { watch });
-        let actions = [("return-to-source", Impact::Change, action)];
+        let actions = [(RETURN_TO_SOURCE, Impact::Change, action)];
         Self {
             name: LAND.to_owned(),
             steps: vec![Step {

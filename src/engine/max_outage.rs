@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use super::error::HOPELESS_LIMIT;
 use super::execution_plan::{ExecutionPlan, Step, StepAction, StepRange};
 use super::{Engine, Error, Result, RollbackOptions, RunOutcome};
-use crate::context::{AttachTime, Fact, JoiningServer, Source, Timings};
+use crate::context::{AttachTime, Timings, fact};
 use crate::event::{Confirmation, Level, OutageEstimate, Question};
 use crate::journal::State;
 use crate::model::Impact;
@@ -23,32 +23,10 @@ const PAUSE: Duration = Duration::from_millis(50);
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
 const RETRY_LIMIT: Duration = Duration::from_mins(10);
 
-/// Reads a fact from the state of a run.
-pub fn fact<F: Fact>(state: &State) -> Option<F> {
-    serde_json::from_value(state.fact(F::NAME)?.clone()).ok()
-}
-
-/// True if no client was served when the run started.
-///
-/// Then the run begins no outage, and a rollback ends none.
-pub fn had_no_clients(state: &State) -> bool {
-    fact::<Source>(state).is_some_and(|source| !source.had_clients())
-}
-
-/// True if another cluster ran in the source's place when the run started.
-pub fn has_other_cluster(state: &State) -> bool {
-    fact::<Source>(state).is_some_and(|source| source.other_cluster.is_some())
-}
-
-/// True for a run that makes a server without data a member of an existing cluster.
-pub fn has_joined(state: &State) -> bool {
-    fact::<JoiningServer>(state).is_some()
-}
-
 /// Estimates the outage of a plan, once the trial restore has measured its parts.
 pub fn estimate_outage(plan: &ExecutionPlan, state: &State) -> Option<OutageEstimate> {
     let estimate = estimate_time_to_serve(plan, state);
-    estimate.filter(|_| !had_no_clients(state))
+    estimate.filter(|_| !plan.starts_without_clients(state))
 }
 
 /// Estimates the time from the seal of the source until the new cluster serves.

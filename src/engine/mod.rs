@@ -15,13 +15,13 @@ mod rollback;
 mod run;
 mod undo;
 
+pub use crate::context::fact;
+pub use crate::operation::{had_no_clients, has_joined, has_other_cluster};
 pub use describe_plan::describe_plan;
 pub use error::{Error, Result};
 pub use execution_plan::{ExecutionPlan, Step, StepAction, StepRange};
 pub use interrupt::Interrupt;
-pub use max_outage::{
-    check_max_outage, estimate_outage, fact, had_no_clients, has_joined, has_other_cluster,
-};
+pub use max_outage::{check_max_outage, estimate_outage};
 pub use meter::ActionMeter;
 pub use replicate::JournalReplicator;
 pub use rollback::{RollbackOptions, describe_lost_writes};

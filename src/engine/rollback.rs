@@ -4,21 +4,12 @@ use std::path::PathBuf;
 
 use super::confirm::describe_approval;
 use super::execution_plan::StepAction;
-use super::max_outage::{fact, had_no_clients, has_joined, has_other_cluster};
 use super::{Engine, Error, Result, RunOutcome};
 use crate::action::{lost_writes, new_cluster};
-use crate::context::{self, ADD_MEMBERS, Context, DATA_ACTIONS, Timings};
+use crate::context::{self, Context, DATA_ACTIONS, Timings, fact};
 use crate::event::{ApprovedBy, Confirmation, Level, Question};
 use crate::journal::{self, LostWrites, Mark, Record};
 use crate::model::{Impact, ParityCounts};
-
-/// The end of a rollback where no server ran before.
-const DOWN_AGAIN: &str = "clients are not served afterwards: the release is as before the run, and \
-                          its server did not run. docs/guide/rescue.md says how it runs again";
-
-/// The end of a rollback where another cluster served before.
-const OTHER_AGAIN: &str = "the cluster that the run stopped serves again, with its own data and \
-                           without the old data";
 
 /// Options of a rollback.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -131,7 +122,7 @@ impl Engine {
             why: describe_reason(options, &describe_approval(by)),
         })?;
         let state = self.state();
-        let has_source = !had_no_clients(&state);
+        let has_source = !self.plan.starts_without_clients(&state);
         if has_served && has_source && !state.is_in_outage() && !state.is_source_serving_again() {
             let marked = ctx.mark(Mark::OutageStarted).await;
             marked.map_err(|source| actions[0].0.failed(source))?;
@@ -243,41 +234,13 @@ impl Engine {
         actions: &[(&StepAction, Vec<String>)],
         loss: Option<&LostWrites>,
     ) -> Question {
-        let is_down = had_no_clients(&self.state());
+        let is_down = self.plan.starts_without_clients(&self.state());
         let impacts = actions.iter().map(|(action, _)| action.impact);
         let impact = impacts.max().unwrap_or(Impact::Read);
-        let mut consequences = match loss {
-            None if self.plan.restores_snapshot() => {
-                vec!["no member has data, as before the run; the snapshot is unchanged".to_owned()]
-            }
-            None if has_joined(&self.state()) => {
-                vec!["the cluster serves as before, with one voter less".to_owned()]
-            }
-            None if is_down => vec![DOWN_AGAIN.to_owned()],
-            None if has_other_cluster(&self.state()) => vec![OTHER_AGAIN.to_owned()],
-            None if self.plan.has(ADD_MEMBERS) => vec![
-                "the new members leave the cluster, which keeps all its data. If one of them leads, clients wait some \
-                 seconds for another leader"
-                    .to_owned(),
-            ],
-            None => {
-                vec!["the source serves from its old storage again, with all its data".to_owned()]
-            }
-            Some(loss) => {
-                let mut lines = describe_lost_writes(loss);
-                let served = "clients are not served until the source runs on its old storage \
-                              again, with its data from before the outage";
-                let end = if is_down {
-                    DOWN_AGAIN
-                } else if has_other_cluster(&self.state()) {
-                    OTHER_AGAIN
-                } else {
-                    served
-                };
-                lines.push(end.to_owned());
-                lines
-            }
-        };
+        let mut consequences = loss.map_or_else(Vec::new, describe_lost_writes);
+        let operation = self.plan.operation();
+        let end = operation.announce_rollback(&self.state(), loss.is_some());
+        consequences.push(end.to_owned());
         let timings = fact::<Timings>(&self.state()).filter(|_| !is_down);
         if let Some(timings) = timings.filter(|_| loss.is_some() || self.state().is_in_outage()) {
             let seconds = timings.rollback();
@@ -285,7 +248,9 @@ impl Engine {
                 "estimated time until the source serves again: {seconds:.0}s"
             ));
         }
-        consequences.push("Raft files are moved aside on each volume, not removed".to_owned());
+        if operation.profile().starts_raft.is_some() {
+            consequences.push("Raft files are moved aside on each volume, not removed".to_owned());
+        }
         let mut text = format!(
             "undo {} actions of the run, the last one first",
             actions.len()

@@ -9,6 +9,7 @@ use crate::action::{UndoRole, new_cluster};
 use crate::event::Level;
 use crate::journal::Record;
 use crate::model::ActionStatus;
+use crate::operation::Service;
 
 impl Engine {
     /// Returns the actions to undo, the last one first, with the calls that undo them.
@@ -73,7 +74,10 @@ impl Engine {
     async fn can_serve_source(&self, remaining: &[&StepAction]) -> bool {
         let opens = |it: &&StepAction| UndoRole::of(it.kind) == UndoRole::OpensSource;
         let ctx = self.context(remaining[0]);
-        if ctx.was_source_down() || !remaining.iter().any(opens) {
+        let before = self.plan.operation().service_before(&ctx.state);
+        if !matches!(before, Service::Source | Service::OtherRelease)
+            || !remaining.iter().any(opens)
+        {
             return false;
         }
         // Two servers must never take writes for the same data.

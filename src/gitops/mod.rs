@@ -1,69 +1,36 @@
 //! Changes a Git repository so that it has the release on Raft, for Flux, Argo CD and plain files.
 //!
-//! [`prepare`] reads a checkout and returns its change. Each part has a file of its own:
+//! [`prepare`] reads a checkout and returns its change. [`compare_maker`] and [`compare_secret`]
+//! compare with what the cluster has. Nothing here needs the cluster.
 //!
-//! | File | Changes |
-//! |---|---|
-//! | `values` | the release's values: Raft in place of the old storage |
-//! | `scripts`, `hook`, `background`, `shell` | unseal hooks, which retry |
-//! | `replicas` | the number of replicas, and a policy that exempts single ones |
-//! | `budget` | a disruption budget of the repository's own |
-//! | `comments`, `enumeration`, `outdated` | comments that the change makes untrue |
-//! | `network`, `firewall` | policies and node firewalls between the members |
-//! | `clients`, `routes` | addresses of clients |
-//! | `certificate` | names in the certificate of the servers |
-//! | `first_member` | addresses of Jobs that initialise |
-//! | `jobs` | an annotation that lets changed Jobs be replaced |
-//! | `monitoring` | an alert on the audit volumes |
-//!
-//! `render` makes of the repository what Flux does, and `compare` refuses a change that does more than
-//! it should. [`compare_maker`] and [`compare_secret`] compare with what the cluster has.
-//!
-//! Nothing here needs the cluster.
+//! Each directory imports only those after it: `publish`, `render`, `edit`, `find`, `text`.
 
-mod background;
-mod budget;
-mod certificate;
-mod checkout;
-mod clients;
-mod cluster;
-mod comments;
-mod commit;
-mod compare;
-mod enumeration;
-mod firewall;
-mod first_member;
-mod hook;
-mod jobs;
-mod location;
-mod monitoring;
-mod namespaces;
-mod network;
-mod outdated;
-mod pull_request;
+mod edit;
+mod find;
+mod program;
+mod publish;
 mod render;
-mod replicas;
-mod routes;
-mod scripts;
-mod secrets;
-mod shell;
-mod style;
-mod substitution;
-mod values;
-mod variables;
-mod yaml;
+mod text;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-use self::checkout::{Checkout, Document, Edit};
-pub use self::commit::{
-    Branch, check_branch, check_is_current, commit, current_branch, has_branch, remove_branch,
+use self::edit::{
+    budget, certificate, clients, firewall, first_member, jobs, monitoring, network, outdated,
+    raft, replicas, scripts,
 };
-pub use self::compare::compare_maker;
-pub use self::secrets::compare_secret;
+use self::find::checkout::Checkout;
+use self::find::document::{Document, Edit};
+use self::find::values;
+pub use self::publish::branch::{
+    Branch, check_branch, check_is_current, current_branch, has_branch, remove_branch,
+};
+pub use self::publish::commit::commit;
+use self::render::compare;
+pub use self::render::compare::compare_maker;
+pub use self::render::secrets::compare_secret;
 use crate::files;
 use crate::platform::TriedTarget;
 
@@ -182,7 +149,7 @@ pub(crate) fn prepare_after_trial(
     let has_followers = release.replicas > 1;
     let mut parts = Vec::new();
     if !network_only {
-        parts.push(values::change(&checkout, &found, release)?);
+        parts.push(raft::change(&checkout, &found, release)?);
         parts.push(scripts::retry_unseal(&checkout, release, &found)?);
         parts.push(replicas::set_variable(&checkout, release, &found)?);
     }

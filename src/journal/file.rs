@@ -96,7 +96,7 @@ impl Journal {
             .map_err(|error| unwritable(error.to_string()))?;
         drop(record);
         // The state adds what will be read back, so that a live run and its replay cannot differ.
-        let written = line::decode(&bytes[..bytes.len() - 1], seq, self.crc)
+        let written = line::decode(&bytes[..bytes.len() - 1], seq, self.crc, &self.state)
             .map_err(|error| unwritable(format!("the record would not read back: {error:?}")))?;
         let checked = self.state.check(seq, &written.record);
         checked.map_err(|source| Error::Order {

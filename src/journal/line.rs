@@ -5,6 +5,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::record::{FORMAT, Record};
+use super::state::State;
+use crate::earlier;
 
 /// The text around the checksum's eight digits.
 const CRC_OPEN: &[u8] = b",\"crc\":\"";
@@ -75,8 +77,8 @@ pub(super) fn encode(
     Ok([&line, CRC_OPEN, digits.as_bytes(), CRC_CLOSE, b"\n"].concat())
 }
 
-/// Decodes the line `seq`, given without its line end.
-pub(super) fn decode(line: &[u8], seq: u64, before: u32) -> Result<Line, LineError> {
+/// Decodes the line `seq`, given without its line end. `state` is that of the lines before it.
+pub(super) fn decode(line: &[u8], seq: u64, before: u32, state: &State) -> Result<Line, LineError> {
     let (covered, crc) = split(line)
         .ok_or_else(|| LineError::Damaged("it does not end in a checksum".to_owned()))?;
     if crc32c::crc32c_append(before, covered) != crc {
@@ -85,7 +87,7 @@ pub(super) fn decode(line: &[u8], seq: u64, before: u32) -> Result<Line, LineErr
                 .to_owned(),
         ));
     }
-    let read: DecodedLine = serde_json::from_slice(line)
+    let mut read: DecodedLine = serde_json::from_slice(line)
         .map_err(|error| LineError::Damaged(format!("it is not a record ({error})")))?;
     if read.seq != seq {
         return Err(LineError::Damaged(format!(
@@ -93,6 +95,10 @@ pub(super) fn decode(line: &[u8], seq: u64, before: u32) -> Result<Line, LineErr
             read.seq
         )));
     }
+    let mut started = state.actions().values().filter(|it| it.has_started());
+    let has_data =
+        started.any(|it| ["restore", "operator-migrate", "store-keys"].contains(&&*it.kind));
+    earlier::translate_record(&mut read.entry, has_data);
     Ok(Line {
         time: read.time,
         record: decode_record(&read.entry)?,

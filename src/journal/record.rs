@@ -17,8 +17,11 @@ pub const FORMAT: u32 = 1;
 /// The step that removes the leftovers of a run. It is in no runbook.
 pub const CLEANUP: &str = "cleanup";
 
-/// The step that returns the release to Flux or Argo CD. It is in no runbook.
+/// The step that returns the release to Flux or Argo CD.
 pub const LAND: &str = "land";
+
+/// The kind of its action, which is in no runbook.
+pub(crate) const RETURN_TO_SOURCE: &str = "return-to-source";
 
 /// The first record: the run and its target.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -51,7 +51,7 @@ pub(super) fn scan(path: &Path, bytes: &[u8]) -> Result<Scan> {
     let mut last_version = None;
     for (seq, piece) in (1..).zip(bytes.split_inclusive(|byte| *byte == b'\n')) {
         let whole = piece.strip_suffix(b"\n");
-        let line = match line::decode(whole.unwrap_or(piece), seq, scan.crc) {
+        let line = match line::decode(whole.unwrap_or(piece), seq, scan.crc, &scan.state) {
             Ok(line) => line,
             // A cut write never leaves more than a whole line.
             Err(LineError::Damaged(_))

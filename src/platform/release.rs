@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::Result;
 use crate::bao::AuditDevice;
 use crate::journal::Armed;
-use crate::model::{Meter, StorageKind};
+use crate::model::{Finding, Meter, StorageKind};
 
 /// The release as it is configured, which may differ from what runs (`OnDelete`).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -84,7 +84,7 @@ pub struct RaftSwitch {
     /// Raft's `performance_multiplier`.
     pub performance_multiplier: u32,
     /// Keeps clients out, and opens `sys/raw` (`raw_storage_endpoint`).
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[serde(default, alias = "apart", skip_serializing_if = "std::ops::Not::not")]
     pub isolated: bool,
     /// The version of the servers afterwards; `None` keeps it. See [`ReleaseControl::can_set_version`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -149,6 +149,8 @@ pub struct ClientService {
 #[doc(hidden)]
 #[async_trait]
 pub trait ClusterRelease: Send + Sync {
+    /// Makes the platform's checks for a run that leaves the unseal key where it is.
+    async fn inspect_with_key(&self) -> Result<Vec<Finding>>;
     /// Describes [`Self::tidy_up`]; `None` if it has nothing to do.
     fn describe_tidy_up(&self, previous: &PreviousRelease) -> Option<String>;
     /// Completes [`ReleaseControl::switch_back`] with what clients need not wait for.

@@ -23,6 +23,17 @@ pub enum SecretName {
     Temporary,
 }
 
+impl SecretName {
+    /// Returns the last word of its name, and the word that an earlier release wrote.
+    pub(super) const fn words(self) -> &'static [&'static str] {
+        match self {
+            Self::Unseal => &["openbao-unseal"],
+            Self::Stash => &["stash", crate::earlier::STASH],
+            Self::Temporary => &["temporary", crate::earlier::TEMPORARY],
+        }
+    }
+}
+
 /// The fields of a Secret.
 pub type SecretData = BTreeMap<String, SecretString>;
 

@@ -2,43 +2,17 @@
 
 use std::path::Path;
 
-use crate::action::{
-    ADD_MEMBERS, JOIN_CLUSTER, OUTPUT_DIRECTORY, STOP_SOURCE, STORE_KEYS, cleanup::COPIES,
-};
+use crate::action::{OUTPUT_DIRECTORY, cleanup::COPIES};
 use crate::context::{
-    BackupJobs, LostData, Snapshot, Source, StoppedCluster, SuspendedReconcilers, SyncedClients,
-    VerifiedBackups,
+    BackupJobs, LostData, Source, StoppedCluster, SuspendedReconcilers, SyncedClients,
+    VerifiedBackups, fact,
 };
-use crate::engine::{ExecutionPlan, fact, had_no_clients, has_joined, has_other_cluster};
 use crate::event::RolledBack;
 use crate::journal::State;
-use crate::model::{Mode, StorageKind};
-use crate::platform::PEBBLEDB_LOCK;
+use crate::model::Mode;
+use crate::operation;
 use crate::platform::host::find_changed_file;
 use crate::runbook::{Loaded, Step};
-
-/// True if the run adds members to a cluster.
-fn adds_members(state: &State) -> bool {
-    let recorded = state.runbook().and_then(|it| Loaded::recorded(it).ok());
-    recorded.is_some_and(|it| ExecutionPlan::new(&it.runbook).has(ADD_MEMBERS))
-}
-
-/// Says who serves after a rollback.
-fn describe_service(state: &State) -> &'static str {
-    if adds_members(state) {
-        "the former members serve, with all data"
-    } else if fact::<Snapshot>(state).is_some() {
-        "no member holds any data, as before"
-    } else if has_joined(state) {
-        "this server is as before, and the cluster serves without it"
-    } else if has_other_cluster(state) {
-        "the cluster that the run had stopped is as before, without the old data"
-    } else if had_no_clients(state) {
-        "clients are not served: the old server does not run, as before. docs/guide/rescue.md says how it runs again"
-    } else {
-        "the source serves from its old storage as before"
-    }
-}
 
 /// Describes the end of a cleanup.
 pub fn describe_cleanup(state: &State) -> String {
@@ -56,7 +30,7 @@ pub fn describe_rollback(
     journal: &Path,
     contradiction: Option<String>,
 ) -> RolledBack {
-    let now = describe_service(state);
+    let now = operation::of_run(state).describe_rollback(state);
     RolledBack {
         now: contradiction.map_or_else(|| now.to_owned(), |it| format!("{now}, {it}")),
         why: state.rollback_reason().to_owned(),
@@ -82,19 +56,18 @@ pub(super) fn list_leftovers(state: &State, journal: &Path) -> Vec<String> {
     }
     let mut leftovers = state.undo_summaries().to_vec();
     leftovers.retain(|it| it.starts_with("to do: "));
+    let operation = operation::of_run(state);
+    let starts_raft = operation.profile().starts_raft;
     if !state.is_cleaning_up() && !state.is_rolling_back() {
         leftovers = list_migration_leftovers(state, &header.target.platform);
-    } else if !state.is_cleaning_up()
-        && ["switch-to-raft", ADD_MEMBERS, JOIN_CLUSTER]
-            .iter()
-            .any(|kind| state.count_intents(kind) > 0)
-    {
+        leftovers.extend(operation.list_leftovers(state));
+    } else if !state.is_cleaning_up() && starts_raft.is_some_and(|it| state.count_intents(it) > 0) {
         // No server ran on Raft before the release was switched to it.
         let aside = "Raft files that were moved aside on their volumes, until `baoctl cleanup` \
                      removes them";
         leftovers.push(aside.to_owned());
     } else if !state.is_rolling_back() {
-        leftovers.extend(warn_of_raft_source(state));
+        leftovers.extend(operation.lasting_task(state).map(str::to_owned));
     }
     if !copies.is_empty() {
         let (directory, copies) = (directory.display(), copies.join(", "));
@@ -114,18 +87,6 @@ pub(super) fn list_leftovers(state: &State, journal: &Path) -> Vec<String> {
         leftovers.push(lock.to_owned());
     }
     leftovers
-}
-
-/// Says that a stopped source on Raft must stay so: nothing keeps it from starting.
-fn warn_of_raft_source(state: &State) -> Option<String> {
-    let mut actions = state.actions().values();
-    let is_apart = actions.any(|it| it.kind == STOP_SOURCE && it.result.is_some());
-    let source = fact::<Source>(state).filter(|_| is_apart);
-    (source?.storage == StorageKind::Raft).then(|| {
-        "to do: keep the old Vault at 0 replicas, in Git too, until you uninstall it: if it starts, it revokes leases \
-         that the new cluster uses"
-            .to_owned()
-    })
 }
 
 /// Lists the leftovers and manual steps of a run that was not rolled back.
@@ -184,42 +145,5 @@ fn list_migration_leftovers(state: &State, platform: &str) -> Vec<String> {
     }
     let lost: Option<LostData> = fact(state);
     leftovers.extend(lost.map(|lost| lost.describe()));
-    if state.count_intents(STORE_KEYS) > 0 {
-        let to_do = "to do: write the new keys to the source of the unseal Secret (Git, SOPS, an \
-                     operator that syncs it) before you resume that source: it would restore the \
-                     old ones";
-        let keys = "the old keys, which alone open the old data, and a copy of the new ones, in \
-                    Secrets of the run until `baoctl cleanup` removes them";
-        leftovers.extend([to_do, keys].map(str::to_owned));
-    }
-    let has_done = |kind: &str| {
-        let mut actions = state.actions().values();
-        actions.any(|it| it.kind == kind && it.result.is_some())
-    };
-    if has_done(STOP_SOURCE) {
-        leftovers.push(
-            "the old Vault, stopped, with its data: `baoctl rollback` starts it again. Uninstall its release when you \
-             need no rollback"
-                .to_owned(),
-        );
-        leftovers.extend(warn_of_raft_source(state));
-    } else if has_done("write-migration-lock") {
-        let storage = fact::<Source>(state).map(|source| source.storage);
-        let (data, lock) = if storage == Some(StorageKind::Pebbledb) {
-            ("store", PEBBLEDB_LOCK)
-        } else {
-            ("data directory", "core/_migration")
-        };
-        let volume = if platform == "kubernetes" {
-            " on the volume of the first member"
-        } else {
-            ""
-        };
-        leftovers.push(format!(
-            "the old {data}{volume}: `baoctl rollback` needs it, `baoctl \
-             cleanup` removes it (docs/guide/roll-back.md); its file {lock} keeps servers from \
-             starting on it"
-        ));
-    }
     leftovers
 }

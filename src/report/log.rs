@@ -160,7 +160,7 @@ impl Log<'_> {
         let plan = self.run.plan;
         let own = match step {
             CLEANUP => Some(ExecutionPlan::cleanup(false)),
-            LAND => Some(ExecutionPlan::landing(Duration::ZERO)),
+            LAND if plan.position(LAND).is_none() => Some(ExecutionPlan::landing(Duration::ZERO)),
             _ => None,
         };
         if let Some(own) = own {

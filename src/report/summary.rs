@@ -9,7 +9,7 @@ use crate::context::{
     Backup, EntryComparison, ExactCopy, KeysFingerprint, LaterChanges, SealedCopy, Snapshot,
     SyncedClients,
 };
-use crate::engine::{ExecutionPlan, estimate_outage, fact, had_no_clients};
+use crate::engine::{ExecutionPlan, estimate_outage, fact};
 use crate::event::{StepSummary, Summary};
 use crate::journal::State;
 
@@ -84,7 +84,7 @@ pub fn summarize(
         compared: by_voter.into_keys().collect(),
         outage_seconds: state.outage_seconds(),
         outage_at_least: state.outage_at_least(),
-        was_down: had_no_clients(state),
+        was_down: plan.starts_without_clients(state),
         outage_parts: state.outage_parts(),
         expected: estimate_outage(plan, state),
         steps: plan.steps.iter().map(step).collect(),

@@ -10,6 +10,7 @@ use super::model::{Runbook, VERSION};
 use super::raw::{Counted, RawRunbook, Versioned};
 use super::type_errors::find_type_errors;
 use super::validate::validate;
+use crate::earlier;
 
 /// An ill-typed part of a runbook: its position and what is wrong.
 pub(super) type TypeError = (Location, String);
@@ -23,7 +24,14 @@ pub(super) fn read(
     directory: Option<&Path>,
 ) -> Result<(Runbook, Vec<Finding>)> {
     let mut findings = Findings::new(origin);
-    match parse(text) {
+    // An earlier runbook has fewer errors with today's names.
+    let translated =
+        |errors: Vec<TypeError>| match earlier::translate_runbook(text).map(|it| parse(&it)) {
+            Some(Ok(runbook)) => Ok(runbook),
+            Some(Err(fewer)) if fewer.len() < errors.len() => Err(fewer),
+            _ => Err(errors),
+        };
+    match parse(text).or_else(translated) {
         Ok(runbook) => {
             validate(&runbook, directory, &mut findings);
             Ok((runbook.into(), findings.into_sorted()))
@@ -116,6 +124,8 @@ pub(super) fn missing(field: &str) -> String {
 }
 
 pub(super) fn unknown(what: &str, found: &str, expected: &[&'static str]) -> String {
+    let expected = expected.iter().copied().filter(|it| *it != earlier::PART);
+    let expected: &[&str] = &expected.collect::<Vec<_>>();
     let hint = suggest(found, expected);
     if !hint.is_empty() {
         format!("unknown {what} `{found}`{hint}")

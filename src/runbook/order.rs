@@ -12,7 +12,7 @@ use crate::action::{ActionSpec, Key};
 use crate::context::DATA_ACTIONS;
 use crate::model::StorageKind;
 
-/// One of each must be there, once.
+/// A runbook has one of each, or none of them if it moves no data.
 const ONE_OF: [&str; 2] = [
     "seal-source or prepare-snapshot or add-members or join-cluster",
     "restore or operator-migrate or store-keys or add-members or join-cluster",
@@ -73,7 +73,8 @@ impl ActionSpec {
     #[expect(clippy::too_many_lines, reason = "a table")]
     const fn rules(&self) -> &'static [Rule] {
         match self {
-            Self::Preflight {} | Self::BackUp {} | Self::Command { .. } | Self::Pause { .. } => &[],
+            Self::Preflight {} | Self::BackUp {} | Self::Command { .. } | Self::Pause { .. }
+            | Self::Part { .. } => &[],
             Self::AbandonData {} => &[
                 Prerequisite("preflight", "the source must be checked first"),
                 Deadline("seal-source", "a sealed server cannot list its data"),
@@ -331,11 +332,13 @@ pub(super) fn check_order(actions: &[LocatedAction], findings: &mut Findings) {
 
 /// Reports actions that are missing or doubled.
 pub(super) fn check_counts(steps: Location, actions: &[LocatedAction], findings: &mut Findings) {
+    let has_any = |names: &&str| actions.iter().any(|it| is_one_of(it.action, names));
+    let moves_data = ONE_OF.iter().any(has_any);
     for names in ONE_OF.iter().chain(&AT_MOST_ONE) {
         let quoted = quote(names);
         let mut found = actions.iter().filter(|it| is_one_of(it.action, names));
         let Some(first) = found.next() else {
-            if ONE_OF.contains(names) && !actions.is_empty() {
+            if ONE_OF.contains(names) && moves_data {
                 findings.error(steps, format!("a runbook needs one {quoted}"));
             }
             continue;
@@ -409,7 +412,7 @@ mod tests {
         };
         let _ = write!(
             out,
-            "\n- Exactly one: {}.\n- At most one: {}.\n",
+            "\n- One of each, or none in a runbook without a migration: {}.\n- At most one: {}.\n",
             list(&ONE_OF),
             list(&AT_MOST_ONE)
         );

@@ -70,7 +70,14 @@ impl From<RawRunbook> for Runbook {
             id: raw.id.value,
             title: raw.title.value,
             rollback: raw.rollback.value,
-            manual: raw.manual,
+            manual: {
+                let parts = raw
+                    .actions
+                    .value
+                    .iter()
+                    .filter_map(|it| ManualStep::of(&it.value.0));
+                raw.manual.into_iter().chain(parts).collect()
+            },
             actions: raw.actions.value.into_iter().map(|it| it.value.0).collect(),
         };
         Self {

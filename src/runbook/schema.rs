@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::model::{Runbook, VERSION};
 
-const ID: &str = "https://github.com/baoctl/baoctl/raw/main/docs/runbook.schema.json";
+const ID: &str = "urn:baoctl:runbook:1";
 
 /// The JSON schema of a runbook file. It covers the types; [`Loaded::parse`](super::Loaded::parse) also checks the order.
 pub fn schema() -> Value {

@@ -11,7 +11,7 @@ use super::order::{check_counts, check_order, is_one_of};
 use super::parameters::check_parameters;
 use super::raw::RawRunbook;
 use crate::action::ActionSpec;
-use crate::journal::{CLEANUP, LAND};
+use crate::journal::CLEANUP;
 
 /// An action with its step and its position in the text.
 pub(super) struct LocatedAction<'a> {
@@ -63,7 +63,7 @@ fn check_texts(runbook: &RawRunbook, findings: &mut Findings) {
         if step.actions.value.is_empty() {
             findings.error(step.actions.referenced, "`actions` is empty");
         }
-        if [CLEANUP, LAND].contains(&id) {
+        if id == CLEANUP {
             findings.error(at, format!("id `{id}` is reserved for `baoctl {id}`"));
         }
         let earlier = *first.entry(id).or_insert(at);

@@ -81,10 +81,10 @@ pub struct CommandError {
 }
 
 impl CommandError {
-    /// Creates an error without a next command.
+    /// Creates an error without a next command. One of `anyhow` is shown with all its context.
     pub fn new(exit: Exit, message: impl Display) -> Self {
         Self {
-            message: message.to_string(),
+            message: format!("{message:#}"),
             exit,
             next: Vec::new(),
         }

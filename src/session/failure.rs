@@ -1,12 +1,11 @@
 //! Describes a failed run: the error, the changes, the next commands and the exit code.
 
 use super::Exit;
-use super::inputs::{KEYS_FILE, KEYS_ONCE, LOSE_DATA, SOPS_FILE};
+use super::inputs::{FROM_SNAPSHOT, KEYS_FILE, KEYS_ONCE, LOSE_DATA, SOPS_FILE};
 use super::next_command::{
     continue_command, replace_runbook, start_command, trial_command, with_other_keys,
 };
-use super::runbook::RunKind;
-use super::serving::{describe_changes, has_changes};
+use super::serving::describe_changes;
 use super::{Inputs, RunCommand, RunSession, join_flags};
 use crate::action::{ROLLBACK_HINT, STORE_KEYS};
 use crate::check;
@@ -15,6 +14,7 @@ use crate::engine::{Engine, Error};
 use crate::event::Confirmation;
 use crate::journal::{self, Phase, State};
 use crate::model::{Failure, Finding, Impact, Mode, quote};
+use crate::operation::{RunKind, faster_runbook};
 
 const PREFLIGHT: &str = "preflight";
 const STILL_SERVES: &str = "still-serves";
@@ -31,7 +31,7 @@ pub(super) fn describe_failure(
 ) -> (Failure, Exit) {
     let exit = exit_of(
         error,
-        state.is_some_and(|state| has_changes(&engine.plan, state)),
+        state.is_some_and(|state| engine.plan.progress(state).has_changes()),
     );
     let failure = Failure {
         step: error.step().map(str::to_owned),
@@ -193,8 +193,8 @@ fn restart_commands(session: &RunSession, inputs: &Inputs, state: Option<&State>
         target.command("report"),
         format!("{start} --max-outage TIME    # with a longer time"),
     ];
-    if runbook.runbook.name == RunKind::Migrate.default_runbook()
-        && let Some(fast) = replace_runbook(runbook, "migrate-raft-fast")
+    if let Some(fast) = faster_runbook(&runbook.runbook.name)
+        && let Some(fast) = replace_runbook(runbook, fast)
     {
         let (fast, limit) = (
             target.command(&start_command(&fast, inputs)),
@@ -231,7 +231,7 @@ fn check_commands(session: &RunSession, inputs: &Inputs, error: &Error) -> Vec<S
         ];
         return next.map(|words| target.command(&words)).into();
     }
-    let has_snapshot = session.options.snapshot.is_some();
+    let has_snapshot = inputs.contains_key(FROM_SNAPSHOT);
     let has_keys = inputs.contains_key(KEYS_FILE) || inputs.contains_key(KEYS_ONCE);
     // The same keys would fail again.
     let are_wrong = failed.iter().any(|check| check.id.starts_with("keys-"));

@@ -18,6 +18,7 @@ use crate::engine::{self, Engine, Error, RunOutcome, SharedJournal};
 use crate::event::{AutoApprove, Banner, Event, Level, Observer, Operator};
 use crate::journal::{Journal, State};
 use crate::model::{Failure, Mode};
+use crate::operation::{self, Service};
 use crate::report::{describe_cleanup, describe_mark, describe_rollback, summarize, write_report};
 use crate::runbook::Loaded;
 
@@ -240,7 +241,7 @@ fn describe_grace(command: &RunCommand, state: &State) -> Option<String> {
 pub fn describe_max_outage(state: &State) -> Option<String> {
     let is_active = state.ended_at().is_none() && !state.is_rolling_back();
     let limit = state.max_outage().filter(|_| is_active)?.as_secs_f64();
-    if engine::had_no_clients(state) {
+    if operation::of_run(state).service_before(state) == Service::Down {
         return Some("--max-outage has no effect: the server was down already".to_owned());
     }
     match state.ongoing_outage() {
@@ -257,10 +258,9 @@ pub fn describe_max_outage(state: &State) -> Option<String> {
 
 fn notes(runbook: &Loaded) -> Vec<String> {
     let warnings = runbook.warnings.iter().map(ToString::to_string);
-    let faster = "for a shorter outage, use `--runbook migrate-raft-fast`: it restores the data \
-                  before the followers join";
-    let is_default = runbook.runbook.name == "migrate-raft";
-    let faster = is_default.then(|| faster.to_owned());
+    let faster = operation::faster_runbook(&runbook.runbook.name).map(|name| {
+        format!("for a shorter outage, use `--runbook {name}`: it restores the data before the followers join")
+    });
     warnings.chain(faster).collect()
 }
 

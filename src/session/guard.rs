@@ -5,7 +5,7 @@ use std::fs::{File, TryLockError};
 use std::path::PathBuf;
 
 use super::next_command::start_command;
-use super::runbook::{RunKind, load_recorded};
+use super::runbook::load_recorded;
 use super::serving::blocks_new_run;
 use super::{CommandError, Exit, OpenTarget, Result, RunCommand, RunOptions};
 use crate::check;
@@ -14,6 +14,7 @@ use crate::engine::{self, ExecutionPlan, StepRange};
 use crate::files::file_error;
 use crate::journal::{self, Header, State};
 use crate::model::{StorageKind, quote};
+use crate::operation::{self, OldData};
 use crate::platform::SecretName;
 use crate::platform::kubernetes::DriverKind;
 use crate::runbook::Loaded;
@@ -55,7 +56,7 @@ pub(super) fn check_max_outage(
 /// Refuses flags of `reseed` for a run that keeps the data.
 pub(super) fn check_reseed_flags(runbook: &Loaded, options: &RunOptions) -> Result<()> {
     let given = options.lose_data || options.sops_file.is_some();
-    if !given || RunKind::of(&runbook.runbook) == RunKind::Reseed {
+    if !given || operation::of(&runbook.runbook).profile().old_data == OldData::Abandoned {
         return Ok(());
     }
     let why = format!(
@@ -99,15 +100,31 @@ pub(super) fn check_target(
     Ok(())
 }
 
+/// Refuses a new run that does not fit the end of the last one.
+pub(super) async fn check_last_run(
+    target: &OpenTarget,
+    runbook: &Loaded,
+    options: &RunOptions,
+) -> Result<()> {
+    match operation::of(&runbook.runbook).profile().old_data {
+        OldData::Kept => check_needs_no_journal(target),
+        OldData::Replaced | OldData::Abandoned | OldData::Absent => {
+            check_not_migrated(target, options.snapshot.as_ref()).await
+        }
+    }
+}
+
+/// True for a finished run that has started servers on Raft.
+fn has_finished(state: &State) -> bool {
+    let has_ended = state.ended_at().is_some() && !state.is_rolling_back();
+    has_ended && operation::of_run(state).profile().starts_raft.is_some()
+}
+
 /// Refuses a new run on a release that a run has already moved to Raft.
 ///
 /// The journal of that run is needed to roll it back, from this machine or another one. A snapshot may be restored once
 /// the members have lost their data.
-pub(super) async fn check_not_migrated(
-    target: &OpenTarget,
-    snapshot: Option<&SnapshotSource>,
-) -> Result<()> {
-    let has_finished = |state: &State| state.ended_at().is_some() && !state.is_rolling_back();
+async fn check_not_migrated(target: &OpenTarget, snapshot: Option<&SnapshotSource>) -> Result<()> {
     let is_same_target = |state: &State| {
         let header = state.header();
         header.is_some_and(|header| header.target.is_same(&target.platform.target()))
@@ -150,18 +167,15 @@ pub(super) async fn check_not_migrated(
     Err(target.error(Exit::Preflight, why, &next))
 }
 
-/// Refuses to add members while the last run could be rolled back: a new one would replace its journal.
-pub(super) fn check_needs_no_journal(target: &OpenTarget) -> Result<()> {
-    let can_return = |state: &State| {
-        state.ended_at().is_some() && !state.is_rolling_back() && !state.is_cleaning_up()
-    };
+/// Refuses a new run while the last run could be rolled back: it would replace its journal.
+fn check_needs_no_journal(target: &OpenTarget) -> Result<()> {
+    let can_return = |state: &State| has_finished(state) && !state.is_cleaning_up();
     let own = target.state().is_some_and(|state| can_return(&state));
     let from_cluster = if own { "" } else { " --from-cluster" };
     if !own && !copied_run(target)?.as_ref().is_some_and(can_return) {
         return Ok(());
     }
-    let why =
-        "the last run can still be rolled back. Adding members would end that: clean up first";
+    let why = "the last run can still be rolled back. A new run would end that: clean up first";
     let cleanup = format!("cleanup --grace 0s{from_cluster}");
     let next = [&*format!("{cleanup} --dry-run"), &cleanup];
     Err(target.error(Exit::Preflight, why, &next))

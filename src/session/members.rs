@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 
-use super::serving::{describe_changes, is_raft_serving, is_source_serving};
-use crate::action::{STOP_SOURCE, STORE_KEYS};
+use super::serving::{describe_changes, find_service};
 use crate::bao::SealStatus;
 use crate::context::Source;
-use crate::engine::{ExecutionPlan, fact, had_no_clients, has_other_cluster};
+use crate::engine::{ExecutionPlan, fact};
 use crate::journal::State;
 use crate::model::StorageKind;
+use crate::operation::{Service, is_cluster_of_run};
 use crate::platform::Platform;
 
 /// The longest wait for members whose answers only complete a message.
@@ -90,13 +90,11 @@ async fn observe_member(platform: &dyn Platform, member: String) -> MemberStatus
 ///
 /// It has the cluster id of the old data, unless the run started with new keys and data.
 pub fn find_leader<'a>(state: &State, members: &'a [MemberStatus]) -> Option<&'a MemberStatus> {
-    let old = fact::<Source>(state).map(|source| source.cluster_id);
-    let reseeded = state.count_intents(STORE_KEYS) > 0;
     members.iter().find(|member| {
         let status = member.seal_status.as_ref();
         let is_own = status.is_some_and(|status| {
             status.storage_type == StorageKind::Raft.name()
-                && (reseeded || status.cluster_id == old)
+                && is_cluster_of_run(state, status.cluster_id.as_ref())
         });
         is_own && member.is_active()
     })
@@ -120,8 +118,8 @@ pub(super) async fn observe_service(
     state: &State,
     platform: &dyn Platform,
 ) -> Vec<MemberStatus> {
-    let is_known = is_raft_serving(plan, state) || is_source_serving(plan, state);
-    if !is_known && !state.is_in_outage() {
+    let is_unknown = matches!(find_service(plan, state), Service::None | Service::Down);
+    if is_unknown && !state.is_in_outage() {
         return Vec::new();
     }
     let members = tokio::time::timeout(PATIENCE, observe_members(platform));
@@ -149,8 +147,8 @@ fn describe_unrecorded_service(
     state: &State,
     members: &[MemberStatus],
 ) -> Option<String> {
-    let is_down = state.is_in_outage() || had_no_clients(state);
-    if !is_down || is_raft_serving(plan, state) {
+    let is_down = state.is_in_outage() || plan.starts_without_clients(state);
+    if !is_down || find_service(plan, state) == Service::Raft {
         return None;
     }
     let member = &find_serving(state, members)?.member;
@@ -175,37 +173,40 @@ pub fn contradict_journal(
 ) -> Option<String> {
     let first = members.first()?;
     let is_rolling_back = state.is_rolling_back();
-    if is_raft_serving(plan, state) {
-        // The only member of a target may follow a leader on another machine.
-        let follows = members.len() == 1 && first.role == STANDBY;
-        let sealed = members.iter().find_map(|it| {
-            let hint = it.unseal_hint.as_ref()?;
-            Some(format!("{} is sealed now ({hint})", it.member))
-        });
-        let problem = sealed.unwrap_or_else(|| "it has no leader now".to_owned());
-        (!is_rolling_back && !follows && find_leader(state, members).is_none())
-            .then(|| format!("but {problem}: clients are not served"))
-    } else if is_source_serving(plan, state) {
-        if let Some(leader) = find_leader(state, members) {
-            // An old copy of the journal, or another run.
-            return Some(format!(
-                "but {} serves the data from Raft, which this journal does not know",
-                leader.member
-            ));
+    let leader = find_leader(state, members);
+    let is_served = match find_service(plan, state) {
+        Service::Raft => {
+            // The only member of a target may follow a leader on another machine.
+            let follows = members.len() == 1 && first.role == STANDBY;
+            let sealed = members.iter().find_map(|it| {
+                let hint = it.unseal_hint.as_ref()?;
+                Some(format!("{} is sealed now ({hint})", it.member))
+            });
+            let problem = sealed.unwrap_or_else(|| "it has no leader now".to_owned());
+            return (!is_rolling_back && !follows && leader.is_none())
+                .then(|| format!("but {problem}: clients are not served"));
         }
-        let (member, problem) = (&first.member, first.describe_problem());
-        // Another cluster than the source's may have any leader.
-        let serves = |it: &MemberStatus| it.is_active();
-        let is_served = first.is_active() || has_other_cluster(state) && members.iter().any(serves);
-        // The members of a release beside the source are empty until its data is restored.
-        (!is_served && !plan.has(STOP_SOURCE)).then(|| {
-            format!(
-                "but {member} {problem} now: clients are not served until it runs and is unsealed"
-            )
-        })
-    } else if is_rolling_back {
-        None
-    } else {
-        describe_unrecorded_service(plan, state, members).map(|it| format!("but {it}"))
+        Service::None | Service::Down => {
+            let found = describe_unrecorded_service(plan, state, members);
+            return found
+                .filter(|_| !is_rolling_back)
+                .map(|it| format!("but {it}"));
+        }
+        Service::Source => first.is_active(),
+        // It may have any leader.
+        Service::OtherCluster => members.iter().any(MemberStatus::is_active),
+        // The members beside it are empty until its data is restored.
+        Service::OtherRelease => true,
+    };
+    if let Some(leader) = leader {
+        // An old copy of the journal, or another run.
+        return Some(format!(
+            "but {} serves the data from Raft, which this journal does not know",
+            leader.member
+        ));
     }
+    let (member, problem) = (&first.member, first.describe_problem());
+    (!is_served).then(|| {
+        format!("but {member} {problem} now: clients are not served until it runs and is unsealed")
+    })
 }

@@ -18,6 +18,7 @@ mod signals;
 mod start;
 mod target;
 
+pub use crate::operation::RunKind;
 pub use error::{CommandError, Exit, OrExit, Result};
 pub use finish::describe_max_outage;
 pub use guard::{DRIVER, check_no_outage, check_range, check_unlocked};
@@ -27,7 +28,7 @@ pub(crate) use members::{describe_service, find_serving};
 pub use next_command::keys_flag;
 pub use rehearsal::{KEEP, show_action};
 pub use run::{RunCommand, RunIo, RunOptions, RunSession};
-pub use runbook::{RunKind, load as load_runbook, load_recorded, recorded_voters};
+pub use runbook::{load as load_runbook, load_recorded, recorded_voters};
 pub use serving::{blocks_new_run, describe_changes};
 pub use signals::stop_on_signal;
 pub use target::{Inputs, JOURNAL, OpenTarget, TargetFlags, copied_state, join_flags};

@@ -6,10 +6,10 @@ use super::inputs::{
     CLUSTER_ADDRESS, CLUSTER_CERTIFICATE, CLUSTER_DIRECTORY, CLUSTER_ID, FROM_SNAPSHOT, KEYS_FILE,
     KEYS_ONCE, LOSE_DATA, REPOSITORY, SINGLE_BACKUP, SOPS_FILE, TAKE_SERVICES, VAULT,
 };
-use super::runbook::RunKind;
 use super::{DRIVER, Inputs, RunCommand, RunSession, join_flags};
 use crate::journal::State;
 use crate::model::quote;
+use crate::operation::RunKind;
 use crate::runbook::Loaded;
 
 const FORCE_CONFLICTS: &str = "force-conflicts";
@@ -68,7 +68,7 @@ pub(super) fn with_other_keys(inputs: &Inputs) -> Inputs {
 }
 
 /// Returns `--runbook` and `--voters`, unless the command has them by default.
-fn runbook_flags(runbook: &Loaded, kind: RunKind) -> String {
+fn runbook_flags(runbook: &Loaded, default: &str) -> String {
     let (name, voters) = (&runbook.runbook.name, runbook.runbook.replicas);
     let (named, own) = match &runbook.file {
         Some(file) => (file.display().to_string(), Loaded::file(file)),
@@ -76,10 +76,7 @@ fn runbook_flags(runbook: &Loaded, kind: RunKind) -> String {
     };
     let has_other_voters = own.is_ok_and(|own| own.runbook.replicas != voters);
     join_flags([
-        (
-            "runbook",
-            Some(named).filter(|it| it != kind.default_runbook()),
-        ),
+        ("runbook", Some(named).filter(|it| it != default)),
         ("voters", has_other_voters.then(|| voters.to_string())),
     ])
 }
@@ -95,7 +92,10 @@ pub(super) fn start_command(runbook: &Loaded, inputs: &Inputs) -> String {
     let kind = RunKind::of(&runbook.runbook);
     let argument = inputs.get(FROM_SNAPSHOT).or(inputs.get(CLUSTER_ADDRESS));
     let argument = argument.map_or_else(String::new, |it| format!(" {}", quote(it)));
-    let (runbook, flags) = (runbook_flags(runbook, kind), format_flags(inputs, &START));
+    let (runbook, flags) = (
+        runbook_flags(runbook, kind.default_runbook()),
+        format_flags(inputs, &START),
+    );
     // The journal has the certificate itself, and not its file.
     let certificate = inputs
         .get(CLUSTER_CERTIFICATE)
@@ -107,12 +107,11 @@ pub(super) fn start_command(runbook: &Loaded, inputs: &Inputs) -> String {
 ///
 /// It is a dry run where those lack a flag of the run.
 pub(super) fn trial_command(command: &str, runbook: &Loaded, inputs: &Inputs) -> String {
-    let kind = RunKind::of(&runbook.runbook);
-    if kind == RunKind::Join || inputs.contains_key(REPOSITORY) {
+    let default = RunKind::of(&runbook.runbook).details().checked_by;
+    let Some(default) = default.filter(|_| !inputs.contains_key(REPOSITORY)) else {
         return format!("{} --dry-run", start_command(runbook, inputs));
-    }
-    let is_default = matches!(kind, RunKind::Restore | RunKind::Vault);
-    let runbook = runbook_flags(runbook, if is_default { kind } else { RunKind::Migrate });
+    };
+    let runbook = runbook_flags(runbook, default);
     format!("{command}{runbook}{}", format_flags(inputs, &TRIAL))
 }
 

@@ -6,13 +6,14 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
-use crate::action::{STORE_KEYS, cleanup::COPIES};
+use crate::action::cleanup::COPIES;
 use crate::bao::{Health, Node};
 use crate::context::{Keys, UNSEAL_KEY};
 use crate::engine::{ActionMeter, ExecutionPlan};
 use crate::event::{Event, Observer};
 use crate::files::write_private;
 use crate::model::{ActionStatus, Meter, SharedMeter};
+use crate::operation::OldData;
 use crate::platform::local::{LocalPlatform, Protection, SampleData, verify};
 use crate::platform::prelude::*;
 use crate::platform::{Error, Result, SecretName};
@@ -111,17 +112,19 @@ async fn verify_members(
     let protection = Protection::load(platform.work_dir())?;
     let mut facts =
         Facts::from_iter(protection.map(|it| ("protection".to_owned(), it.to_string())));
-    let new_keys = plan.has(STORE_KEYS);
+    let new_keys = plan.operation().profile().old_data == OldData::Abandoned;
     if !new_keys && !platform.sample_data_file().is_file() {
         return Ok(facts);
     }
-    check_all_run(platform)?;
+    let mut members = platform.members();
+    members.truncate(platform.release().await?.replicas as usize);
+    check_all_run(platform, &members)?;
     let (name, said) = if new_keys {
         let title = "check the new token on every member";
         show_action(observer, ("rehearsal", "new-keys", title), async |_| {
             let token = unseal_keys(platform).await?.token;
-            for member in platform.members() {
-                platform.http_node(&member)?.lookup_self(&token).await?;
+            for member in &members {
+                platform.http_node(member)?.lookup_self(&token).await?;
             }
             Result::Ok(((), "each accepts the new token".to_owned()))
         })
@@ -131,7 +134,7 @@ async fn verify_members(
     } else {
         let title = "read the sample data back from every member";
         let checked = show_action(observer, ("rehearsal", "read-back", title), async |meter| {
-            let checked = read_back(platform, meter.as_ref()).await?;
+            let checked = read_back(platform, &members, meter.as_ref()).await?;
             Result::Ok((checked, format!("{checked} values, all unchanged")))
         })
         .await?;
@@ -145,8 +148,7 @@ async fn verify_members(
 /// Refuses members that do not run, for example after a reboot.
 ///
 /// No step starts them after the last one.
-fn check_all_run(platform: &LocalPlatform) -> Result<()> {
-    let members = platform.members();
+fn check_all_run(platform: &LocalPlatform, members: &[String]) -> Result<()> {
     let status = platform.status()?;
     let down: Vec<&str> = status
         .iter()
@@ -170,13 +172,13 @@ async fn unseal_keys(platform: &LocalPlatform) -> Result<Keys> {
     })
 }
 
-async fn read_back(platform: &LocalPlatform, meter: &dyn Meter) -> Result<u64> {
+async fn read_back(platform: &LocalPlatform, members: &[String], meter: &dyn Meter) -> Result<u64> {
     let keys = unseal_keys(platform).await?;
     let golden = SampleData::load(&platform.sample_data_file())?;
     let mut checked = 0;
-    for member in platform.members() {
-        meter.waiting(&member);
-        let node = platform.http_node(&member)?;
+    for member in members {
+        meter.waiting(member);
+        let node = platform.http_node(member)?;
         let active = node.health().await? == Health::Active;
         checked += verify(&golden, &node, &keys.token, active).await?;
     }

@@ -9,9 +9,7 @@ use uuid::Uuid;
 
 use super::OpenTarget;
 use super::start::Locks;
-use crate::context::{
-    ADD_MEMBERS, ClusterAddress, Context, Keys, Marker, RepositorySource, SnapshotSource,
-};
+use crate::context::{ClusterAddress, Context, Keys, Marker, RepositorySource, SnapshotSource};
 use crate::engine::{
     self, Engine, ExecutionPlan, Interrupt, JournalReplicator, RollbackOptions, RunOutcome,
     SharedJournal, StepRange,
@@ -19,6 +17,7 @@ use crate::engine::{
 use crate::event::{Observer, Operator};
 use crate::journal::{self, Header, Journal, Record, RunbookText, State};
 use crate::model::Mode;
+use crate::operation::{self, OldData};
 use crate::runbook::Loaded;
 
 /// Options of a run, as the operator gave them to this process.
@@ -187,8 +186,7 @@ impl RunSession {
     /// Creates the context for the actions and checks of the run.
     pub fn context(&self, observer: Arc<dyn Observer>) -> Context {
         let options = &self.options;
-        let plan = ExecutionPlan::new(&self.runbook.runbook);
-        Context {
+        let ctx = Context {
             keys_file: options.keys_file.clone(),
             keys_given: options.keys.clone(),
             snapshot: options.snapshot.clone(),
@@ -199,9 +197,6 @@ impl RunSession {
             sops_file: options.sops_file.clone(),
             repository: options.repository.clone(),
             directory: self.runbook.directory(),
-            children: plan.children(),
-            stops_other_cluster: plan.has("stop-other-cluster"),
-            adds_members: plan.has(ADD_MEMBERS),
             marker: self.marker(),
             source: self.target.source.clone(),
             ..Context::new(
@@ -210,7 +205,8 @@ impl RunSession {
                 self.run,
                 self.runbook.runbook.replicas,
             )
-        }
+        };
+        operation::inform(&self.runbook.runbook, ctx)
     }
 
     /// Creates the function that records marks of actions in the journal.
@@ -229,12 +225,20 @@ impl RunSession {
         let ctx = self.context(io.observer.clone());
         let plan = match self.command {
             RunCommand::CleanUp { .. } => {
-                // A new member has no old data, and nor has a source after a rollback.
-                let keeps_data = ctx.adds_members
-                    || self.read_state(|it| it.is_rolling_back() || engine::has_joined(it));
-                ExecutionPlan::cleanup(keeps_data)
+                let old_data = operation::of(&self.runbook.runbook).profile().old_data;
+                // After a rollback the source serves it again.
+                let is_in_use = self.read_state(State::is_rolling_back);
+                ExecutionPlan::cleanup(
+                    is_in_use || matches!(old_data, OldData::Absent | OldData::Kept),
+                )
             }
-            RunCommand::Land(watch) => ExecutionPlan::landing(watch),
+            RunCommand::Land(watch) => {
+                let mut plan = ExecutionPlan::landing(watch);
+                // Its action follows those of a step of the runbook with the same name.
+                let step = self.runbook.runbook.step(journal::LAND);
+                plan.steps[0].actions[0].index = step.map_or(0, |step| step.actions.len());
+                plan
+            }
             _ => ExecutionPlan::new(&self.runbook.runbook),
         };
         Engine {

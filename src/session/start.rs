@@ -6,11 +6,11 @@ use std::sync::Arc;
 use super::cluster_lock::ClusterLock;
 use super::failure::describe_failure;
 use super::guard::{
-    PreviousRun, check_command, check_copied_run, check_journal_is_current, check_max_outage,
-    check_needs_no_journal, check_no_leftover_keys, check_not_migrated, check_range,
-    check_reseed_flags, check_target, find_copied_run, journal_error, lock_run_dir,
+    PreviousRun, check_command, check_copied_run, check_journal_is_current, check_last_run,
+    check_max_outage, check_no_leftover_keys, check_range, check_reseed_flags, check_target,
+    find_copied_run, journal_error, lock_run_dir,
 };
-use super::runbook::{RunKind, load_for_resume, load_recorded};
+use super::runbook::{load_for_resume, load_recorded};
 use super::{
     CommandError, Exit, OpenTarget, OrExit, Result, RunCommand, RunIo, RunOptions, RunSession,
 };
@@ -19,6 +19,7 @@ use crate::engine::{ExecutionPlan, Interrupt};
 use crate::event::{AutoApprove, Fanout};
 use crate::journal::{Header, Journal, State};
 use crate::model::Mode;
+use crate::operation;
 use crate::platform::kubernetes::Earlier;
 use crate::runbook::Loaded;
 use crate::ui;
@@ -38,11 +39,7 @@ impl RunSession {
         mode: Mode,
         options: RunOptions,
     ) -> Result<Self> {
-        if RunKind::of(&runbook.runbook) == RunKind::Scale {
-            check_needs_no_journal(&target)?;
-        } else {
-            check_not_migrated(&target, options.snapshot.as_ref()).await?;
-        }
+        check_last_run(&target, &runbook, &options).await?;
         check_no_leftover_keys(&target).await?;
         let previous = PreviousRun::find(&target)?;
         let is_dry_run = mode == Mode::DryRun;
@@ -167,14 +164,13 @@ fn choose_runbook<'a>(
 
 /// Refuses an edited runbook that has become one of another kind.
 fn check_kind(runbook: &Loaded, recorded: &Loaded) -> Result<()> {
-    let [now, before] = [runbook, recorded].map(|it| RunKind::of(&it.runbook));
+    let [now, before] = [runbook, recorded].map(|it| operation::of(&it.runbook).profile());
     if now == before {
         return Ok(());
     }
     let why = format!(
-        "the edited runbook is for `baoctl {}`, and this run was started with `baoctl {}`",
-        now.command(),
-        before.command()
+        "the edited runbook {}, and this run of `baoctl {}` {}",
+        now.purpose, before.command.name, before.purpose
     );
     Err(CommandError::new(Exit::Usage, why).hint("undo the edit, or roll this run back first"))
 }

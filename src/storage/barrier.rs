@@ -12,6 +12,7 @@ pub(crate) mod offline;
 
 use std::collections::BTreeMap;
 
+use prost::Message;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use ring::rand::{SystemRandom, generate};
 use serde::Deserialize;
@@ -147,7 +148,7 @@ pub fn decrypt_sealed(
         .ok_or_else(|| BarrierError::WrongShares(name.into()))?;
     let sealed = read_blob(sealed).ok_or_else(|| BarrierError::UnknownFormat(name.into()))?;
     let key = combine_shares(shares).ok_or_else(|| BarrierError::WrongShares(name.into()))?;
-    decrypt(&key, sealed, &[], name)
+    decrypt(&key, &sealed, &[], name)
 }
 
 /// Decrypts an entry whose ciphertext is authenticated with its name.
@@ -158,18 +159,16 @@ fn decrypt_bound(key: &[u8], value: &[u8], name: &str) -> Result<Secret, Barrier
     decrypt(key, &value[HEADER..], name.as_bytes(), name)
 }
 
-/// Returns the ciphertext of a `BlobInfo`: its first field, shorter than 16 KiB.
-fn read_blob(message: &[u8]) -> Option<&[u8]> {
-    let (&[0x0a, low], rest) = message.split_first_chunk()? else {
-        return None;
-    };
-    if low < 0x80 {
-        return rest.get(..usize::from(low));
-    }
-    let (&[high @ 1..=0x7f], rest) = rest.split_first_chunk()? else {
-        return None;
-    };
-    rest.get(..usize::from(low & 0x7f) | usize::from(high) << 7)
+/// An entry that the seal has encrypted.
+#[derive(Message)]
+struct BlobInfo {
+    #[prost(bytes, tag = "1")]
+    ciphertext: Vec<u8>,
+}
+
+fn read_blob(message: &[u8]) -> Option<Vec<u8>> {
+    let blob = BlobInfo::decode(message).ok()?;
+    Some(blob.ciphertext).filter(|it| !it.is_empty())
 }
 
 /// Decrypts a nonce followed by ciphertext and tag.

@@ -8,6 +8,8 @@ use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
+use prost::Message;
+
 use super::digests::{Digest, DigestList};
 use super::error::StorageError;
 use super::snapshot::{Meta, Written, entry_length, write};
@@ -70,12 +72,13 @@ pub fn save_store(store: &Path, out: &Path) -> Result<Option<SavedStore>, Storag
     while let Some(entry) = config.next()? {
         match entry.key {
             LAST_INDEX => {
-                let index = parse_index(entry.value);
-                saved.index = index.ok_or_else(|| store.damaged("its index"))?;
+                let index = IndexValue::decode(entry.value);
+                saved.index = index.map_err(|_| store.damaged("its index"))?.index;
             }
             MEMBERS => {
-                let members = parse_members(entry.value);
-                saved.members = members.ok_or_else(|| store.damaged("its members"))?;
+                let members = ConfigurationValue::decode(entry.value);
+                let members = members.map_err(|_| store.damaged("its members"))?.servers;
+                saved.members = members.into_iter().map(|it| it.id).collect();
             }
             _ => {}
         }
@@ -104,57 +107,24 @@ pub fn list_store(store: &Path) -> Result<DigestList, StorageError> {
     Ok(list)
 }
 
-/// Returns the index of an `IndexValue`: its second field.
-fn parse_index(message: &[u8]) -> Option<u64> {
-    let fields = parse_message(message)?;
-    let index = fields.iter().find(|(field, _, _)| *field == 2);
-    Some(index.map_or(0, |(_, index, _)| *index))
+/// The last Raft index in a store.
+#[derive(Message)]
+struct IndexValue {
+    #[prost(uint64, tag = "2")]
+    index: u64,
 }
 
-/// Returns the ids in a `ConfigurationValue`: its second fields are the members, and the second field
-/// of each is its id.
-fn parse_members(message: &[u8]) -> Option<Vec<String>> {
-    let fields = parse_message(message)?;
-    let members = fields.into_iter().filter(|(field, _, _)| *field == 2);
-    let id = |(_, _, member)| {
-        let fields: Vec<Field<'_>> = parse_message(member)?;
-        let (_, _, id) = fields.into_iter().find(|(field, _, _)| *field == 2)?;
-        String::from_utf8(id.to_vec()).ok()
-    };
-    members.map(id).collect()
+/// The members that a store knows.
+#[derive(Message)]
+struct ConfigurationValue {
+    #[prost(message, repeated, tag = "2")]
+    servers: Vec<Server>,
 }
 
-/// A field of a protobuf message: its number, and a number or bytes.
-type Field<'message> = (u64, u64, &'message [u8]);
-
-/// Returns the fields of a protobuf message with numbers and bytes only.
-fn parse_message(mut rest: &[u8]) -> Option<Vec<Field<'_>>> {
-    let mut fields = Vec::new();
-    while !rest.is_empty() {
-        let (tag, value) = (take_varint(&mut rest)?, take_varint(&mut rest)?);
-        let length = match tag & 7 {
-            0 => 0,
-            2 => usize::try_from(value).ok()?,
-            _ => return None,
-        };
-        let (bytes, more) = rest.split_at_checked(length)?;
-        fields.push((tag >> 3, value, bytes));
-        rest = more;
-    }
-    Some(fields)
-}
-
-fn take_varint(rest: &mut &[u8]) -> Option<u64> {
-    let (mut value, mut shift) = (0_u64, 0);
-    loop {
-        let (byte, more) = rest.split_first()?;
-        *rest = more;
-        value |= u64::from(byte & 0x7f).checked_shl(shift)?;
-        shift += 7;
-        if *byte < 0x80 {
-            return Some(value);
-        }
-    }
+#[derive(Message)]
+struct Server {
+    #[prost(string, tag = "2")]
+    id: String,
 }
 
 /// An open file of pages.

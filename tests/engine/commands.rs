@@ -557,3 +557,23 @@ fn failure_during_outage_waits_for_operator_and_then_rolls_back() {
         });
     }
 }
+
+#[test]
+fn runbook_without_a_migration_survives_a_crash_at_each_point() {
+    let book = CustomRunbook::of(
+        "{version: 1, name: own, title: t, replicas: 1, steps: [
+          {id: own, title: t, rollback: r, actions: [preflight, back-up, {command: {title: t, run: [sh, -c, 'true'], check: [sh, -c, 'true'], impact: outage}}]}]}",
+    );
+    let faults = Arc::new(Faults::none());
+    assert!(in_virtual_time(book.lab().process(&faults)).is_finished());
+    let points = faults.points();
+    run_schedules(0..points.len(), &points, |point| {
+        let lab = book.lab();
+        in_virtual_time(lab.process(&Arc::new(Faults::at(point, Fault::Crash))));
+        let ended = run_process(&lab);
+        assert!(ended.is_finished(), "{}", ended.message());
+        assert!(lab.journal_path().with_file_name("backup.tar").is_file());
+        assert_eq!(lab.state().outage_started_at(), None);
+        Ok(())
+    });
+}

@@ -173,18 +173,12 @@ fn journal_of_later_version_is_refused_with_that_version() {
     assert!(error.contains("use baoctl 0.9.0 or later"), "{error}");
 }
 
-/// After a change of the format before its first release, `BAOCTL_WRITE_GOLDEN=1` writes the file
-/// again.
 #[test]
 fn golden_journal_of_format_1_reads_back() {
     let path = Path::new(concat!(
         env!("CARGO_MANIFEST_DIR"),
         "/tests/journal/golden/journal-v1.jsonl"
     ));
-    if std::env::var_os("BAOCTL_WRITE_GOLDEN").is_some() {
-        let _ = fs::remove_file(path);
-        write(path, all_kinds());
-    }
     assert_eq!(records(path).unwrap(), all_kinds());
     let state = journal::read(path).unwrap();
     assert!(state.ended_at().is_some());

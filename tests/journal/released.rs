@@ -6,7 +6,12 @@ mod fixtures;
 use baoctl::files::hash_file;
 use baoctl::report::format_report;
 
-const RUNS: [&str; 11] = [
+const RUNS: [&str; 16] = [
+    "565e4f8/migrate-raft",
+    "565e4f8/migrate-raft-fast",
+    "565e4f8/operator-migrate",
+    "565e4f8/reseed",
+    "565e4f8/restore-snapshot",
     "join-host",
     "migrate-host",
     "migrate-raft",
@@ -27,6 +32,20 @@ fn released_runs_are_never_recorded_again() {
         "7954bbf5f7eddc0ef532301474dae19571384fed814b664689e84a492fae2f26",
         "users have such files: change the program, not the archive"
     );
+    assert_eq!(
+        hash_file(fixtures::EARLIER.as_ref()).unwrap(),
+        "e8d5c4fc073f3d22412cfa5f8cfa028c749d2b377ad15ece4ad6467e25746dce"
+    );
+}
+
+#[test]
+fn golden_journal_with_the_earlier_names_reads_back() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("journal.jsonl");
+    std::fs::write(&path, fixtures::read_file("565e4f8/journal-v1.jsonl")).unwrap();
+    assert_eq!(baoctl::journal::records(&path).unwrap().len(), 14);
+    let state = baoctl::journal::read(&path).unwrap();
+    assert!(state.ended_at().is_some() && state.is_confirmed("apply", "type n"));
 }
 
 #[test]
@@ -42,7 +61,7 @@ fn each_released_journal_gives_its_report() {
             journal.unwrap().unpack(&path).unwrap();
             let report = format_report(&path).unwrap();
             assert!(report.contains(outcome), "{name}: {report}");
-            let is_compared = state == "finished" && name != "reseed";
+            let is_compared = state == "finished" && !name.ends_with("reseed");
             assert_eq!(report.contains("| missing | 0 |"), is_compared, "{report}");
         }
     }

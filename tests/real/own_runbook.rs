@@ -157,3 +157,70 @@ fn resume_after_kill_asks_before_it_repeats_a_program() {
     let asked = records.iter().filter(|it| it["question"] == repeat);
     assert_eq!(asked.count(), 1);
 }
+
+const BACK_UP: &str = "version: 1
+name: back-up
+title: Back up and ship
+replicas: 3
+steps:
+  - id: backup
+    title: Check and back up
+    rollback: nothing to undo
+    actions: [preflight, back-up]
+  - id: ship
+    title: Ship the backup
+    rollback: removes the copy
+    actions:
+      - command: {title: ship, run: [touch, shipped], undo: [rm, shipped], impact: change}
+";
+
+#[test]
+fn runbook_without_a_migration_runs_before_and_after_one() {
+    let target = TestTarget::with_source(&["--entries", "50"]);
+    let (book, shipped) = (target.path("back-up.yaml"), target.path("shipped"));
+    std::fs::write(&book, BACK_UP).unwrap();
+    let book = book.to_str().unwrap();
+    baoctl(&["runbook", "validate", book]).expect_code(0);
+    target.run(&["check", "--runbook", book]).expect_code(0);
+    let back_up = || target.run(&["migrate-raft", "--yes", "--runbook", book]);
+    let process = target.pid("openbao-0");
+    for _ in 0..2 {
+        back_up()
+            .expect_code(0)
+            .expect_words(&["backup.tar", "no outage"]);
+    }
+    assert!(shipped.exists());
+    target
+        .run(&["rollback", "--yes"])
+        .expect_code(0)
+        .expect_words(&["on its storage as before"]);
+    assert!(!shipped.exists());
+    back_up().expect_code(0);
+    let clean_up = ["cleanup", "--grace=0s", "--yes", "--confirm-outage=local"];
+    target.run(&clean_up).expect_code(0);
+    assert_eq!(target.pid("openbao-0"), process);
+    target.assert_data("openbao-0");
+
+    target.migrate("operator-migrate", "finish").expect_code(0);
+    back_up()
+        .expect_code(5)
+        .expect_words(&["can still be rolled back"]);
+    target.run(&clean_up).expect_code(0);
+    back_up().expect_code(0).expect_words(&["backup.snap"]);
+}
+
+#[test]
+fn runbook_without_a_migration_is_rehearsed() {
+    let target = TestTarget::new();
+    let book = target.path("back-up.yaml");
+    std::fs::write(&book, BACK_UP).unwrap();
+    target
+        .run(&[
+            "rehearse",
+            "--entries=50",
+            "--runbook",
+            book.to_str().unwrap(),
+        ])
+        .expect_code(0)
+        .expect_words(&["no outage", "all unchanged"]);
+}

@@ -28,7 +28,8 @@ struct ReleasedRun {
 
 impl ReleasedRun {
     fn start(name: &'static str, state: &str) -> Self {
-        let ports = std::env::temp_dir().join(format!("baoctl-released-{name}"));
+        let ports =
+            std::env::temp_dir().join(format!("baoctl-released-{}", name.replace('/', "-")));
         let ports = File::create(ports).unwrap();
         ports.lock().unwrap();
         let target = TestTarget::new();
@@ -43,6 +44,7 @@ impl ReleasedRun {
         release["bao"] = json!(bao);
         fs::write(&file, release.to_string()).unwrap();
         let (platform, mut unsealed) = (target.platform(), Vec::new());
+        let mut token = String::new();
         for member in platform.members() {
             if !wait(platform.volume(&member)).unwrap().raft_files {
                 continue;
@@ -52,7 +54,9 @@ impl ReleasedRun {
                 .unwrap()
                 .initialized
             {
-                let keys = target.keys(SecretName::Unseal).unwrap();
+                let keys = target.keys(SecretName::Unseal);
+                let keys = keys.or_else(|| target.keys(SecretName::Temporary)).unwrap();
+                token = keys.token.expose_secret().to_owned();
                 let key = json!({"key": keys.shares[0].expose_secret()});
                 assert_eq!(target.send("PUT", &member, "sys/unseal", "", &key), 200);
                 unsealed.push(member);
@@ -61,13 +65,12 @@ impl ReleasedRun {
         if !unsealed.is_empty() {
             let path = "sys/storage/raft/autopilot/state";
             soon("healthy cluster", || {
-                let (_, state) =
-                    target.ask("GET", &target.leader(), path, &target.token(), &Value::Null);
+                let (_, state) = target.ask("GET", &target.leader(), path, &token, &Value::Null);
                 state["data"]["healthy"] == true
             });
         }
         Self {
-            name,
+            name: name.trim_start_matches("565e4f8/"),
             target,
             _ports: ports,
         }
@@ -95,6 +98,12 @@ impl ReleasedRun {
                 .file_data
         );
         assert!(!self.target.work().join("run/final.snap").exists());
+        assert_eq!(
+            fs::read_dir(self.target.work().join("secrets"))
+                .unwrap()
+                .count(),
+            1
+        );
         if self.name == "reseed" {
             call(
                 &self.target,
@@ -137,7 +146,7 @@ fn continue_midway(name: &'static str) {
 fn continue_finished(name: &'static str) {
     ReleasedRun::start(name, "finished").clean_up();
     let run = ReleasedRun::start(name, "finished");
-    if name == "restore-snapshot" {
+    if run.name == "restore-snapshot" {
         let refused = run.run(&["rollback", "--lose-writes"]);
         refused.expect_words(&["no old storage to return to"]);
         run.assert_serves("raft", "secret 1");
@@ -159,6 +168,11 @@ macro_rules! released {
 }
 
 released! {
+    earlier_migrate_raft: "565e4f8/migrate-raft",
+    earlier_migrate_raft_fast: "565e4f8/migrate-raft-fast",
+    earlier_operator_migrate: "565e4f8/operator-migrate",
+    earlier_reseed: "565e4f8/reseed",
+    earlier_restore_snapshot: "565e4f8/restore-snapshot",
     migrate_raft: "migrate-raft",
     migrate_raft_fast: "migrate-raft-fast",
     operator_migrate: "operator-migrate",
@@ -175,4 +189,69 @@ fn entry_gone_from_a_store_that_was_never_compared_is_unexplained() {
     call(&run.target, "DELETE", "shop/2", &Value::Null);
     let words = ["1 unexplained", "or the copy lost them"];
     run.run(&["resume"]).expect_code(0).expect_words(&words);
+}
+
+#[test]
+fn earlier_flags_and_step_names_run_an_earlier_runbook() {
+    let target = TestTarget::new();
+    fixtures::unpack("migrate-raft", "finished", &target.path("recorded"));
+    let path = |name: &str| target.path(name).to_str().unwrap().to_owned();
+    let (data, keys) = (path("recorded/run/backup.tar"), path("recorded/keys.json"));
+    let source = [
+        "rehearse",
+        "--source-only",
+        "--from-tree",
+        &data,
+        "--keys-file",
+        &keys,
+    ];
+    target.run(&source).expect_code(0);
+    let run = |args: &[&str]| target.run(&[args, &["--yes", "--confirm-outage=local"]].concat());
+    run(&["migrate-raft", "--runbook=reseed", "--until=snapshot"])
+        .expect_code(5)
+        .expect_words(&["--lose-data"]);
+    run(&[
+        "migrate-raft",
+        "--runbook=reseed",
+        "--lose-data",
+        "--until=snapshot",
+    ])
+    .expect_code(0)
+    .expect_words(&["stopped after step `backup`"]);
+    run(&[
+        "migrate-raft",
+        "--from-snapshot",
+        &path("recorded/run/final.snap"),
+        "--cluster-id=other",
+    ])
+    .expect_code(5)
+    .expect_words(&["restore-snapshot"]);
+
+    let book = path("earlier.yaml");
+    fs::write(
+        &book,
+        fixtures::read_file("565e4f8/runbooks/operator-migrate.yaml"),
+    )
+    .unwrap();
+    run(&["migrate-raft", "--runbook", &book, "--until=record-keys"]).expect_code(0);
+    for verb in ["show", "break"] {
+        target
+            .run(&["lock", verb])
+            .expect_code(0)
+            .expect_words(&["no process holds the lock"]);
+    }
+    let held = baoctl::journal::Journal::open(&target.journal()).unwrap();
+    target
+        .run(&["lock", "show"])
+        .expect_code(0)
+        .expect_words(&["held by"]);
+    target.run(&["lock", "break"]).expect_code(6);
+    drop(held);
+    run(&["resume", "--from=apply", "--until=land"])
+        .expect_code(0)
+        .expect_words(&["0 missing"]);
+    assert_eq!(
+        call(&target, "GET", "shop/1", &Value::Null)["data"]["value"],
+        "secret 1"
+    );
 }

@@ -9,10 +9,20 @@ use std::process::Command;
 /// The archive of all runs.
 pub const ARCHIVE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released/c56b4c4.tar.xz");
 
+/// The archive of the release with the earlier names. Its files are named `565e4f8/…` here.
+pub const EARLIER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released/565e4f8.tar.xz");
+
 /// Returns the files of a run as a tar; `name` is for example `scale.midway`.
 pub fn read(name: &str) -> Vec<u8> {
+    read_file(&format!("{name}.tar"))
+}
+
+/// Returns one file of an archive.
+pub fn read_file(name: &str) -> Vec<u8> {
+    let earlier = name.strip_prefix("565e4f8/");
+    let (archive, name) = earlier.map_or((ARCHIVE, name), |name| (EARLIER, name));
     let output = Command::new("tar")
-        .args(["-xJOf", ARCHIVE, &format!("{name}.tar")])
+        .args(["-xJOf", archive, name])
         .output()
         .unwrap();
     assert!(
@@ -32,6 +42,7 @@ pub fn unpack(name: &str, state: &str, to: &Path) {
     let to = to.canonicalize().unwrap();
     let journal = to.join("run/journal.jsonl");
     let text = fs::read_to_string(&journal).unwrap();
+    let name = name.trim_start_matches("565e4f8/");
     let text = text.replace(&format!("/tmp/released/{name}"), to.to_str().unwrap());
     let (mut moved, mut crc) = (String::new(), 0);
     for line in text.lines() {

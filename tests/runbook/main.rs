@@ -7,6 +7,7 @@
 )]
 
 mod docs;
+mod earlier;
 mod edited;
 mod embedded;
 mod errors;

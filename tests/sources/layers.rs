@@ -5,9 +5,28 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The layers from the top to the bottom. Each imports only layers below it.
-const LAYERS: [&str; 18] = [
-    "cli", "session", "attach", "report", "ui", "engine", "runbook", "action", "check", "context",
-    "gitops", "platform", "bao", "storage", "journal", "event", "files", "model",
+const LAYERS: [&str; 21] = [
+    "released",
+    "cli",
+    "session",
+    "attach",
+    "report",
+    "ui",
+    "engine",
+    "operation",
+    "runbook",
+    "action",
+    "check",
+    "context",
+    "gitops",
+    "platform",
+    "bao",
+    "storage",
+    "journal",
+    "event",
+    "files",
+    "earlier",
+    "model",
 ];
 
 /// The layers that `ui` may import: events are all that it renders.
@@ -206,29 +225,96 @@ fn actions_import_support_and_no_other_action() {
 }
 
 #[test]
-fn action_support_has_no_import_circle() {
-    let mut files: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-    for (file, code) in sources() {
-        if file.starts_with("action/support") && !file.ends_with("mod.rs") {
-            let name = file.file_stem().unwrap().to_str().unwrap().to_owned();
-            let paths = paths_below(&code, "super::");
-            let modules = paths.iter().filter_map(|path| path.split_once("::"));
-            files.insert(name, modules.map(|(module, _)| module.to_owned()).collect());
+fn shared_directories_have_no_import_circle() {
+    for directory in [
+        "action/support",
+        "gitops/text",
+        "gitops/find",
+        "gitops/edit",
+        "gitops/render",
+        "gitops/publish",
+    ] {
+        let mut files: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+        for (file, code) in sources() {
+            if file.starts_with(directory) && !file.ends_with("mod.rs") {
+                let name = file.file_stem().unwrap().to_str().unwrap().to_owned();
+                let paths = paths_below(&code, "super::");
+                let modules = paths.iter().map(|path| ident(path).to_owned());
+                files.insert(name, modules.collect());
+            }
+        }
+        assert!(files.len() > 2, "{directory} moved");
+        // Files that import none of the remaining ones go, until none is left.
+        loop {
+            let left: BTreeSet<String> = files.keys().cloned().collect();
+            files.retain(|_, imports| !imports.is_disjoint(&left));
+            if files.len() == left.len() {
+                break;
+            }
+        }
+        assert!(
+            files.is_empty(),
+            "in {directory} these import each other: {:?}",
+            files.keys()
+        );
+    }
+}
+
+#[test]
+fn each_directory_of_gitops_imports_only_those_below_it() {
+    let order = ["publish", "render", "edit", "find", "text"];
+    let rank = |name: &str| order.iter().position(|it| *it == name);
+    let mut count = 0;
+    for (file, code) in sources().iter().filter(|it| layer(it.0) == "gitops") {
+        let from = rank(file.iter().nth(1).unwrap().to_str().unwrap());
+        for path in paths_below(code, "crate::gitops::") {
+            let to = rank(ident(&path));
+            assert!(to.is_none() || to >= from, "{}: {path}", file.display());
+            count += usize::from(to.is_some());
         }
     }
-    assert!(files.len() > 5, "the support moved");
-    // Files that import none of the remaining ones go, until none is left.
-    loop {
-        let left: BTreeSet<String> = files.keys().cloned().collect();
-        files.retain(|_, imports| !imports.is_disjoint(&left));
-        if files.len() == left.len() {
-            break;
+    assert!(count > 50, "the directories moved");
+}
+
+/// The operation knows its mode. The layers above ask it, and few actions ask where the data comes
+/// from.
+#[test]
+fn few_lines_outside_the_operations_test_for_a_mode() {
+    let tests = [
+        ".origin()",
+        ".adds_members",
+        ".restores_snapshot(",
+        ".is_source_apart(",
+        ".was_source_down(",
+        "had_no_clients(",
+        "has_joined(",
+        "has_other_cluster(",
+        "ctx.source.is_",
+        "ctx.snapshot.is_",
+        "== RunKind::",
+        "plan.has(STO",
+        "plan.has(ADD",
+        "plan.has(JOIN",
+    ];
+    let mut found = Vec::new();
+    for (file, code) in sources() {
+        let layer = layer(&file);
+        let lines = code
+            .lines()
+            .filter(|it| tests.iter().any(|test| it.contains(test)));
+        for line in lines.filter(|_| !["operation", "released"].contains(&&*layer)) {
+            let line = format!("{}: {}", file.display(), line.trim());
+            assert!(
+                !["engine", "session", "report"].contains(&&*layer),
+                "{line}"
+            );
+            found.push(line);
         }
     }
     assert!(
-        files.is_empty(),
-        "these import each other: {:?}",
-        files.keys()
+        (1..40).contains(&found.len()),
+        "{}: {found:#?}",
+        found.len()
     );
 }
 

@@ -202,7 +202,7 @@ impl Action for RemoveSourceData {
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
-        if ctx.source.is_some() {
+        if ctx.origin().is_other_release() {
             let why = "the source is another release: remove that yourself";
             return Ok(Observation::NotApplicable(why.to_owned()));
         }

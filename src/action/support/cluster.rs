@@ -343,7 +343,7 @@ pub async fn check_no_raft_files(ctx: &Context, member: &str) -> Result<()> {
 /// A source needs only its own volume to serve again: [`clear_followers`] does the rest afterwards.
 fn members_to_clear(ctx: &Context) -> Vec<String> {
     let mut members = ctx.platform.members();
-    if !ctx.is_source_apart() {
+    if !ctx.origin().is_apart() {
         members.truncate(1);
     }
     members
@@ -364,7 +364,7 @@ pub fn describe_clear(ctx: &Context) -> Vec<String> {
 pub async fn clear_raft_files(ctx: &Context, armed: &Armed) -> Result<()> {
     let (platform, label) = (&ctx.platform, format!("rolled-back-{}", ctx.run));
     let members = members_to_clear(ctx);
-    if !ctx.is_source_apart() {
+    if !ctx.origin().is_apart() {
         // A source that finds it exits, and is started again only after a while.
         remove_own_lock(ctx, armed).await?;
     }
@@ -373,7 +373,7 @@ pub async fn clear_raft_files(ctx: &Context, armed: &Armed) -> Result<()> {
         return Ok(());
     };
     // A server on its old storage does not read the files.
-    let has_source = !ctx.is_source_apart() && !ctx.was_source_down();
+    let has_source = ctx.origin() == DataOrigin::Server;
     if error.is_transient() || !has_source || !ctx.running().await?.is_empty() {
         return Err(error.into());
     }

@@ -8,7 +8,6 @@ use jiff::Timestamp;
 use super::lost_writes::export_new_cluster;
 use super::run_files::SealedCopyFiles;
 use super::source::read_manifest;
-use super::source_cluster::is_source_on_raft;
 use crate::action::prelude::*;
 use crate::files::remove_file;
 use crate::journal::LostWrites;
@@ -67,7 +66,7 @@ pub(crate) async fn warn_of_rollback(ctx: &Context, loss: Option<&LostWrites>) -
 
 /// Describes the leases that end within an outage of `seconds` that starts now.
 async fn describe_ending_leases(ctx: &Context, seconds: f64) -> Option<String> {
-    let backup = ctx.find::<Backup>().filter(|_| !ctx.adds_members)?;
+    let backup = ctx.find::<Backup>()?;
     let read = read_current_leases(ctx, backup).await;
     let _ = remove_file(&ctx.file(LEASES_COPY));
     let (found, at) = match read {
@@ -89,7 +88,7 @@ async fn describe_ending_leases(ctx: &Context, seconds: f64) -> Option<String> {
 /// Reads the source's leases, and returns the time at which it had them.
 async fn read_current_leases(ctx: &Context, backup: Backup) -> Result<(Credentials, Timestamp)> {
     let base = backup.archive;
-    if is_source_on_raft(ctx) {
+    if base.extension().is_some_and(|it| it == "snap") {
         let saved = base.metadata().and_then(|it| it.modified()).ok();
         let saved = saved.and_then(|it| Timestamp::try_from(it).ok());
         let found = read_credentials(ctx, StoredCopy::Snapshot(base)).await?;

@@ -10,7 +10,7 @@ use super::parity::{compare_with_source, parity_counts, source_configuration};
 use super::run_files::SealedCopyFiles;
 use super::sealed_copy::{can_old_keys_open, ensure_sealed_copy};
 use super::source::is_data_as_copied;
-use super::source_cluster::{check_stores_exist, is_source_on_raft};
+use super::source_cluster::check_stores_exist;
 use crate::action::prelude::*;
 use crate::files::remove_file;
 use crate::model::ParityCounts;
@@ -97,8 +97,8 @@ async fn check_no_known_members(ctx: &Context, first: &str, own: &str) -> Result
 
 /// Refuses a rollback if the installed program lacks the storage of the source.
 async fn check_program_opens_source(ctx: &Context) -> Result<()> {
-    // A controller gets the former image back. A rescue returns to a server that did not run.
-    if ctx.platform.has_controller() || ctx.was_source_down() {
+    // A controller gets the former image back.
+    if ctx.platform.has_controller() {
         return Ok(());
     }
     let Source {
@@ -116,20 +116,24 @@ async fn check_program_opens_source(ctx: &Context) -> Result<()> {
 
 /// Refuses a rollback unless the sealed data is unchanged and the old keys open it.
 pub async fn check_source_is_intact(ctx: &Context) -> Result<()> {
-    if let Some(snapshot) = ctx.find::<Snapshot>() {
-        bail!(
+    let (was_served, has_stores) = match ctx.origin() {
+        DataOrigin::Snapshot => bail!(
             "the data came from the snapshot {}: there is no old storage to return to",
-            snapshot.path.display()
-        );
-    }
-    check_program_opens_source(ctx).await?;
-    if !ctx.was_source_down() {
+            ctx.fact::<Snapshot>()?.path.display()
+        ),
+        DataOrigin::StoppedServer => (false, false),
+        DataOrigin::Server | DataOrigin::OtherRelease => (true, false),
+        DataOrigin::RaftRelease | DataOrigin::Cluster => (true, true),
+    };
+    // A rescue returns to a server that did not run.
+    if was_served {
+        check_program_opens_source(ctx).await?;
         Keys::find_old(ctx).await?;
     }
     if let Some(before) = ctx.find::<PreviousRelease>() {
         ctx.platform.check_previous(&before).await?;
     }
-    if is_source_on_raft(ctx) {
+    if has_stores {
         // One that has run since has newer data, too.
         check_stores_exist(ctx).await?;
     } else {

@@ -15,7 +15,7 @@ pub fn raft_switch(ctx: &Context, replicas: u32) -> RaftSwitch {
             && source.namespaces > 0
             && ctx.children == ChildNamespaces::Moved
             && !ctx.state.has_moved_namespaces()
-            && !ctx.is_source_apart(),
+            && !ctx.origin().is_apart(),
         version: source.downgrade,
         ..RaftSwitch::new(replicas, source.max_entry_size)
     }

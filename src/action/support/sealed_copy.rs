@@ -7,7 +7,7 @@ use super::data_keys::data_key_fingerprints;
 use super::run_files::{SealedCopyFiles, open_run_file};
 use super::snapshot::prepare_snapshot;
 use super::source::{ROLLBACK_HINT, read_manifest};
-use super::source_cluster::{copy_newest_store, is_source_on_raft};
+use super::source_cluster::copy_newest_store;
 use super::trial::raft_tls_of;
 use crate::action::prelude::*;
 use crate::context::migration_lock::find_own_lock;
@@ -70,7 +70,7 @@ pub async fn make_sealed_copy(
     let first = ctx.first()?;
     let trial: TrialResult = ctx.fact()?;
     let raft_tls = include_raft_tls.then(|| raft_tls_of(&trial)).transpose()?;
-    if is_source_on_raft(ctx) {
+    if ctx.origin().is_on_raft() {
         return copy_newest_store(ctx, raft_tls, expected).await;
     }
     let migration_lock = find_own_lock(ctx).await?;

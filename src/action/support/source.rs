@@ -1,9 +1,7 @@
 //! The source: a server that runs, then the data directory that it leaves sealed.
 
 use super::cluster::clear_raft_files;
-use super::source_cluster::{
-    check_source_is_stopped, is_source_on_raft, list_source_entries, source_members,
-};
+use super::source_cluster::{check_source_is_stopped, list_source_entries};
 use crate::action::prelude::*;
 use crate::storage::{DigestList, SourceState};
 
@@ -16,7 +14,7 @@ pub const ROLLBACK_HINT: &str = "Nothing is lost: `baoctl rollback` returns to t
 /// It serves until this run seals it, or it was down from the start.
 pub async fn find_source_obstacle(ctx: &Context, first: &str) -> Result<Option<String>> {
     let server = observe_source_server(ctx).await?;
-    Ok(match (server, ctx.was_source_down()) {
+    Ok(match (server, !ctx.origin().is_served()) {
         (SourceServer::Serving(_), true) => Some(format!(
             "{first} serves again, and this run does not seal it. Roll it back and start a new one"
         )),
@@ -35,12 +33,16 @@ pub async fn check_source_is_sealed(ctx: &Context) -> Result<()> {
     let ctx = &ctx.of_source();
     let first = ctx.first()?;
     let sealed: SealedSource = ctx.fact()?;
-    if ctx.was_source_down() {
-        // It may crash and restart all the time. What counts is that it never serves.
-        let obstacle = find_source_obstacle(ctx, &first).await?;
-        return obstacle.map_or(Ok(()), |why| Err(Error::refused(why)));
-    }
-    for member in source_members(ctx)? {
+    let members = match ctx.origin() {
+        DataOrigin::StoppedServer | DataOrigin::Snapshot => {
+            // It may crash and restart all the time. What counts is that it never serves.
+            let obstacle = find_source_obstacle(ctx, &first).await?;
+            return obstacle.map_or(Ok(()), |why| Err(Error::refused(why)));
+        }
+        DataOrigin::Server | DataOrigin::OtherRelease => vec![first],
+        DataOrigin::RaftRelease | DataOrigin::Cluster => ctx.platform.members(),
+    };
+    for member in members {
         let now = ctx.platform.instance(&member).await?;
         if now.is_none() {
             continue;
@@ -62,7 +64,7 @@ pub async fn check_source_is_sealed(ctx: &Context) -> Result<()> {
 /// That of a source on Raft lists the entries of its newest store.
 pub async fn read_manifest(ctx: &Context, state: SourceState) -> Result<DigestList> {
     let ctx = &ctx.of_source();
-    if is_source_on_raft(ctx) {
+    if ctx.origin().is_on_raft() {
         return list_source_entries(ctx).await;
     }
     let (first, meter) = (ctx.first()?, ctx.meter.as_ref());
@@ -80,7 +82,7 @@ pub async fn is_data_as_copied(ctx: &Context) -> Result<bool> {
 ///
 /// No lock keeps a source on Raft from starting while no process of the run watches.
 pub async fn check_copy_is_newest(ctx: &Context) -> Result<()> {
-    if !is_source_on_raft(ctx) {
+    if ctx.origin() != DataOrigin::RaftRelease {
         return Ok(());
     }
     check_source_is_stopped(ctx).await?;

@@ -10,102 +10,11 @@ use std::path::{Path, PathBuf};
 
 use futures_util::future::{join_all, try_join_all};
 
-use super::cluster::{active_member, await_active_member, unseal_node};
 use super::run_files::SealedCopyFiles;
 use super::snapshot::convert_snapshot;
 use crate::action::prelude::*;
-use crate::check::find_source_reconcilers;
 use crate::files::{file_error, remove_file};
 use crate::storage::{Digest, DigestList, SnapshotReader};
-
-/// True if the source is a cluster on Raft in another release.
-pub fn is_source_on_raft(ctx: &Context) -> bool {
-    let source = ctx.find::<Source>().filter(|_| ctx.source.is_some());
-    source.is_some_and(|source| source.storage == StorageKind::Raft)
-}
-
-/// Returns the members that serve the source's data.
-pub fn source_members(ctx: &Context) -> Result<Vec<String>> {
-    let source = ctx.of_source();
-    if is_source_on_raft(ctx) {
-        Ok(source.platform.members())
-    } else {
-        Ok(vec![source.first()?])
-    }
-}
-
-/// Returns the member that tells the configuration.
-///
-/// `None` if an earlier attempt sealed or stopped the source: it has read the configuration.
-pub async fn find_readable_member(ctx: &Context) -> Result<Option<String>> {
-    if !is_source_on_raft(ctx) {
-        let first = ctx.first()?;
-        let is_sealed = ctx.node(&first)?.seal_status().await?.sealed;
-        return Ok((!is_sealed).then_some(first));
-    }
-    if ctx.state.is_in_outage() {
-        return active_member(ctx).await;
-    }
-    await_active_member(ctx).await.map(Some)
-}
-
-/// Refuses to stop a source on Raft that something would start again, or of which a member would stay.
-pub async fn check_source_can_stop(ctx: &Context) -> Result<()> {
-    // It has no migration lock.
-    if let Some(found) = find_source_reconcilers(ctx).await?.first() {
-        bail!(
-            "{found} would start the source again, beside the new cluster. Nothing was stopped: suspend it \
-             ({}), then resume",
-            found.command
-        );
-    }
-    let ctx = &ctx.of_source();
-    let (leader, token) = (
-        await_active_member(ctx).await?,
-        Keys::find_old(ctx).await?.token,
-    );
-    let configuration = ctx.node(&leader)?.raft_configuration(&token).await?;
-    let (peers, members) = (configuration.servers.len(), ctx.platform.members().len());
-    ensure!(
-        peers == members,
-        "the source has {peers} Raft peers, and baoctl would stop {members} members: its release was scaled \
-         meanwhile. Nothing was stopped. Resume, so that baoctl counts them again"
-    );
-    Ok(())
-}
-
-/// Stops every member of the source, and waits until all of them are gone.
-pub async fn stop_source_cluster(ctx: &Context, armed: &Armed) -> Result<()> {
-    for member in source_members(ctx)? {
-        ctx.of_source().platform.stop_server(&member, armed).await?;
-    }
-    Ok(())
-}
-
-/// Starts and unseals every member of the source until one leads, and returns that one.
-///
-/// One on a dead node does not keep the others from serving.
-pub async fn start_source_cluster(ctx: &Context, armed: &Armed) -> Result<String> {
-    let ctx = &ctx.of_source();
-    let (keys, members) = (Keys::find_old(ctx).await?, ctx.platform.members());
-    let start = async |member: &String| {
-        // One that runs may be about to end, because it was scaled away.
-        ctx.platform.start_server(member, armed).await?;
-        unseal_node(ctx, ctx.node(member)?.as_ref(), &keys, armed).await
-    };
-    let started = join_all(members.iter().map(start)).await;
-    let mut failed = members.iter().zip(started);
-    let failed = failed.find_map(|(member, it)| Some((member, it.err()?)));
-    match (await_active_member(ctx).await, failed) {
-        (Ok(leader), Some((member, why))) => {
-            let note = format!("{leader} leads, but {member} does not serve: {why}");
-            ctx.note(Level::Warn, note);
-            Ok(leader)
-        }
-        (Err(_), Some((_, why))) => Err(why),
-        (leader, None) => leader,
-    }
-}
 
 /// Saves the store with the last write as a snapshot, if any has one. All members must be stopped.
 ///

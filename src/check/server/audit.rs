@@ -35,7 +35,7 @@ pub(in crate::check) async fn check_audit(
     let mut of_api = devices.clone();
     if !has_audit_stanzas(&status.version) {
         declared.clear();
-    } else if ctx.adds_members || !status.sealed && declared == *devices {
+    } else if !status.sealed && (status.storage_type == "raft" || declared == *devices) {
         // The server is active with these stanzas.
         of_api.retain(|path, _| !declared.contains_key(path));
     } else {

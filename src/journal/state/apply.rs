@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::outage::{Outage, seconds};
 use super::{ActionResult, ActionState, Fact, Span, State};
-use crate::journal::record::{ActionId, CLEANUP, LAND, Mark, Record, RunbookText};
+use crate::journal::record::{ActionId, CLEANUP, Mark, RETURN_TO_SOURCE, Record, RunbookText};
 use crate::model::ActionStatus;
 
 /// Why a record cannot follow those before it.
@@ -209,7 +209,7 @@ impl State {
     fn resume(&mut self, runbook: Option<&RunbookText>, cleanup: bool, before: Option<Timestamp>) {
         self.ended_at = None;
         // The release may have to be returned to its source again.
-        self.actions.retain(|(step, _), _| step != LAND);
+        self.actions.retain(|_, it| it.kind != RETURN_TO_SOURCE);
         let behind = before.zip(self.last_at);
         let behind = behind.map(|(before, now)| before.duration_since(now));
         if let Some(outage) = self.open_outage() {

@@ -14,7 +14,7 @@ use serde_json::Value;
 pub use apply::OrderError;
 use outage::Outage;
 
-use super::record::{ActionId, Header, LAND, LostWrites, RunbookText};
+use super::record::{ActionId, Header, LostWrites, RETURN_TO_SOURCE, RunbookText};
 use crate::model::ActionStatus;
 
 /// An action by its step's id and its index in the step, from 0.
@@ -237,7 +237,7 @@ impl State {
 
     /// True if the run had ended, and then began to return the release to its source in Git.
     pub fn has_started_landing(&self) -> bool {
-        self.actions.keys().any(|(step, _)| step == LAND)
+        self.actions.values().any(|it| it.kind == RETURN_TO_SOURCE)
     }
 
     /// True from the removal of the leftovers on; with [`State::ended_at`] they are removed.

@@ -40,6 +40,8 @@ pub(crate) struct ServerConfig {
     pub(crate) tls: bool,
     /// The file with that listener's certificate.
     pub(crate) certificate: Option<String>,
+    /// The file with the CA of that listener's clients.
+    pub(crate) client_ca: Option<String>,
     /// `cluster_addr`, if it is set.
     pub(crate) cluster_addr: Option<String>,
     /// `api_addr`, if it is set.
@@ -89,6 +91,7 @@ impl ServerConfig {
                 .unwrap_or(API_PORT),
             tls: !of_listener("tls_disable").is_some_and(|value| is_true(&value)),
             certificate: of_listener("tls_cert_file"),
+            client_ca: of_listener("tls_client_ca_file"),
             cluster_addr: of(body, "cluster_addr").or_else(|| of(storage.object, "cluster_addr")),
             api_addr: of(body, "api_addr").or_else(|| of(storage.object, "redirect_addr")),
             node_id: of(storage.object, "node_id"),
@@ -213,6 +216,21 @@ pub(crate) fn switch_to_raft(text: &str, switch: &RaftSwitch, peers: &RaftPeers)
         new.push_str("service_registration \"kubernetes\" {}\n");
     }
     Ok(new)
+}
+
+/// Replaces the `seal` stanzas of a configuration in HCL by this text. An empty one leaves Shamir.
+pub(crate) fn replace_seal(text: &str, stanza: &str) -> Result<String> {
+    if is_json(text) {
+        let why = "cannot add a `seal` stanza to a configuration in JSON: write it in HCL";
+        return Err(Error::Refused(why.to_owned()));
+    }
+    let (body, mut new) = (Object::parse(text)?, text.to_owned());
+    let seals: Vec<_> = body.blocks(&["seal"]).map(|it| it.span.clone()).collect();
+    for seal in seals.into_iter().rev() {
+        new.replace_range(seal, "");
+    }
+    let new = format!("{}\n\n{stanza}", new.trim_end());
+    Ok(format!("{}\n", new.trim_end()))
 }
 
 /// Switches a configuration in JSON.

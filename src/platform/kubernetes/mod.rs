@@ -22,6 +22,6 @@ pub use lock::lease::{ReleaseLock, ReleaseLockError, holder, lease_name};
 pub use lock::owner::LockOwner;
 pub(crate) use network::policy;
 pub use platform::{KubernetesPlatform, Options};
-pub(crate) use pods::probe::accept_every_state;
+pub(crate) use release::change;
 pub use release::driver::DriverKind;
 pub(crate) use release::layout::named_host;

@@ -354,7 +354,7 @@ impl Platform for KubernetesPlatform {
         if self.options.is_source {
             return inspect::inspect_source(self).await;
         }
-        Box::pin(inspect::inspect_release(self)).await
+        Box::pin(inspect::inspect_release(self, true)).await
     }
 
     async fn inspect_guard_rails(&self, answering: &[String]) -> Result<Vec<Finding>> {

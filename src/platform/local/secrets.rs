@@ -15,7 +15,14 @@ use crate::platform::{Error, Result, SecretData, SecretName, Secrets};
 #[async_trait]
 impl<T: Machine> Secrets for T {
     async fn secret(&self, name: SecretName) -> Result<Option<SecretData>> {
-        read(&self.directory().join(file(name)))
+        let files = name
+            .words()
+            .iter()
+            .map(|it| self.directory().join(file(it)));
+        files
+            .filter_map(|it| read(&it).transpose())
+            .next()
+            .transpose()
     }
 
     async fn write_secret(
@@ -24,7 +31,7 @@ impl<T: Machine> Secrets for T {
         data: &SecretData,
         _armed: &Armed,
     ) -> Result<()> {
-        write(&self.directory().join(file(name)), data)
+        write(&self.directory().join(file(name.words()[0])), data)
     }
 
     async fn remove_secret(&self, name: SecretName, _armed: &Armed) -> Result<()> {
@@ -33,16 +40,15 @@ impl<T: Machine> Secrets for T {
                 "the Secret openbao-unseal belongs to the release and is never removed".to_owned(),
             ));
         }
-        Ok(files::remove_file(&self.directory().join(file(name)))?)
+        for word in name.words().iter().rev() {
+            files::remove_file(&self.directory().join(file(word)))?;
+        }
+        Ok(())
     }
 }
 
-const fn file(name: SecretName) -> &'static str {
-    match name {
-        SecretName::Unseal => "secrets/openbao-unseal.json",
-        SecretName::Stash => "secrets/stash.json",
-        SecretName::Temporary => "secrets/temporary.json",
-    }
+fn file(word: &str) -> String {
+    format!("secrets/{word}.json")
 }
 
 fn read(path: &Path) -> Result<Option<SecretData>> {
@@ -94,7 +100,7 @@ mod tests {
     #[test]
     fn secret_file_is_private_and_can_be_replaced() {
         let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join(file(SecretName::Unseal));
+        let path = directory.path().join(file("unseal"));
         assert!(read(&path).unwrap().is_none());
         for value in ["one\ntwo", "three"] {
             let data = SecretData::from([("unseal-key".to_owned(), value.into())]);

@@ -55,6 +55,7 @@ impl Member {
 pub(super) struct Applied {
     pub storage: StorageKind,
     /// The switch to Raft; `None` on the first storage.
+    #[serde(alias = "flip")]
     pub switch: Option<RaftSwitch>,
 }
 

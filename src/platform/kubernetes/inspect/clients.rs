@@ -6,19 +6,15 @@ use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::clients::unsealers::UNSEALS;
 use crate::platform::{Client, FoundClients, name_some};
 
-/// Warns of clients that would reach sealed members once there are several, and refuses unsealers.
-pub(crate) async fn check_clients(platform: &KubernetesPlatform) -> [(&'static str, Finding); 2] {
-    let (clients, unsealers) = match platform.search_clients().await {
+/// Returns two findings: on clients that would reach sealed members, and on unsealers.
+pub(crate) async fn check_clients(platform: &KubernetesPlatform) -> (Finding, Finding) {
+    match platform.search_clients().await {
         Ok((found, unsealers)) => (
             check_addresses(&found, &platform.layout.set),
             check_unsealers(&unsealers, found.forbidden.contains(&"Pod")),
         ),
         Err(error) => (failed_check(&error), failed_check(&error)),
-    };
-    [
-        ("cluster-clients", clients),
-        ("cluster-unsealer", unsealers),
-    ]
+    }
 }
 
 fn check_unsealers(unsealers: &[Client], is_forbidden: bool) -> Finding {

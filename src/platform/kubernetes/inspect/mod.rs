@@ -27,7 +27,12 @@ use crate::platform::kubernetes::secrets::mounts::containers_with_fixed_key;
 use crate::platform::{Error, Result, Servers};
 
 /// Makes every check. One that fails is a finding too, and does not prevent the others.
-pub(crate) async fn inspect_release(platform: &KubernetesPlatform) -> Result<Vec<Finding>> {
+///
+/// `takes_key` is true for a run that takes the unseal key from whatever unseals the servers.
+pub(crate) async fn inspect_release(
+    platform: &KubernetesPlatform,
+    takes_key: bool,
+) -> Result<Vec<Finding>> {
     let set = platform.stateful_set().await?;
     let unsealers =
         containers_with_fixed_key(&set, &platform.secrets.unseal, &platform.secrets.field);
@@ -44,8 +49,20 @@ pub(crate) async fn inspect_release(platform: &KubernetesPlatform) -> Result<Vec
         ),
         ("cluster-memory", check_memory(&set)),
         ("cluster-tmp-directory", check_tmp(&set)),
-        ("cluster-unseal-hook", check_hook(&set, &unsealers)),
     ];
+    let (clients, unsealer) = check_clients(platform).await;
+    let mut of_key = Vec::new();
+    if takes_key {
+        let secret = check_unseal_secret(platform).await;
+        of_key = vec![
+            ("cluster-unseal-hook", check_hook(&set, &unsealers)),
+            (
+                "cluster-unseal-secret",
+                secret.unwrap_or_else(|it| failed_check(&it)),
+            ),
+            ("cluster-unsealer", unsealer),
+        ];
+    }
     let optional = [
         ("cluster-credentials", check_credentials(&platform.cluster)),
         (
@@ -56,7 +73,6 @@ pub(crate) async fn inspect_release(platform: &KubernetesPlatform) -> Result<Vec
     let of_cluster = [
         ("cluster-permissions", check_permissions(platform).await),
         ("cluster-image", check_image(platform, &set).await),
-        ("cluster-unseal-secret", check_unseal_secret(platform).await),
         ("cluster-automation", check_automation(platform).await),
         ("cluster-network", check_network(platform).await),
         ("cluster-backup-jobs", check_backup_jobs(platform).await),
@@ -74,8 +90,8 @@ pub(crate) async fn inspect_release(platform: &KubernetesPlatform) -> Result<Vec
         .filter_map(|(id, found)| Some((id, found?)));
     let of_cluster =
         of_cluster.map(|(id, found)| (id, found.unwrap_or_else(|it| failed_check(&it))));
-    let all = of_template.into_iter().chain(optional).chain(of_cluster);
-    let all = all.chain(check_clients(platform).await);
+    let all = of_template.into_iter().chain(of_key).chain(optional);
+    let all = all.chain(of_cluster).chain([("cluster-clients", clients)]);
     Ok(all.map(|(id, finding)| with_id(id, finding)).collect())
 }
 

@@ -3,9 +3,10 @@
 use k8s_openapi::api::apps::v1::StatefulSet;
 use kube::ResourceExt;
 use kube::api::DynamicObject;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::ca_bundles::{keep_ca_bundles, list_webhooks};
+use super::change::{Budget, find_config};
 use super::driver::DriverKind;
 use super::helm::{Chart, ChartSource, Rendered, Upgrade, Values};
 use super::layout::ConfigKey;
@@ -16,7 +17,6 @@ use crate::journal::Armed;
 use crate::platform::config::ServerConfig;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::pods::members::spec_replicas;
-use crate::platform::kubernetes::pods::probe::{accept_every_state, liveness_path};
 use crate::platform::{
     AutomationControl, Error, PreviousRelease, RaftSwitch, ReleaseChange, ReleaseControl, Result,
     Servers,
@@ -47,20 +47,24 @@ impl KubernetesPlatform {
             return Ok(Values::Own(path.clone()));
         }
         let values = self.helm.values().await?;
-        let text = config_in_values(&values)?;
-        let config = self.raft_config(&text, switch, register)?;
-        let mut overlay = raft_overlay(&config, switch.replicas);
-        if let Some(enabled) = switch_budget(self.options.members, &values["server"]["ha"]) {
-            overlay["server"]["ha"]["disruptionBudget"] = json!({"enabled": enabled});
-        }
-        if let Some(version) = &switch.version {
-            overlay["server"]["image"] = json!({"tag": version});
-        }
-        let set = self.stateful_set().await?;
-        if let Some(path) = liveness_path(&set).and_then(accept_every_state) {
-            overlay["server"]["livenessProbe"] = json!({"path": path});
-        }
-        Ok(Values::Generated(overlay))
+        // With its templates: what is rendered already must not be rendered again.
+        let text = find_config(&values["server"]).ok_or_else(|| {
+            Error::Refused(
+                "the release's values have no server configuration (server.standalone.config); provide the values for Raft with --values"
+                    .to_owned(),
+            )
+        })?;
+        let ha = &values["server"]["ha"];
+        let is_off = ha["enabled"] == true
+            && ha["replicas"] == 1
+            && ha["disruptionBudget"]["enabled"] == false;
+        let budget = if is_off {
+            Budget::OffForSingle
+        } else {
+            Budget::OfChart
+        };
+        let edit = self.compute_change(switch, &text, register, budget).await?;
+        Ok(Values::Generated(edit.overlay()))
     }
 
     /// Returns the named chart, or the installed one from helm's record.
@@ -282,79 +286,4 @@ fn find_object<'a>(objects: &'a [Value], kind: &str, name: &str) -> Result<&'a V
 fn parse_set(set: &Value) -> Result<StatefulSet> {
     serde_json::from_value(set.clone())
         .map_err(|error| Error::Refused(format!("cannot parse the rendered StatefulSet: {error}")))
-}
-
-/// Returns the configuration in the values, with its templates: what is rendered already must not
-/// be rendered again. The chart renders a map as JSON.
-fn config_in_values(values: &Value) -> Result<String> {
-    let server = &values["server"];
-    let on = |value: &Value| value == true || value == "true";
-    let config = if on(&server["ha"]["enabled"]) && on(&server["ha"]["raft"]["enabled"]) {
-        &server["ha"]["raft"]["config"]
-    } else {
-        &server["standalone"]["config"]
-    };
-    match config {
-        Value::String(text) => Ok(text.clone()),
-        Value::Object(_) => Ok(config.to_string()),
-        _ => Err(Error::Refused(
-            "the release's values have no server configuration (server.standalone.config); provide the values for Raft with --values"
-                .to_owned(),
-        )),
-    }
-}
-
-/// Returns the value that switches the chart's `PodDisruptionBudget`, if it has to change.
-///
-/// For a single member it lets none be unavailable: no node with it could be drained.
-fn switch_budget(members: u32, ha: &Value) -> Option<bool> {
-    let was_single = ha["enabled"] == true && ha["replicas"] == 1;
-    match members {
-        1 => Some(false),
-        _ => (was_single && ha["disruptionBudget"]["enabled"] == false).then_some(true),
-    }
-}
-
-/// Returns the values for Raft. A configuration that was a map stays one.
-fn raft_overlay(config: &str, replicas: u32) -> Value {
-    let map = serde_json::from_str(config).ok().filter(Value::is_object);
-    json!({"server": {
-        "standalone": {"enabled": false},
-        "ha": {
-            "enabled": true,
-            "replicas": replicas,
-            "raft": {
-                "enabled": true,
-                "setNodeId": true,
-                "config": map.unwrap_or_else(|| config.into())
-            }
-        }
-    }})
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn budget_of_the_chart_is_off_for_a_single_member_only() {
-        assert_eq!(switch_budget(1, &json!({})), Some(false));
-        assert_eq!(switch_budget(3, &json!({})), None);
-        let single =
-            json!({"enabled": true, "replicas": 1, "disruptionBudget": {"enabled": false}});
-        assert_eq!(switch_budget(3, &single), Some(true));
-        let own = json!({"enabled": false, "disruptionBudget": {"enabled": false}});
-        assert_eq!(switch_budget(3, &own), None);
-    }
-
-    #[test]
-    fn replicas_in_generated_values_are_a_number() {
-        let values = raft_overlay("x", 3);
-        assert!(values["server"]["ha"]["replicas"].is_u64());
-        assert_eq!(config_in_values(&values).unwrap(), "x");
-        assert!(config_in_values(&json!({})).is_err());
-        let values = raft_overlay(r#"{"ui": true}"#, 3);
-        assert_eq!(values["server"]["ha"]["raft"]["config"]["ui"], true);
-        assert_eq!(config_in_values(&values).unwrap(), r#"{"ui":true}"#);
-    }
 }

@@ -40,14 +40,11 @@ impl KubernetesPlatform {
             return Ok(None);
         }
         let (objects, hint) = match change {
-            ReleaseChange::SwitchToRaft(switch) => (
-                ReleaseObjects::on_raft(self, switch).await?,
-                format!(
-                    "With the chart, set server.standalone.enabled: false, server.ha.enabled: true, server.ha.replicas: {}, \
-                     server.ha.raft.enabled: true, server.ha.raft.setNodeId: true, and the configuration as server.ha.raft.config.",
-                    switch.replicas
-                ),
-            ),
+            ReleaseChange::SwitchToRaft(switch) => {
+                let objects = ReleaseObjects::on_raft(self, switch).await?;
+                let hint = format!("With the chart, set {}.", objects.values);
+                (objects, hint)
+            }
             ReleaseChange::SwitchBack => (
                 ReleaseObjects::of_previous(self, previous),
                 "With helm, run `helm rollback` to the previous revision. Also remove the variables that were set for Raft."

@@ -1,6 +1,7 @@
 //! The release: what it consists of, and the drivers that switch it between storages.
 
 pub mod ca_bundles;
+pub mod change;
 pub mod chart_object;
 pub mod driver;
 pub mod dry_run;

@@ -5,6 +5,7 @@ use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{Container, EnvVar, EnvVarSource, ObjectFieldSelector};
 use serde_json::{Value, json};
 
+use super::change::Budget;
 use super::layout::{
     API_ADDRESS, CLUSTER_ADDRESS, ConfigKey, NODE_ID, first_env, is_pod_name, server_in,
 };
@@ -27,6 +28,8 @@ pub(crate) struct ReleaseObjects {
     source: ConfigKey,
     /// The server's configuration.
     pub(crate) config: String,
+    /// The values of the chart that make the same change, for people.
+    pub(crate) values: String,
     /// Variables that Raft needs and the release does not set.
     pub(crate) environment: Vec<EnvVar>,
     /// The members.
@@ -47,8 +50,13 @@ impl ReleaseObjects {
         let container = set.spec.as_ref().and_then(|spec| server_in(&spec.template));
         let covered = cluster::find_budgets(platform, &set).await?;
         let of_others = covered.iter().any(|it| !is_applied(&it.metadata));
+        let register = platform.has_leader_service().await?;
+        let edit = platform
+            .compute_change(switch, &text, register, Budget::OfChart)
+            .await?;
         Ok(Self {
-            config: platform.raft_config(&text, switch, platform.has_leader_service().await?)?,
+            values: edit.describe(),
+            config: edit.config,
             environment: container.map_or_else(Vec::new, |container| {
                 missing_variables(container, &config, &platform.layout.service)
             }),
@@ -74,6 +82,7 @@ impl ReleaseObjects {
             container: platform.layout.container.clone(),
             source: platform.config_source.clone(),
             config: String::new(),
+            values: String::new(),
             environment: Vec::new(),
             replicas: 0,
             budget: None,
@@ -231,6 +240,7 @@ mod tests {
         let container = server_in(&set.spec.as_ref().unwrap().template).unwrap();
         let config = ServerConfig::parse(CONFIG).unwrap();
         ReleaseObjects {
+            values: String::new(),
             set: "bao".to_owned(),
             container: "openbao".to_owned(),
             source: ConfigKey {

@@ -6,21 +6,23 @@ use kube::api::ListParams;
 use serde_json::Value;
 use similar::TextDiff;
 
+use super::change::{Budget, CurrentRelease, ReleaseEdit, WantedRelease, change_release};
 use super::driver::DriverKind;
-use super::isolation::{end_isolation, is_isolated, isolate};
+use super::isolation::is_isolated;
 use super::objects::ReleaseObjects;
 use super::spec::{ReleaseSpec, fingerprint};
 use crate::journal::Armed;
-use crate::model::{Meter, StorageKind};
-use crate::platform::config::{self, RaftPeers, ServerConfig};
+use crate::model::{Finding, Meter, StorageKind};
+use crate::platform::config::ServerConfig;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::client::call;
 use crate::platform::kubernetes::automation::owners::list_helm_releases;
+use crate::platform::kubernetes::inspect::inspect_release;
 use crate::platform::kubernetes::pods::members::spec_replicas;
 use crate::platform::kubernetes::pods::probe;
 use crate::platform::{
-    ClientService, ClusterRelease, Error, LEAST_PEERS, PreviousRelease, RaftSwitch, Release,
-    ReleaseChange, ReleaseControl, Result, SwitchPlan,
+    ClientService, ClusterRelease, Error, PreviousRelease, RaftSwitch, Release, ReleaseChange,
+    ReleaseControl, Result, SwitchPlan,
 };
 
 /// The label by which a Service selects the leader, and the one with its release.
@@ -229,6 +231,10 @@ impl ReleaseControl for KubernetesPlatform {
 
 #[async_trait]
 impl ClusterRelease for KubernetesPlatform {
+    async fn inspect_with_key(&self) -> Result<Vec<Finding>> {
+        Box::pin(inspect_release(self, false)).await
+    }
+
     fn describe_tidy_up(&self, previous: &PreviousRelease) -> Option<String> {
         match self.driver {
             DriverKind::Helm | DriverKind::Flux => Some(format!(
@@ -345,30 +351,36 @@ impl KubernetesPlatform {
         })
     }
 
-    /// Returns a configuration with its storage switched to Raft.
-    ///
-    /// With `register` the servers label their pods, by which a Service finds the leader.
-    pub(crate) fn raft_config(
+    /// Computes the change of the release from the text of its configuration.
+    pub(super) async fn compute_change(
         &self,
-        text: &str,
         switch: &RaftSwitch,
-        register: bool,
-    ) -> Result<String> {
-        let layout = &self.layout;
-        let members = (0..self.options.members.max(LEAST_PEERS)).map(|it| layout.member(it));
-        let peers = RaftPeers {
-            register,
-            addresses: members.map(|it| self.internal_url(&it)).collect(),
-            ca_file: layout.ca_file.clone().filter(|_| self.tls),
+        config: &str,
+        has_leader_service: bool,
+        budget: Budget,
+    ) -> Result<ReleaseEdit> {
+        let set = self.stateful_set().await?;
+        let now = CurrentRelease {
+            config,
+            set: &self.layout.set,
+            service: &self.layout.service,
+            port: self.port,
+            tls: self.tls,
+            ca_file: self.layout.ca_file.as_deref(),
             server_name: self.join_server_name(),
-            ..RaftPeers::default()
+            has_leader_service,
+            liveness_path: probe::liveness_path(&set),
+            budget,
         };
-        let text = config::switch_to_raft(&end_isolation(text), switch, &peers)?;
-        if switch.isolated {
-            isolate(&text)
-        } else {
-            Ok(text)
-        }
+        let (members, seal) = (self.options.members, None);
+        change_release(
+            &now,
+            &WantedRelease {
+                switch,
+                members,
+                seal,
+            },
+        )
     }
 
     /// True if an existing Service selects the leader by its labels.

@@ -45,7 +45,10 @@ impl Secrets for KubernetesPlatform {
     }
 
     async fn remove_secret(&self, name: SecretName, armed: &Armed) -> Result<()> {
-        self.secrets.remove(name, armed).await
+        for word in name.words().iter().rev() {
+            self.secrets.remove(name, word, armed).await?;
+        }
+        Ok(())
     }
 }
 
@@ -74,10 +77,13 @@ impl SecretStore {
 
     /// Returns a Secret's name in the cluster.
     pub(crate) fn name(&self, name: SecretName) -> String {
+        self.name_with(name, name.words()[0])
+    }
+
+    fn name_with(&self, name: SecretName, word: &str) -> String {
         match name {
             SecretName::Unseal => self.unseal.clone(),
-            SecretName::Stash => format!("baoctl-{}-stash", self.release),
-            SecretName::Temporary => format!("baoctl-{}-temporary", self.release),
+            SecretName::Stash | SecretName::Temporary => format!("baoctl-{}-{word}", self.release),
         }
     }
 
@@ -88,8 +94,17 @@ impl SecretStore {
 
     /// Reads the text fields of a Secret; keys and tokens are text.
     async fn read(&self, name: SecretName) -> Result<Option<SecretData>> {
-        let found = self.find(&self.name(name)).await?.map(take_fields);
-        Ok(found.map(|data| rename_field(name, data, &self.field, UNSEAL_KEY)))
+        for word in name.words() {
+            if let Some(found) = self.find(&self.name_with(name, word)).await? {
+                return Ok(Some(rename_field(
+                    name,
+                    take_fields(found),
+                    &self.field,
+                    UNSEAL_KEY,
+                )));
+            }
+        }
+        Ok(None)
     }
 
     /// Writes a Secret, reads it back and compares.
@@ -152,8 +167,8 @@ impl SecretStore {
     }
 
     /// Removes a Secret of the run.
-    async fn remove(&self, which: SecretName, armed: &Armed) -> Result<()> {
-        let name = self.name(which);
+    async fn remove(&self, which: SecretName, word: &str, armed: &Armed) -> Result<()> {
+        let name = self.name_with(which, word);
         if which == SecretName::Unseal {
             return Err(Error::Refused(format!(
                 "Secret {name} belongs to the release and is never removed"

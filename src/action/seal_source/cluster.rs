@@ -1,0 +1,135 @@
+//! A cluster on Raft in another release: all its members stop, and a rollback starts them.
+
+use futures_util::future::join_all;
+
+use super::server::prepare_source;
+use super::shared::{
+    check_can_seal, describe_reads, end_outage, evidence, observe_unsealed, read_member,
+};
+use crate::action::prelude::*;
+use crate::action::support::cluster::{
+    active_member, await_active_member, outage_end_mark, unseal_node,
+};
+use crate::check::find_source_reconcilers;
+
+pub(super) struct StopCluster;
+
+async fn describe_stopped(ctx: &Context) -> Result<Evidence> {
+    evidence(
+        ctx,
+        format!("stopped: {}", ctx.platform.members().join(", ")),
+    )
+    .await
+}
+
+#[async_trait]
+impl Action for StopCluster {
+    fn title(&self, ctx: &Context) -> String {
+        let members = ctx.platform.members().join(", ");
+        format!("stop {members}: the outage starts")
+    }
+
+    async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
+        let (mut calls, members) = (describe_reads(ctx)?, ctx.platform.members());
+        calls.extend(members.iter().map(|member| format!("{member}: stop")));
+        Ok(calls)
+    }
+
+    async fn read_before(&self, ctx: &Context) -> Result<Evidence> {
+        let leader = if ctx.state.is_in_outage() {
+            active_member(ctx).await?
+        } else {
+            Some(await_active_member(ctx).await?)
+        };
+        read_member(ctx, leader).await
+    }
+
+    async fn observe(&self, ctx: &Context) -> Result<Observation> {
+        if !ctx.state.is_in_outage() {
+            return observe_unsealed(ctx).await;
+        }
+        // Members that are down for another reason come back.
+        let is_done = ctx.find::<SealedSource>().is_some() && ctx.running().await?.is_empty();
+        let found = describe_stopped(ctx).await?;
+        Ok(Observation::from_evidence(is_done.then_some(found)))
+    }
+
+    async fn apply(&self, target: &Context, armed: Armed) -> Result<Outcome> {
+        let ctx = &target.of_source();
+        let members = ctx.platform.members();
+        if !ctx.state.is_in_outage() || ctx.running().await?.len() >= members.len() {
+            check_can_seal(target, members.len()).await?;
+            check_source_can_stop(target).await?;
+            ctx.mark(Mark::OutageStarted).await?;
+        }
+        for member in &members {
+            ctx.platform.stop_server(member, &armed).await?;
+        }
+        Ok(describe_stopped(ctx).await?.into())
+    }
+
+    fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {
+        let start = |member| format!("{member}: start, PUT sys/unseal with the old key");
+        Ok(ctx.platform.members().into_iter().map(start).collect())
+    }
+
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+        let source: Source = ctx.fact()?;
+        prepare_source(ctx, &ctx.first()?, source.storage, &armed).await?;
+        let end = outage_end_mark(ctx, &ctx.platform.members(), Some(&source.cluster_id)).await?;
+        let leader = start_source_cluster(ctx, &armed).await?;
+        end_outage(ctx, &leader, end, &armed).await?;
+        Ok(format!(
+            "{leader} leads the source again, with its stores as they were"
+        ))
+    }
+}
+
+/// Refuses to stop a source on Raft that something would start again, or of which a member would stay.
+async fn check_source_can_stop(ctx: &Context) -> Result<()> {
+    // It has no migration lock.
+    if let Some(found) = find_source_reconcilers(ctx).await?.first() {
+        bail!(
+            "{found} would start the source again, beside the new cluster. Nothing was stopped: suspend it \
+             ({}), then resume",
+            found.command
+        );
+    }
+    let ctx = &ctx.of_source();
+    let (leader, token) = (
+        await_active_member(ctx).await?,
+        Keys::find_old(ctx).await?.token,
+    );
+    let configuration = ctx.node(&leader)?.raft_configuration(&token).await?;
+    let (peers, members) = (configuration.servers.len(), ctx.platform.members().len());
+    ensure!(
+        peers == members,
+        "the source has {peers} Raft peers, and baoctl would stop {members} members: its release was scaled \
+         meanwhile. Nothing was stopped. Resume, so that baoctl counts them again"
+    );
+    Ok(())
+}
+
+/// Starts and unseals every member of the source until one leads, and returns that one.
+///
+/// One on a dead node does not keep the others from serving.
+async fn start_source_cluster(ctx: &Context, armed: &Armed) -> Result<String> {
+    let (keys, members) = (Keys::find_old(ctx).await?, ctx.platform.members());
+    let start = async |member: &String| {
+        // One that runs may be about to end, because it was scaled away.
+        ctx.platform.start_server(member, armed).await?;
+        unseal_node(ctx, ctx.node(member)?.as_ref(), &keys, armed).await
+    };
+    let started = join_all(members.iter().map(start)).await;
+    let mut failed = members.iter().zip(started);
+    let failed = failed.find_map(|(member, it)| Some((member, it.err()?)));
+    match (await_active_member(ctx).await, failed) {
+        (Ok(leader), Some((member, why))) => {
+            let note = format!("{leader} leads, but {member} does not serve: {why}");
+            ctx.note(Level::Warn, note);
+            Ok(leader)
+        }
+        (Err(_), Some((_, why))) => Err(why),
+        (leader, None) => leader,
+    }
+}

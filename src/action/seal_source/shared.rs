@@ -1,0 +1,160 @@
+//! What every source needs before it stops serving, and after it serves again.
+
+use indicatif::HumanBytes;
+
+use crate::action::prelude::*;
+use crate::action::support::configuration::read_configuration;
+use crate::action::support::entry_paths::VersionedSecrets;
+use crate::action::support::release::{check_automation_is_suspended, start_dependents};
+use crate::action::support::source::find_source_obstacle;
+use crate::action::support::trial::check_trial_age;
+use crate::bao::Node;
+
+/// Copies of the data that the run's directory must have room for.
+///
+/// They are a tar, a temporary file and a snapshot; the fourth is for servers on that volume.
+const COPIES: u64 = 4;
+
+pub(super) async fn evidence(ctx: &Context, summary: String) -> Result<Evidence> {
+    let instance = ctx.platform.instance(&ctx.first()?).await?;
+    Ok(Evidence::new(summary).with(&SealedSource { instance }))
+}
+
+/// Adds the call that stops the source, on a platform that does so.
+pub(super) fn with_stop(ctx: &Context, mut calls: Vec<String>) -> Result<Vec<String>> {
+    if ctx.platform.stops_sealed_source() {
+        calls.push(format!(
+            "{}: stop, so that nothing unseals it",
+            ctx.first()?
+        ));
+    }
+    Ok(calls)
+}
+
+/// Lists the calls of [`read_member`].
+pub(super) fn describe_reads(ctx: &Context) -> Result<Vec<String>> {
+    let first = ctx.first()?;
+    let mut calls = calls![
+        "{first}: GET auth/token/lookup-self; PUT sys/capabilities-self",
+        "{first}: GET sys/mounts, sys/auth, sys/audit; LIST sys/policies/acl",
+    ];
+    if ctx.find::<AbandonedData>().is_some() {
+        calls.extend(calls![
+            "{first}: LIST the secrets of each versioned key-value mount, into a file of the run"
+        ]);
+    }
+    Ok(calls)
+}
+
+/// Reads the configuration from a member. Without one, an earlier attempt has read it.
+pub(super) async fn read_member(ctx: &Context, member: Option<String>) -> Result<Evidence> {
+    let Some(member) = member else {
+        return Ok(Evidence::default());
+    };
+    let (node, source) = (ctx.node(&member)?, ctx.fact::<Source>()?);
+    let token = Keys::find_old(ctx).await?.token;
+    check_token(node.as_ref(), &token).await?;
+    let mut found = read_configuration(node.as_ref(), &token, source.namespaces > 0).await?;
+    if source.without_audit {
+        found.audit.clear();
+    }
+    if ctx.find::<AbandonedData>().is_some() {
+        let secrets = VersionedSecrets::list(ctx, node.as_ref(), &token, &found).await?;
+        secrets.save(ctx).await?;
+    }
+    Ok(Evidence::default().with(&found))
+}
+
+/// Observes a source that the run has not sealed.
+///
+/// The start of the outage is recorded right before the seal is sent, and cancelled if the server
+/// refuses it: an intent alone has sealed nothing.
+pub(super) async fn observe_unsealed(ctx: &Context) -> Result<Observation> {
+    let obstacle = find_source_obstacle(ctx, &ctx.first()?).await?;
+    Ok(obstacle.map_or(Observation::Pending, Observation::Conflict))
+}
+
+/// Refuses to seal unless all that follows can be done. `members` have the source's data.
+pub(super) async fn check_can_seal(target: &Context, members: usize) -> Result<()> {
+    let ctx = &target.of_source();
+    check_automation_is_suspended(target).await?;
+    check_trial_age(&ctx.fact()?)?;
+    let storage = ctx.fact::<Source>()?.storage;
+    ensure!(
+        ctx.find::<StoppedCluster>().is_some_and(|it| it.is_saved)
+            || ctx.platform.release().await?.storage == storage,
+        "the release is not configured for {} storage; nothing was sealed",
+        storage.name()
+    );
+    check_free_space(ctx, members as u64)?;
+    if !target.origin().is_apart() {
+        return Ok(());
+    }
+    // The data would have no place to go.
+    for member in target.running().await? {
+        ensure!(
+            !target.node(&member)?.seal_status().await?.initialized,
+            "{member} was initialised since the checks. Nothing was sealed: find out what did that, and \
+             install the release again"
+        );
+    }
+    Ok(())
+}
+
+/// Ends the outage with this mark, once the member serves the source's data again.
+pub(super) async fn end_outage(
+    ctx: &Context,
+    member: &str,
+    end: Mark,
+    armed: &Armed,
+) -> Result<()> {
+    let (source, status) = (
+        ctx.fact::<Source>()?,
+        ctx.node(member)?.seal_status().await?,
+    );
+    let (on, found) = (status.storage_type, status.cluster_id.unwrap_or_default());
+    ensure!(
+        on == source.storage.name() && found == source.cluster_id,
+        "{member} serves another cluster than the source's: {found}, on {on} storage"
+    );
+    if ctx.state.is_in_outage() {
+        ctx.mark(end).await?;
+    }
+    start_dependents(ctx, armed).await
+}
+
+/// Refuses a token that may expire during the outage, or lacks a capability.
+///
+/// Hours may have passed since preflight, or this process got another token. A sealed source renews
+/// none.
+async fn check_token(node: &dyn Node, token: &SecretString) -> Result<()> {
+    let details = node.lookup_self(token).await?;
+    let resume = "then resume, with --keys-file FILE for another token (nothing was sealed)";
+    if let Some((why, next)) = token::check_lifetime(&details, token::FOR_THE_OUTAGE) {
+        bail!("{why}; {next}; {resume}");
+    }
+    let denied = token::find_denied_calls(node, token, &[]).await?;
+    ensure!(
+        denied.is_empty(),
+        "the token lacks capabilities: {}; give it the policy in {}, {resume}",
+        denied.join("; "),
+        token::POLICY
+    );
+    Ok(())
+}
+
+/// Refuses to seal without room for the sealed copy, which is made while clients wait.
+fn check_free_space(ctx: &Context, members: u64) -> Result<()> {
+    let directory = ctx.platform.run_dir();
+    let free = free_bytes(directory)?;
+    let needed = ctx.fact::<Source>()?.bytes * COPIES * members;
+    ensure!(
+        free >= needed,
+        "{} has {} free, and the sealed copy needs {}: free some space there and resume (nothing \
+         was sealed)",
+        directory.display(),
+        HumanBytes(free),
+        HumanBytes(needed)
+    );
+    Ok(())
+}

@@ -1,0 +1,47 @@
+//! The repository's own `PodDisruptionBudget` of the members.
+
+use super::network::members_of;
+use crate::gitops::find::checkout::Checkout;
+use crate::gitops::find::document::Document;
+use crate::gitops::find::values::Values;
+use crate::gitops::text::yaml::{Key, Node};
+use crate::gitops::{Part, Release, Result};
+use crate::platform::kubernetes::policy::selects;
+
+/// Finds the budget. The chart has another one on Raft, and Kubernetes evicts no pod with two.
+pub fn find<'a>(
+    checkout: &'a Checkout,
+    release: &Release,
+    found: &Values<'_>,
+) -> Option<&'a Document> {
+    let api = found.config.port;
+    let members = members_of(checkout, release, [api, api + 1]);
+    let is_own = |it: &&Document| {
+        let selector = &it.value["spec"]["selector"];
+        it.kind() == "PodDisruptionBudget"
+            && found.is_near(it, release)
+            && selector.is_object()
+            && selects(selector, |name| members.labels.get(name))
+    };
+    checkout.documents.iter().find(is_own)
+}
+
+/// Lets the budget keep a majority.
+pub fn keep_majority(checkout: &Checkout, release: &Release, found: &Values<'_>) -> Result<Part> {
+    let mut part = Part::new("keep a majority while nodes are drained", Vec::new());
+    let majority = release.replicas / 2 + 1;
+    let Some(budget) = find(checkout, release, found) else {
+        return Ok(part);
+    };
+    let least = budget.value["spec"]["minAvailable"].as_u64();
+    if least.is_some_and(|it| it < majority.into()) {
+        let path = ["spec", "minAvailable"].map(Key::from);
+        let changes = budget
+            .yaml()?
+            .merge(&path, &Node::Plain(majority.to_string()));
+        let changes = changes.map_err(budget.obstacle())?;
+        part.edits
+            .extend(changes.into_iter().map(|it| budget.edit(it)));
+    }
+    Ok(part)
+}

@@ -1,0 +1,209 @@
+//! The addresses of clients, and of Jobs that initialise.
+
+use std::path::PathBuf;
+
+use regex::Regex;
+use serde_json::Value;
+
+use super::routes::change_routes;
+use crate::gitops::find::checkout::Checkout;
+use crate::gitops::find::document::{Document, Edit};
+use crate::gitops::find::values::Values;
+use crate::gitops::text::shell::{code_of, matches};
+use crate::gitops::text::yaml::Change;
+use crate::gitops::{Part, Release, Result};
+
+/// What a script or request has that initialises a server, and one that unseals it.
+const INITIALISES: [&str; 2] = ["operator init", "sys/init"];
+const UNSEALS: [&str; 2] = ["operator unseal", "sys/unseal"];
+/// Messages and questions, which may have these words too.
+const NO_EFFECT: &str =
+    r#"\b(?:echo|printf) +(?:"(?:[^"$`]|\$[^("])*"|'[^']*')|operator init +--?status"#;
+/// What follows the user in a URL, as in `postgres://openbao:1234@db`.
+const PASSWORD: &str = r#"^:[^/\s"',]*@"#;
+/// Kinds that name a Service for another reason than to reach it.
+const NO_CLIENTS: [&str; 3] = ["Certificate", "NetworkPolicy", "ServiceMonitor"];
+
+/// How an object or a script uses the server.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Use {
+    Initialises,
+    Unseals,
+    Reads,
+}
+
+impl Use {
+    /// Finds out what a text does. Its comments and messages do not count.
+    fn of(text: &str) -> Self {
+        let has = |words: &[&str]| {
+            let has_word = |text: &str| words.iter().any(|it| text.contains(it));
+            let mut lines = text.lines().map(code_of).filter(|it| has_word(it));
+            lines.any(|line| Regex::new(NO_EFFECT).is_ok_and(|it| it.split(line).any(has_word)))
+        };
+        if has(&INITIALISES) {
+            Self::Initialises
+        } else if has(&UNSEALS) {
+            Self::Unseals
+        } else {
+            Self::Reads
+        }
+    }
+}
+
+/// Returns the Service of the leader.
+pub fn leader(name: &str) -> String {
+    format!("{name}-active")
+}
+
+/// True if two objects differ only in the Service by which they reach the server.
+pub fn differ_in_service(one: &Value, other: &Value, name: &str) -> bool {
+    let with_same = |it: &Value| {
+        let text = it.to_string().replace(&leader(name), name);
+        text.replace(&format!("{name}-ui"), name)
+    };
+    with_same(one) == with_same(other)
+}
+
+/// Sends clients to the leader: the other Services reach sealed members as well.
+pub fn use_leader(checkout: &Checkout, release: &Release, found: &Values<'_>) -> Result<Part> {
+    let to = leader(&found.fullname);
+    let mut part = Part::new(format!("send clients to {to}"), Vec::new());
+    let unseals = |place: String| {
+        format!(
+            "{place} unseals one member, whichever the Service leads to: repeat its command for each member"
+        )
+    };
+    for document in clients(checkout, found) {
+        let edits = [
+            change_hosts(checkout, document, release, found, leader),
+            change_routes(checkout, document, release, found, &to)?,
+        ]
+        .concat();
+        match use_of(checkout, document) {
+            Use::Reads => part.edits.extend(edits),
+            Use::Unseals if !edits.is_empty() => part.notes.push(unseals(document.place(0))),
+            _ => {}
+        }
+    }
+    for (file, usage, edits) in change_scripts(checkout, release, found, leader) {
+        match usage {
+            Use::Reads => part.edits.extend(edits),
+            Use::Unseals => part.notes.push(unseals(file.display().to_string())),
+            Use::Initialises => {}
+        }
+    }
+    Ok(part)
+}
+
+/// Replaces the Service in files that are no YAML, such as scripts. Returns each with its use.
+pub fn change_scripts(
+    checkout: &Checkout,
+    release: &Release,
+    found: &Values<'_>,
+    to: fn(&str) -> String,
+) -> Vec<(PathBuf, Use, Vec<Edit>)> {
+    let host = format!("{}.{}", found.fullname, release.namespace);
+    let change = |file: PathBuf| {
+        let text = checkout.read(&file)?;
+        let changes = find_hosts(checkout, &text, false, release, found, to);
+        let edit = |change| Edit {
+            file: file.clone(),
+            change,
+        };
+        let edits: Vec<Edit> = changes.into_iter().map(edit).collect();
+        (!edits.is_empty()).then(|| (file, Use::of(&text), edits))
+    };
+    let files = checkout.other_files_with(&host).into_iter();
+    files.filter_map(|it| change(it.into())).collect()
+}
+
+/// True if an object has a name as a word.
+pub fn names(document: &Document, name: &str) -> bool {
+    let is_end = |it: char| it.is_whitespace() || "\"',{}[]".contains(it);
+    document.text.split(is_end).any(|it| it == name)
+}
+
+pub fn clients<'a>(
+    checkout: &'a Checkout,
+    found: &Values<'_>,
+) -> impl Iterator<Item = &'a Document> {
+    let all = checkout.documents.iter();
+    all.filter(|it| !found.is_in(it) && !NO_CLIENTS.contains(&it.kind()))
+}
+
+/// Finds out what an object does, also by a script from a `ConfigMap`.
+pub fn use_of(checkout: &Checkout, document: &Document) -> Use {
+    let mut text = document.text.clone();
+    if matches!(document.kind(), "Job" | "CronJob") {
+        let mounts = |name: &str| names(document, name);
+        for other in &checkout.documents {
+            if other.kind() == "ConfigMap" && mounts(other.name()) {
+                // The scripts that the command names, or else all.
+                let data = other.value["data"].as_object().into_iter().flatten();
+                let named = data
+                    .clone()
+                    .filter(|(name, _)| document.text.contains(&**name));
+                let named: Vec<&Value> = named.map(|it| it.1).collect();
+                let all = if named.is_empty() {
+                    data.map(|it| it.1).collect()
+                } else {
+                    named
+                };
+                text.extend(all.into_iter().filter_map(Value::as_str));
+            }
+        }
+        let generated = checkout.generated_files().filter(|it| mounts(it.map));
+        text.extend(generated.filter_map(|it| checkout.read(&it.file)));
+    }
+    Use::of(&text)
+}
+
+/// Replaces the Service in each address: `openbao.vault.svc:8200`, or `http://openbao:8200` in the
+/// same namespace. `to` makes the new name of the release's.
+pub fn change_hosts(
+    checkout: &Checkout,
+    document: &Document,
+    release: &Release,
+    found: &Values<'_>,
+    to: fn(&str) -> String,
+) -> Vec<Edit> {
+    let is_near = found.is_near(document, release);
+    let changes = find_hosts(checkout, &document.text, is_near, release, found, to);
+    changes.into_iter().map(|it| document.edit(it)).collect()
+}
+
+/// Returns the changes of the addresses in a text. One of the release's namespace may leave that out.
+pub fn find_hosts(
+    checkout: &Checkout,
+    text: &str,
+    is_near: bool,
+    release: &Release,
+    found: &Values<'_>,
+    to: fn(&str) -> String,
+) -> Vec<Change> {
+    let name = checkout.variables.pattern_of(&found.fullname);
+    let namespace = checkout.variables.pattern_of(&release.namespace);
+    // A public name may begin alike: openbao.vault.example.org.
+    let host = format!(
+        r#"(?:^|[\s"'/=@\[,])(?<long>{name})(?:-ui)?\.{namespace}(?:\.svc\b|[:/\s"'}}\],]|$)"#
+    );
+    let pattern = if is_near {
+        format!(r"{host}|://(?<short>{name})(?:-ui)?:[\d$]")
+    } else {
+        host
+    };
+    let Ok(pattern) = Regex::new(&pattern) else {
+        return Vec::new();
+    };
+    let hosts = pattern.captures_iter(text);
+    let hosts = hosts.filter_map(|it| it.name("long").or_else(|| it.name("short")));
+    let hosts = hosts.filter(|it| !matches(PASSWORD, &text[it.end()..]));
+    let change = |it: regex::Match<'_>| {
+        let is_ui = text[it.end()..].starts_with("-ui");
+        Change {
+            range: it.start()..it.end() + if is_ui { 3 } else { 0 },
+            text: to(it.as_str()),
+        }
+    };
+    hosts.map(change).collect()
+}

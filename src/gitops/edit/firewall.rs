@@ -1,0 +1,208 @@
+//! Talos: the firewall of the nodes, in files, in patches within a file, and as `talhelper` has it.
+
+use std::path::Path;
+
+use serde_json::Value;
+
+use super::network::Policy;
+use crate::gitops::find::checkout::Checkout;
+use crate::gitops::find::document::{Document, split};
+use crate::gitops::find::values::Values;
+use crate::gitops::text::yaml::{Key, indent};
+use crate::gitops::{Part, Result};
+use crate::platform::kubernetes::policy::{CLUSTERWIDE, DIRECTIONS};
+
+/// A rule of the firewall, and what it does without one.
+const RULE: &str = "NetworkRuleConfig";
+const DEFAULT: &str = "NetworkDefaultActionConfig";
+/// Ports by which only nodes reach each other: Cilium's health and mutual authentication, VXLAN,
+/// WireGuard, the kubelet.
+const NODE_PORTS: [u16; 5] = [4250, 4240, 8472, 51871, 10250];
+
+/// Rules for the same nodes.
+struct Firewall<'a> {
+    /// Its first document.
+    document: &'a Document,
+    /// The list that has them, if they are no documents.
+    list: Option<Vec<Key<'a>>>,
+    rules: Vec<Value>,
+}
+
+impl Firewall<'_> {
+    fn place(&self) -> String {
+        let list = self.list.as_ref();
+        list.map_or_else(|| self.document.place(0), |it| self.document.place_of(it))
+    }
+}
+
+/// Opens Raft's port between the nodes where their firewall blocks by default.
+pub fn open_firewalls(checkout: &Checkout, found: &Values<'_>) -> Result<Part> {
+    let raft = found.config.port + 1;
+    let mut part = Part::new(format!("open port {raft} between the nodes"), Vec::new());
+    let firewalls = find(checkout);
+    for firewall in &firewalls {
+        if firewall.rules.iter().any(|it| opens(it, raft)) {
+            continue;
+        }
+        // Only some ports are surely for nodes, and their rule must not be open to all.
+        let names_nodes =
+            |it: &&Value, port| opens(it, port) && !it["ingress"].to_string().contains("/0\"");
+        let all = || firewalls.iter().flat_map(|it| &it.rules);
+        let model = NODE_PORTS.into_iter().find_map(|port| {
+            let mut near = firewall.rules.iter().chain(all());
+            near.find(|it| names_nodes(it, port))
+        });
+        let Some(model) = model else {
+            part.notes.push(format!(
+                "{} blocks port {raft} between the nodes: add a {RULE} for it",
+                firewall.place()
+            ));
+            continue;
+        };
+        let rule = format_rule(&found.fullname, raft, &model["ingress"]);
+        let document = firewall.document;
+        let manifest = format!("apiVersion: v1alpha1\nkind: {RULE}\n{rule}");
+        let Some(list) = &firewall.list else {
+            let edit = checkout.append(&document.file, &format!("---\n{manifest}"));
+            part.edits.push(edit);
+            continue;
+        };
+        // A patch is a text, and a rule of `talhelper` an object.
+        let is_text = crate::gitops::text::yaml::get(&document.value, list)[0].is_string();
+        let item = if is_text {
+            format!("- |-\n{}", indent(&manifest, 2))
+        } else {
+            format!("- {}", indent(&rule, 2).trim_start())
+        };
+        let change = document.yaml()?.append(list, &item);
+        let change = change.map_err(document.obstacle())?;
+        part.edits.push(document.edit(change));
+    }
+    // Cilium's policies of nodes.
+    let documents = checkout.documents.iter();
+    let policies = documents.filter(|it| it.kind() == CLUSTERWIDE);
+    for policy in policies.flat_map(Policy::all) {
+        let spec = &policy.value["spec"];
+        let is_closed = spec["ingress"].as_array().is_some_and(|it| !it.is_empty())
+            && !spec["ingress"].to_string().contains(&format!("\"{raft}\""));
+        if spec["nodeSelector"].is_object() && is_closed {
+            let name = &found.fullname;
+            let rule = format!(
+                "# Raft of {name}.\n- fromEntities:\n    - remote-node\n  toPorts:\n    - ports:\n        - port: \"{raft}\"\n          \
+                 protocol: TCP\n"
+            );
+            part.edits.push(policy.add(&DIRECTIONS[0], &rule)?);
+        }
+    }
+    Ok(part)
+}
+
+/// Finds the firewalls that block by default.
+fn find(checkout: &Checkout) -> Vec<Firewall<'_>> {
+    let mut found: Vec<Firewall<'_>> = Vec::new();
+    for document in checkout.documents.iter().filter(|it| it.kind() == RULE) {
+        let top = |file: &Path| file.iter().next().map(ToOwned::to_owned);
+        let is_blocked = checkout.documents.iter().any(|it| {
+            it.kind() == DEFAULT
+                && it.value["ingress"] == "block"
+                && top(&it.file) == top(&document.file)
+        });
+        if !is_blocked {
+            continue;
+        }
+        // Files of one directory are for the same nodes, unless they have the same rules.
+        let name = &document.value["name"];
+        let same = found.iter_mut().find(|it| {
+            let file = &it.document.file;
+            let is_beside = file.parent() == document.file.parent();
+            *file == document.file || is_beside && !it.rules.iter().any(|it| it["name"] == *name)
+        });
+        match same {
+            Some(it) => it.rules.push(document.value.clone()),
+            None => found.push(Firewall {
+                document,
+                list: None,
+                rules: vec![document.value.clone()],
+            }),
+        }
+    }
+    for document in &checkout.documents {
+        let text = &document.text;
+        if text.contains(DEFAULT) || text.contains("ingressFirewall") {
+            find_lists(document, &document.value, &mut Vec::new(), &mut found);
+        }
+    }
+    found
+}
+
+/// Finds lists of patches with rules, and `ingressFirewall` of `talhelper`.
+fn find_lists<'a>(
+    document: &'a Document,
+    value: &'a Value,
+    path: &mut Vec<Key<'a>>,
+    found: &mut Vec<Firewall<'a>>,
+) {
+    let mut add = |list: &[Key<'a>], rules: Vec<Value>| {
+        if !rules.is_empty() {
+            let list = Some(list.to_vec());
+            found.push(Firewall {
+                document,
+                list,
+                rules,
+            });
+        }
+    };
+    if let Some(items) = value.as_array() {
+        let texts = items.iter().filter_map(Value::as_str);
+        let inner = texts.flat_map(|it| split(&document.file, it));
+        let rules = inner.filter(|it| it.kind() == RULE).map(|it| it.value);
+        add(path, rules.collect());
+    }
+    if path.last() == Some(&Key::from("ingressFirewall")) && value["defaultAction"] == "block" {
+        let list = [&path[..], &[Key::from("rules")]].concat();
+        add(
+            &list,
+            value["rules"].as_array().cloned().unwrap_or_default(),
+        );
+    }
+    let fields = value.as_object().into_iter().flatten();
+    let fields = fields.map(|(key, value)| (Key::from(key.as_str()), value));
+    let items = value.as_array().into_iter().flatten().enumerate();
+    let items = items.map(|(index, value)| (Key::from(index), value));
+    for (key, value) in fields.chain(items) {
+        path.push(key);
+        find_lists(document, value, path, found);
+        path.pop();
+    }
+}
+
+/// Writes a rule for a port, with the subnets of another one.
+fn format_rule(name: &str, port: u16, ingress: &Value) -> String {
+    let mut text = format!(
+        "name: {name}-raft\nportSelector:\n  ports:\n    - {port}\n  protocol: tcp\ningress:\n"
+    );
+    for subnet in ingress.as_array().into_iter().flatten() {
+        let mut mark = "  - ";
+        for key in ["subnet", "except"] {
+            if let Some(value) = subnet[key].as_str() {
+                text.extend([mark, key, ": ", value, "\n"]);
+                mark = "    ";
+            }
+        }
+    }
+    text
+}
+
+/// True if a rule is for this port. Ports are numbers, or ranges such as `8000-9000`.
+fn opens(rule: &Value, port: u16) -> bool {
+    let ports = rule["portSelector"]["ports"].as_array();
+    ports.into_iter().flatten().any(|it| {
+        let text = it.to_string();
+        let text = text.trim_matches('"');
+        let (first, last) = text.split_once('-').unwrap_or((text, text));
+        let number = |it: &str| it.trim().parse::<u16>().ok();
+        number(first)
+            .zip(number(last))
+            .is_some_and(|(first, last)| (first..=last).contains(&port))
+    })
+}

@@ -1,0 +1,157 @@
+//! Jobs that initialise the server: each addresses the first member. At another, it would create a second
+//! cluster.
+
+use super::clients::{Use, change_hosts, change_scripts, clients, find_hosts, names, use_of};
+use crate::gitops::find::checkout::Checkout;
+use crate::gitops::find::document::{Document, Edit};
+use crate::gitops::find::values::Values;
+use crate::gitops::text::dollar;
+use crate::gitops::text::yaml::{Change, Key, apply, get, indent};
+use crate::gitops::{Part, Release, Result};
+
+/// Returns the host of the first member.
+fn first_member(name: &str) -> String {
+    format!("{name}-0.{name}-internal")
+}
+
+/// An address that a `ConfigMap` gives to several clients.
+struct SharedAddress<'a> {
+    map: &'a str,
+    variable: &'a str,
+    value: &'a str,
+    document: &'a Document,
+}
+
+/// Sends Jobs that initialise to the first member. At any other, they would create a second cluster.
+pub fn use_first_member(
+    checkout: &Checkout,
+    release: &Release,
+    found: &Values<'_>,
+) -> Result<Part> {
+    let name = &found.fullname;
+    let jobs = clients(checkout, found).filter(|it| use_of(checkout, it) == Use::Initialises);
+    let change = |job: &Document| {
+        let mut edits = change_hosts(checkout, job, release, found, first_member);
+        // A variable is for other clients too.
+        for variable in dollar::find(&job.text) {
+            let value = checkout.variables.resolve(variable.written);
+            let is_near = found.is_near(job, release);
+            let changes = find_hosts(checkout, &value, is_near, release, found, first_member);
+            let has_value = checkout.variables.has_value(&variable);
+            if changes.is_empty() {
+                continue;
+            }
+            let text = apply(&value, changes);
+            let edit = job.edit(Change {
+                range: variable.range,
+                text,
+            });
+            // Its default may be changed already, which is enough if nothing overrides it.
+            let is_within = |it: &Edit| edit.change.range.contains(&it.change.range.start);
+            if has_value || !edits.iter().any(is_within) {
+                edits.retain(|it| !is_within(it));
+                edits.push(edit);
+            }
+        }
+        edits
+    };
+    let scripts = change_scripts(checkout, release, found, first_member).into_iter();
+    let scripts = scripts.filter(|it| it.1 == Use::Initialises);
+    let edits = jobs.flat_map(change).chain(scripts.flat_map(|it| it.2));
+    let title = format!("let Jobs initialise {name}-0 alone");
+    let mut part = Part::new(title, edits.collect());
+    set_addresses(checkout, release, found, &mut part)?;
+    Ok(part)
+}
+
+/// Gives Jobs that initialise an address of their own, if theirs is in a `ConfigMap` for others too.
+fn set_addresses(
+    checkout: &Checkout,
+    release: &Release,
+    found: &Values<'_>,
+    part: &mut Part,
+) -> Result<()> {
+    let address = |value: &str| {
+        let changes = find_hosts(checkout, value, true, release, found, first_member);
+        (!changes.is_empty()).then(|| apply(value, changes))
+    };
+    let mut shared: Vec<SharedAddress<'_>> =
+        checkout.documents.iter().flat_map(addresses_in).collect();
+    shared.retain(|it| address(it.value).is_some());
+    let jobs = clients(checkout, found).filter(|it| matches!(it.kind(), "Job" | "CronJob"));
+    for job in jobs.filter(|it| use_of(checkout, it) == Use::Initialises) {
+        let has_own = !change_hosts(checkout, job, release, found, first_member).is_empty();
+        let Some(by) = shared.iter().find(|it| !has_own && names(job, it.map)) else {
+            continue;
+        };
+        let value = address(by.value).unwrap_or_default();
+        let edits = set_variable(job, by, &value)?;
+        if edits.is_empty() {
+            part.notes.push(format!(
+                "{} initialises the server at the address in {}: set {} in the Job itself, to {value}",
+                job.place(0),
+                by.document.place(0),
+                by.variable
+            ));
+        }
+        part.edits.extend(edits);
+    }
+    Ok(())
+}
+
+/// Returns the variables of a `ConfigMap`, or of those that kustomize makes.
+fn addresses_in(document: &Document) -> Vec<SharedAddress<'_>> {
+    let address = |map, variable, value| SharedAddress {
+        map,
+        variable,
+        value,
+        document,
+    };
+    let is_map = document.kind() == "ConfigMap";
+    let data = document.value["data"].as_object().filter(|_| is_map);
+    let data = data.into_iter().flatten();
+    let data = data
+        .filter_map(|(key, value)| Some(address(document.name(), key.as_str(), value.as_str()?)));
+    let generators = document.value["configMapGenerator"].as_array();
+    let literals = generators.into_iter().flatten().flat_map(|it| {
+        let literals = it["literals"].as_array().into_iter().flatten();
+        literals.filter_map(|literal| {
+            let (key, value) = literal.as_str()?.split_once('=')?;
+            Some(address(it["name"].as_str()?, key, value))
+        })
+    });
+    data.chain(literals).collect()
+}
+
+/// Sets a variable in the containers that take it from a `ConfigMap` as a whole.
+fn set_variable(job: &Document, by: &SharedAddress<'_>, value: &str) -> Result<Vec<Edit>> {
+    let pod = match job.kind() {
+        "Job" => &["spec", "template", "spec"][..],
+        _ => &["spec", "jobTemplate", "spec", "template", "spec"],
+    };
+    let mut edits = Vec::new();
+    for list in ["initContainers", "containers"] {
+        let list: Vec<Key<'_>> = pod.iter().chain([&list]).map(|it| Key::from(*it)).collect();
+        let containers = get(&job.value, &list).as_array().into_iter().flatten();
+        for (index, container) in containers.enumerate() {
+            let from = container["envFrom"].as_array().into_iter().flatten();
+            if !from
+                .map(|it| &it["configMapRef"]["name"])
+                .any(|it| it == by.map)
+            {
+                continue;
+            }
+            let path = [&list[..], &[Key::from(index)]].concat();
+            let entry = format!("- name: {}\n  value: {value}\n", by.variable);
+            let change = if container["env"].is_null() {
+                let entry = indent(&entry, 2);
+                job.yaml()?.append(&path, &format!("env:\n{entry}"))
+            } else {
+                let path = [&path[..], &[Key::from("env")]].concat();
+                job.yaml()?.append(&path, &entry)
+            };
+            edits.push(job.edit(change.map_err(job.obstacle())?));
+        }
+    }
+    Ok(edits)
+}

@@ -1,0 +1,58 @@
+//! Jobs that the change alters. Kubernetes refuses another pod template in an existing Job.
+
+use serde_json::Value;
+
+use crate::gitops::find::checkout::Checkout;
+use crate::gitops::find::document::Document;
+use crate::gitops::text::yaml::{Key, Node};
+use crate::gitops::{Part, Result};
+
+/// The annotations by which Flux and Argo CD delete such a Job and create it again.
+pub const FLUX: (&str, &str) = ("kustomize.toolkit.fluxcd.io/force", "enabled");
+const ARGO_CD: (&str, &str) = ("argocd.argoproj.io/sync-options", "Force=true,Replace=true");
+
+/// Seconds that a finished Job may stand in the way until Kubernetes removes it.
+const SOON: u64 = 3600;
+
+/// True for a Job whose pod nothing can change.
+///
+/// Flux does not replace it, and Kubernetes does not remove it soon.
+pub fn is_fixed(object: &Value) -> bool {
+    let lifetime = object["spec"]["ttlSecondsAfterFinished"].as_u64();
+    object["kind"] == "Job"
+        && object["metadata"]["annotations"][FLUX.0].is_null()
+        && lifetime.is_none_or(|seconds| seconds > SOON)
+}
+
+/// Lets Flux or Argo CD replace the Jobs that these parts change. Otherwise neither applies the rest.
+pub fn replace_changed(checkout: &Checkout, parts: &[Part]) -> Result<Part> {
+    let title = "replace the Jobs that change: Kubernetes refuses another pod in an existing Job";
+    let mut part = Part::new(title, Vec::new());
+    let has = |wanted: fn(&Document) -> bool| checkout.documents.iter().any(wanted);
+    let (key, value) = if has(|it| it.kind() == "HelmRelease") {
+        FLUX
+    } else if has(|it| it.kind() == "Application") {
+        ARGO_CD
+    } else {
+        return Ok(part);
+    };
+    // A Kustomization of Flux may say it for all of its objects.
+    if has(|it| it.kind() == "Kustomization" && it.value["spec"]["force"] == true) {
+        return Ok(part);
+    }
+    let is_changed = |it: &&Document| {
+        let mut edits = parts.iter().flat_map(|part| &part.edits);
+        is_fixed(&it.value) && edits.any(|edit| it.has(edit))
+    };
+    for job in checkout.documents.iter().filter(is_changed) {
+        if job.value["metadata"]["annotations"][key].is_null() {
+            let annotation = Node::Map(vec![(key, Node::Plain(value.to_owned()))]);
+            let annotations = Node::Map(vec![("annotations", annotation)]);
+            let changes = job.yaml()?.merge(&[Key::from("metadata")], &annotations);
+            let changes = changes.map_err(job.obstacle())?;
+            part.edits
+                .extend(changes.into_iter().map(|it| job.edit(it)));
+        }
+    }
+    Ok(part)
+}

@@ -1,0 +1,31 @@
+//! Computes the edits of a repository. Each part has a file of its own:
+//!
+//! | File | Changes |
+//! |---|---|
+//! | `raft` | the release's values: Raft in place of the old storage |
+//! | `scripts`, `hook`, `background` | unseal hooks, which retry |
+//! | `replicas` | the number of replicas, and a policy that exempts single ones |
+//! | `budget` | a disruption budget of the repository's own |
+//! | `outdated` | comments that the change makes untrue |
+//! | `network`, `firewall` | policies and node firewalls between the members |
+//! | `clients`, `routes` | addresses of clients |
+//! | `certificate` | names in the certificate of the servers |
+//! | `first_member` | addresses of Jobs that initialise |
+//! | `jobs` | an annotation that lets changed Jobs be replaced |
+//! | `monitoring` | an alert on the audit volumes |
+
+pub mod background;
+pub mod budget;
+pub mod certificate;
+pub mod clients;
+pub mod firewall;
+pub mod first_member;
+pub mod hook;
+pub mod jobs;
+pub mod monitoring;
+pub mod network;
+pub mod outdated;
+pub mod raft;
+pub mod replicas;
+pub mod routes;
+pub mod scripts;

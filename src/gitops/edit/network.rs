@@ -1,0 +1,281 @@
+//! Network policies between the members.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+
+use crate::gitops::find::checkout::Checkout;
+use crate::gitops::find::document::{Document, Edit};
+use crate::gitops::find::values::Values;
+use crate::gitops::text::shell::matches;
+use crate::gitops::text::yaml::{Key, get, indent};
+use crate::gitops::{Part, Release, Result};
+use crate::platform::kubernetes::policy::{
+    CILIUM, CLUSTERWIDE, DIRECTIONS, Direction, Effect, Members, PLAIN,
+};
+
+/// Words of an egress rule that may lead to the Kubernetes API.
+const API_SERVER: &str = r#"kube-apiserver|443|ipBlock|toCIDR|"(?:all|cluster|kubernetes)""#;
+
+/// A policy, or one of those that an object has in `specs`.
+pub struct Policy<'a> {
+    document: &'a Document,
+    /// The path of its specification.
+    path: Vec<Key<'static>>,
+    /// The object with this specification alone.
+    pub value: Value,
+}
+
+impl<'a> Policy<'a> {
+    /// Returns the policies of an object.
+    pub fn all(document: &'a Document) -> impl Iterator<Item = Self> {
+        let specs = document.value["specs"].as_array().map_or(0, Vec::len);
+        let specs = (0..specs).map(|it| vec![Key::from("specs"), Key::from(it)]);
+        let paths = specs.chain([vec![Key::from("spec")]]);
+        paths.filter_map(move |path| {
+            let spec = get(&document.value, &path);
+            let value = json!({"kind": document.kind(), "spec": spec});
+            spec.is_object().then_some(Self {
+                document,
+                path,
+                value,
+            })
+        })
+    }
+
+    /// Returns the labels by which it selects pods; `None` if it selects all, or by expressions.
+    fn labels(&self) -> Option<&serde_json::Map<String, Value>> {
+        let selector = &self.value["spec"][selector_of(self.document.kind())];
+        let labels = selector["matchLabels"].as_object();
+        labels.filter(|it| !it.is_empty() && selector["matchExpressions"].is_null())
+    }
+
+    /// True if this is another document about the same object.
+    fn is_patch_of(&self, other: &Self) -> bool {
+        let (own, other) = (self.document, other.document);
+        !std::ptr::eq(own, other) && (own.kind(), own.name()) == (other.kind(), other.name())
+    }
+
+    /// Adds a rule to those of a direction.
+    pub fn add(&self, direction: &Direction, rule: &str) -> Result<Edit> {
+        let (document, field) = (self.document, direction.field);
+        let path = [&self.path[..], &[Key::from(field)]].concat();
+        let yaml = document.yaml()?;
+        let change = match self.value["spec"][field].as_array() {
+            Some(rules) if !rules.is_empty() => yaml.append(&path, rule),
+            Some(_) => Ok(yaml.fill_list(&path, rule)),
+            None => yaml.append(&self.path, &format!("{field}:\n{}", indent(rule, 2))),
+        };
+        Ok(document.edit(change.map_err(document.obstacle())?))
+    }
+}
+
+fn selector_of(kind: &str) -> &'static str {
+    if kind == PLAIN {
+        "podSelector"
+    } else {
+        "endpointSelector"
+    }
+}
+
+/// Allows the members to reach each other on both ports, in each direction that a policy restricts.
+///
+/// Where none does, a first rule would forbid everything else.
+pub fn open_policies(checkout: &Checkout, release: &Release, found: &Values<'_>) -> Result<Part> {
+    let ports = [found.config.port, found.config.port + 1];
+    let title = format!(
+        "allow the members to reach each other on ports {} and {}",
+        ports[0], ports[1]
+    );
+    let mut part = Part::new(title, Vec::new());
+    let account = &found.server()["serviceAccount"];
+    let unnamed = if account["create"] == false {
+        "default"
+    } else {
+        &found.fullname
+    };
+    let account = account["name"].as_str().filter(|it| !it.is_empty());
+    let members = Members {
+        service_account: Some(account.unwrap_or(unnamed).to_owned()),
+        ..members_of(checkout, release, ports)
+    };
+    let is_near = |it: &&Document| match it.kind() {
+        CLUSTERWIDE => true,
+        CILIUM | PLAIN => found.is_near(it, release),
+        _ => false,
+    };
+    let documents = checkout.documents.iter().filter(is_near);
+    let policies: Vec<Policy<'_>> = documents.flat_map(Policy::all).collect();
+    for direction in &DIRECTIONS {
+        let judge = |it: &&Policy<'_>| ports.map(|port| members.judge(&it.value, direction, port));
+        let effects: Vec<[Effect; 2]> = policies.iter().map(|it| judge(&it)).collect();
+        let strongest = [0, 1].map(|port| effects.iter().map(|it| it[port]).max());
+        if strongest.contains(&Some(Effect::Denies)) {
+            let denying = policies
+                .iter()
+                .filter(|it| judge(it).contains(&Effect::Denies));
+            let note = |it: &Policy<'_>| {
+                let place = it.document.place_of(&it.path);
+                format!(
+                    "{place} denies the members a port: remove that rule, no other can allow it"
+                )
+            };
+            part.notes.extend(denying.map(note));
+            continue;
+        }
+        if !strongest.contains(&Some(Effect::Closes)) {
+            continue;
+        }
+        let restricting = policies.iter().filter(|it| judge(it) != [Effect::None; 2]);
+        let (of_namespace, others): (Vec<&Policy<'_>>, Vec<&Policy<'_>>) =
+            restricting.partition(|it| it.document.kind() != CLUSTERWIDE);
+        if direction.field == "egress" {
+            part.notes
+                .extend(note_on_api_server(&[&of_namespace[..], &others].concat()));
+        }
+        let rule = |of: &Policy<'_>| format_rule(of, direction, ports, found);
+        // A policy for the members alone gets the rule; one for all pods gets a policy beside it.
+        // So does one with a patch, which replaces its list of rules.
+        let takes_rule = |it: &&&Policy<'_>| {
+            it.labels().is_some() && !policies.iter().any(|other| other.is_patch_of(it))
+        };
+        if let Some(policy) = of_namespace.iter().find(takes_rule) {
+            part.edits.push(policy.add(direction, &rule(policy))?);
+            continue;
+        }
+        let beside = of_namespace.first().map(|it| (*it, it.document));
+        let maker = || checkout.documents.iter().find(|it| it.installs(release));
+        let beside = beside.or_else(|| Some((*others.first()?, maker()?)));
+        if let Some((policy, document)) = beside {
+            let text = format_policy(policy, direction, &rule(policy), found, release);
+            part.edits.push(checkout.append(&document.file, &text));
+            continue;
+        }
+        part.notes.extend(others.iter().map(|it| {
+            let ([api, raft], place) = (ports, it.document.place_of(&it.path));
+            format!("{place} restricts the members: allow ports {api} and {raft} between them")
+        }));
+    }
+    if found.has_own_policy() {
+        let place = found.location.place();
+        part.notes.push(format!(
+            "{place} has server.networkPolicy: allow ports {} and {} between the members",
+            ports[0], ports[1]
+        ));
+    }
+    Ok(part)
+}
+
+/// Returns a note if none of the policies that restrict egress may lead to the Kubernetes API.
+fn note_on_api_server(policies: &[&Policy<'_>]) -> Option<String> {
+    let may_allow = |it: &&Policy<'_>| matches(API_SERVER, &it.value["spec"]["egress"].to_string());
+    let first = policies
+        .first()
+        .filter(|_| !policies.iter().any(may_allow))?;
+    Some(format!(
+        "{} restricts egress: let the members reach the Kubernetes API. Otherwise the leader cannot label its pod, and \
+         its Service has no endpoint",
+        first.document.place_of(&first.path)
+    ))
+}
+
+/// Returns the members as policies see them, with the labels and port names of the chart.
+pub fn members_of(checkout: &Checkout, release: &Release, [api, raft]: [u16; 2]) -> Members {
+    let own = |all: &[(&str, &str)]| {
+        let own = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
+        all.iter().map(own).collect::<BTreeMap<_, _>>()
+    };
+    let mut namespace_labels = own(&[("kubernetes.io/metadata.name", &release.namespace)]);
+    let mut all = checkout.documents.iter();
+    let namespace = all.find(|it| it.kind() == "Namespace" && it.name() == release.namespace);
+    let labels = namespace.and_then(|it| it.value["metadata"]["labels"].as_object());
+    for (name, value) in labels.into_iter().flatten() {
+        namespace_labels.insert(name.clone(), value.as_str().unwrap_or_default().to_owned());
+    }
+    Members {
+        labels: own(&[
+            ("app.kubernetes.io/name", "openbao"),
+            ("app.kubernetes.io/instance", &release.name),
+            ("component", "server"),
+        ]),
+        namespace: release.namespace.clone(),
+        namespace_labels,
+        service_account: None,
+        ports: [("http", api), ("https", api), ("https-internal", raft)]
+            .map(|(name, port)| (name.to_owned(), port))
+            .into(),
+    }
+}
+
+/// Returns the labels of the members, as the policy names them.
+fn format_labels(policy: &Policy<'_>, column: usize) -> String {
+    let Some(labels) = policy.labels() else {
+        return indent(
+            "app.kubernetes.io/name: openbao\ncomponent: server\n",
+            column,
+        );
+    };
+    let mut lines = String::new();
+    for (name, value) in labels {
+        lines.extend([name, ": ", value.as_str().unwrap_or_default(), "\n"]);
+    }
+    indent(&lines, column)
+}
+
+fn format_rule(
+    policy: &Policy<'_>,
+    direction: &Direction,
+    [api, raft]: [u16; 2],
+    found: &Values<'_>,
+) -> String {
+    let comment = format!(
+        "# Between the members of {}: {raft} for Raft, {api} to join.",
+        found.fullname
+    );
+    if policy.document.kind() != PLAIN {
+        return format!(
+            "{comment}\n- {}Endpoints:\n    - matchLabels:\n{}  toPorts:\n    - ports:\n        - port: \"{api}\"\n          protocol: \
+             TCP\n        - port: \"{raft}\"\n          protocol: TCP\n",
+            direction.peers,
+            format_labels(policy, 8)
+        );
+    }
+    format!(
+        "{comment}\n- {}:\n    - podSelector:\n        matchLabels:\n{}  ports:\n    - port: {api}\n      protocol: TCP\n    - port: \
+         {raft}\n      protocol: TCP\n",
+        direction.peers,
+        format_labels(policy, 10)
+    )
+}
+
+/// Writes a policy of the members beside one for all pods of the namespace.
+fn format_policy(
+    beside: &Policy<'_>,
+    direction: &Direction,
+    rule: &str,
+    found: &Values<'_>,
+    release: &Release,
+) -> String {
+    let api = beside.document.value["apiVersion"].as_str();
+    let api = api.unwrap_or_default();
+    let kind = match beside.document.kind() {
+        CLUSTERWIDE => CILIUM,
+        kind => kind,
+    };
+    let selector = selector_of(kind);
+    let types = if kind == CILIUM {
+        String::new()
+    } else {
+        format!("  policyTypes: [{}]\n", direction.kind)
+    };
+    format!(
+        "---\napiVersion: {api}\nkind: {kind}\nmetadata:\n  name: {}-members-{}\n  namespace: {}\nspec:\n  {selector}:\n    \
+         matchLabels:\n{}{types}  {}:\n{}",
+        found.fullname,
+        direction.field,
+        release.namespace,
+        format_labels(beside, 6),
+        direction.field,
+        indent(rule, 4)
+    )
+}

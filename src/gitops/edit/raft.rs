@@ -1,0 +1,184 @@
+//! Writes the change of the release into its values, with an unseal hook that retries.
+
+use serde_json::Value;
+
+use super::budget;
+use super::outdated;
+use super::scripts::retry_hook;
+use crate::gitops::find::checkout::Checkout;
+use crate::gitops::find::values::{CHART_CONFIG, Values};
+use crate::gitops::find::variables::without_variables;
+use crate::gitops::text::yaml::{Change, Key, Node, Yaml, apply};
+use crate::gitops::{Error, Part, Release, Result};
+use crate::platform::kubernetes::change::{
+    BUDGET, Budget, CONFIG, CurrentRelease, IMAGE_TAG, REPLICAS, ReleaseEdit, WantedRelease,
+    change_release, find_config, is_on,
+};
+use crate::platform::kubernetes::named_host;
+use crate::platform::{self, RaftSwitch};
+
+/// The path of the chart's liveness probe, unless the values name another.
+const LIVENESS: &str = "/v1/sys/health?standbyok=true";
+
+/// Switches the release to Raft, or gives one on Raft its members.
+pub fn change(checkout: &Checkout, found: &Values<'_>, release: &Release) -> Result<Part> {
+    let (document, server) = found.location.server();
+    let (is_raft, yaml) = (found.is_on_raft(), document.yaml()?);
+    let edit = compute_change(checkout, found, release);
+    let edit = edit.map_err(|why| Error::Refused(format!("{}: {why}", found.location.place())))?;
+    let config = [&server[..], &["standalone", "config"].map(Key::from)].concat();
+    let is_fewer = found
+        .count_members(checkout)
+        .is_some_and(|it| it < release.replicas);
+    let version = release.version.as_ref();
+    let version = version.filter(|it| found.server()["image"]["tag"] != **it);
+    let (mut own, mut image) = (Vec::new(), Vec::new());
+    for (path, value) in &edit.values {
+        let variable = found.replicas_variable().filter(|_| *path == REPLICAS);
+        let node = match (*path, value) {
+            (IMAGE_TAG, _) => {
+                image.extend(version.map(|it| (*path, Node::Plain(it.clone()))));
+                continue;
+            }
+            // A release on Raft only gets members. Another part sets their variable.
+            (REPLICAS, _) | (BUDGET, Value::Bool(true))
+                if is_raft && is_fewer && variable.is_none() =>
+            {
+                Node::Plain(value.to_string())
+            }
+            _ if is_raft => continue,
+            (CONFIG, _) => {
+                let text = Node::Text(remove_outdated(&edit.config));
+                Node::Commented(yaml.comments_above(&config).0, Box::new(text))
+            }
+            _ => Node::Plain(variable.map_or_else(|| value.to_string(), str::to_owned)),
+        };
+        own.push((*path, node));
+    }
+    let merge = |values: Vec<(&'static str, Node)>| match values[..] {
+        [] => Ok(Vec::new()),
+        _ => yaml
+            .merge(&server, &Node::nest(values))
+            .map_err(document.obstacle()),
+    };
+    let mut changes = merge(own)?;
+    let has_more_members = is_raft && !changes.is_empty();
+    if !is_raft {
+        remove_config(found, &yaml, &config, &mut changes);
+    }
+    changes.extend(retry_hook(&found.location)?.0);
+    changes.extend(merge(image)?);
+    let title = if let Some(version) = version {
+        format!("run {} on Raft with OpenBao {version}", release.name)
+    } else if has_more_members {
+        format!("give {} {} members", release.name, release.replicas)
+    } else if is_raft {
+        "let the unseal hook retry".to_owned()
+    } else {
+        format!("run {} on Raft", release.name)
+    };
+    let notes = outdated::remove_comments(document, &mut changes);
+    if !is_raft {
+        outdated::remove_paragraphs(document, &mut changes);
+    }
+    let mut part = Part::new(title, found.location.edit(changes)?);
+    part.notes = notes;
+    let file = found.location.document.file.clone();
+    if !is_raft {
+        let effect = "would start an empty server after the merge. Migrate that cluster first, or move these values to \
+                      the directory of this one";
+        part.for_others.push((file, effect.to_owned()));
+    } else if let Some(version) = version {
+        let effect = format!(
+            "would also get OpenBao {version}. That breaks a Raft cluster that has run 2.7: set server.image.tag only for the \
+             migrated cluster"
+        );
+        part.for_others.push((file, effect));
+    }
+    Ok(part)
+}
+
+/// Computes the change of the release as the repository has it.
+fn compute_change(
+    checkout: &Checkout,
+    found: &Values<'_>,
+    release: &Release,
+) -> platform::Result<ReleaseEdit> {
+    let (server, config) = (found.server(), &found.config);
+    let variable = |names: [&str; 2]| {
+        names
+            .iter()
+            .find_map(|it| server["extraEnvironmentVars"][it].as_str())
+    };
+    // As the run does it: a certificate for one name is not valid for the members' own.
+    let host = variable(["BAO_ADDR", "VAULT_ADDR"]).and_then(named_host);
+    let was_single = found.is_on_raft() && found.count_members(checkout) == Some(1);
+    let probe = &server["livenessProbe"];
+    let now = CurrentRelease {
+        config: "",
+        set: &found.fullname,
+        service: &format!("{}-internal", found.fullname),
+        port: config.port,
+        tls: config.tls,
+        ca_file: variable(["BAO_CACERT", "VAULT_CACERT"]),
+        server_name: found
+            .server_name
+            .clone()
+            .or(host.filter(|it| config.tls && it != "localhost")),
+        has_leader_service: true,
+        liveness_path: is_on(&probe["enabled"]).then(|| probe["path"].as_str().unwrap_or(LIVENESS)),
+        budget: match budget::find(checkout, release, found) {
+            Some(_) => Budget::Own,
+            None if was_single && server["ha"]["disruptionBudget"]["enabled"] == false => {
+                Budget::OffForSingle
+            }
+            None => Budget::OfChart,
+        },
+    };
+    let switch = &RaftSwitch {
+        version: release.version.clone(),
+        ..RaftSwitch::new(release.replicas, release.max_entry_size)
+    };
+    let (members, seal, mut values) = (release.replicas, None, Vec::new());
+    let text = find_config(server).unwrap_or_else(|| CHART_CONFIG.to_owned());
+    let config = without_variables(&text, |config| {
+        let edit = change_release(
+            &CurrentRelease { config, ..now },
+            &WantedRelease {
+                switch,
+                members,
+                seal,
+            },
+        )?;
+        values = edit.values;
+        platform::Result::Ok(edit.config)
+    })?;
+    Ok(ReleaseEdit { config, values })
+}
+
+/// Removes the comments of a configuration that describe its old storage.
+fn remove_outdated(text: &str) -> String {
+    let storage = text
+        .match_indices("storage \"raft\"")
+        .map(|(at, it)| Change {
+            range: at..at + it.len(),
+            text: it.to_owned(),
+        });
+    apply(text, outdated::find(text, &storage.collect::<Vec<_>>()).0)
+}
+
+/// Removes the configuration of the standalone server, with its comments.
+fn remove_config(found: &Values<'_>, yaml: &Yaml, config: &[Key<'_>], changes: &mut Vec<Change>) {
+    let standalone = found.server()["standalone"].as_object();
+    let Some(standalone) = standalone.filter(|it| it.contains_key("config")) else {
+        return;
+    };
+    let mut text = String::new();
+    // Its only member would leave nothing behind.
+    if standalone.len() == 1 {
+        changes.retain(|it| !it.text.trim_start().starts_with("enabled: false"));
+        text = yaml.line(config, "enabled: false");
+    }
+    let range = yaml.comments_above(config).1..yaml.end_of(config);
+    changes.push(Change { range, text });
+}

@@ -1,0 +1,356 @@
+//! The number of replicas in the variables of a cluster, and the policy that exempts single ones.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use super::outdated;
+use crate::gitops::find::checkout::Checkout;
+use crate::gitops::find::document::{Document, Edit};
+use crate::gitops::find::values::Values;
+use crate::gitops::text::comments;
+use crate::gitops::text::dollar;
+use crate::gitops::text::yaml::{Change, Key, Node, apply, get};
+use crate::gitops::{Error, Part, Release, Result};
+
+/// Begins a line of a text that is changed as a comment.
+const MARK: &str = "# ";
+/// The API groups of Kyverno's policies.
+const KYVERNO: &str = "kyverno.io/";
+/// Operators of Kyverno and Kubernetes that negate their list.
+const NEGATIONS: [&str; 3] = ["NotIn", "AnyNotIn", "AllNotIn"];
+
+/// Sets the variable that the values take the number of replicas from.
+pub fn set_variable(checkout: &Checkout, release: &Release, found: &Values<'_>) -> Result<Part> {
+    let written = dollar::find(found.replicas_variable().unwrap_or_default());
+    let Some(name) = written.first().map(|it| it.name) else {
+        return Ok(Part::default());
+    };
+    let number = release.replicas;
+    let title = format!("set {name} to {number}");
+    let mut places: Vec<(&Document, Vec<Key<'_>>)> = Vec::new();
+    for document in &checkout.documents {
+        for path in [&["data"][..], &["spec", "postBuild", "substitute"]] {
+            let map = path.iter().fold(&document.value, |value, key| &value[*key]);
+            if map.get(name).is_some() {
+                let path = path.iter().chain([&name]).map(|it| Key::from(*it));
+                places.push((document, path.collect()));
+            }
+        }
+    }
+    if checkout.clusters.own.is_some() {
+        places.retain(|it| checkout.clusters.is_own(&it.0.file));
+    }
+    if places.is_empty() {
+        // Its default is used so far.
+        let is_own =
+            |it: &&Document| checkout.clusters.own.is_none() || checkout.clusters.is_own(&it.file);
+        let maps = checkout
+            .documents
+            .iter()
+            .filter(|it| it.kind() == "ConfigMap")
+            .filter(is_own);
+        let maps: Vec<&Document> = maps
+            .filter(|it| is_substituted(checkout, it.name()))
+            .collect();
+        let [map] = maps[..] else {
+            let note = format!(
+                "set the variable {name} to {number} for this cluster: baoctl does not find where Flux takes it from"
+            );
+            return Ok(Part {
+                notes: vec![note],
+                ..Part::default()
+            });
+        };
+        let line = format!("{name}: \"{number}\"");
+        let change = map.yaml()?.append(&[Key::from("data")], &line);
+        return Ok(Part::new(
+            title,
+            vec![map.edit(change.map_err(map.obstacle())?)],
+        ));
+    }
+    let [(document, path)] = &places[..] else {
+        let places: Vec<String> = places.iter().map(|it| it.0.place_of(&it.1)).collect();
+        return Err(Error::Refused(format!(
+            "the variable {name} is set in several places: {}. Name the directory of the release's \
+             cluster with --cluster-dir",
+            places.join(", ")
+        )));
+    };
+    let now = get(&document.value, path);
+    let now = now.as_str().map_or_else(|| now.to_string(), str::to_owned);
+    if now.trim().parse().unwrap_or(0) >= number {
+        return Ok(Part::default());
+    }
+    let changes = document
+        .yaml()?
+        .merge(path, &Node::Plain(number.to_string()));
+    let mut changes = changes.map_err(document.obstacle())?;
+    let mut notes = outdated::remove_comments(document, &mut changes);
+    if checkout.clusters.own.is_none() && has_several_clusters(checkout) {
+        notes.push(format!(
+            "{} may set {name} for another cluster: name the directory of this one with --cluster-dir",
+            document.place_of(path)
+        ));
+    }
+    let edits = changes.into_iter().map(|it| document.edit(it)).collect();
+    Ok(Part {
+        notes,
+        ..Part::new(title, edits)
+    })
+}
+
+/// True if a `ConfigMap` with variables of Flux exists more than once.
+fn has_several_clusters(checkout: &Checkout) -> bool {
+    let mut seen = BTreeSet::new();
+    let mut maps = checkout
+        .documents
+        .iter()
+        .filter(|it| it.kind() == "ConfigMap");
+    maps.any(|it| !seen.insert(it.name()) && is_substituted(checkout, it.name()))
+}
+
+/// True if Flux takes variables from a `ConfigMap` of this name.
+fn is_substituted(checkout: &Checkout, name: &str) -> bool {
+    let sources = checkout.documents.iter();
+    let sources =
+        sources.filter_map(|it| it.value["spec"]["postBuild"]["substituteFrom"].as_array());
+    sources
+        .flatten()
+        .any(|it| it["kind"] == "ConfigMap" && it["name"] == name)
+}
+
+/// Removes the namespace from the exemptions of policies that demand replicas.
+pub fn end_exemption(checkout: &Checkout, release: &Release) -> Result<Part> {
+    let namespace = &release.namespace;
+    let mut part = Part::new(
+        format!("apply the policy on replicas to namespace {namespace} too"),
+        Vec::new(),
+    );
+    for document in &checkout.documents {
+        let api = document.value["apiVersion"].as_str().unwrap_or_default();
+        if !api.contains(KYVERNO) || !document.text.contains(&**namespace) {
+            continue;
+        }
+        let spec = &document.value["spec"];
+        let rules = spec["rules"].as_array().map_or(0, Vec::len);
+        let rules = (0..rules).map(|it| vec![Key::from("spec"), Key::from("rules"), Key::from(it)]);
+        let rules: Vec<Vec<Key<'_>>> = if rules.len() > 0 {
+            rules.collect()
+        } else {
+            vec![vec![Key::from("spec")]]
+        };
+        let (mut edits, mut others, mut reasons) = (Vec::new(), Vec::new(), Vec::new());
+        let mut is_about = false;
+        for path in rules {
+            let rule = get(&document.value, &path);
+            if !demands_replicas(rule) {
+                continue;
+            }
+            is_about = true;
+            let lists = rule["exclude"]["any"].as_array().into_iter().flatten();
+            let lists = lists.filter_map(|it| it["resources"]["namespaces"].as_array());
+            others.extend(lists.flatten().filter_map(Value::as_str));
+            let mut exempted = Vec::new();
+            find_exempted(rule, false, &mut path.clone(), namespace, &mut exempted);
+            for path in exempted {
+                let list = get(&document.value, &path[..path.len() - 1]).as_array();
+                others.extend(list.into_iter().flatten().filter_map(Value::as_str));
+                let path = without_empty_parents(&document.value, &path);
+                let removed = document.yaml()?.remove(path);
+                reasons.extend(
+                    removed
+                        .iter()
+                        .filter_map(|it| reason_above(&document.text, it)),
+                );
+                edits.extend(removed.map(|it| document.edit(it)));
+            }
+        }
+        if !edits.is_empty() {
+            others.retain(|it| it != namespace);
+            let (comments, unclear) = comments::forget(&document.text, namespace, &others);
+            let note = |at: usize| {
+                let comment = document.quote(at);
+                format!("{comment}: correct this comment, which says that {namespace} is exempt")
+            };
+            part.notes.extend(unclear.into_iter().map(note));
+            let effect = format!("would refuse a single replica in namespace {namespace}");
+            part.for_others.push((document.file.clone(), effect));
+            let is_changed = |reason: &Change| {
+                let mut ranges = comments.iter().map(|it| &it.range);
+                ranges.any(|it| it.start < reason.range.end && reason.range.start < it.end)
+            };
+            reasons.retain(|it| !is_changed(it));
+            let comments = comments.into_iter().chain(reasons);
+            edits.extend(comments.map(|it| document.edit(it)));
+            let (changed, unclear) = forget_in_annotations(document, namespace, &others)?;
+            edits.extend(changed);
+            part.notes.extend(unclear.into_iter().map(note));
+        } else if is_about {
+            let place = document.place(0);
+            part.notes.push(format!(
+                "{place} may exempt {namespace} from the least number of replicas: end that"
+            ));
+        }
+        part.edits.extend(outside_of_removals(edits));
+    }
+    Ok(part)
+}
+
+/// Removes the comment right above a removed list item, if it says why that one is exempt.
+fn reason_above(text: &str, removed: &Change) -> Option<Change> {
+    let end = removed.range.start;
+    let lines = text[..end]
+        .ends_with('\n')
+        .then(|| text[..end].lines().rev());
+    let comments = lines?.take_while(|it| it.trim_start().starts_with('#'));
+    let comments: Vec<&str> = comments.collect();
+    let start = end - comments.iter().map(|it| it.len() + 1).sum::<usize>();
+    outdated::describes_single_server(&comments.join(" ")).then(|| Change {
+        range: start..end,
+        text: String::new(),
+    })
+}
+
+/// Removes the namespace from the annotations that describe a policy, as from its comments.
+///
+/// Returns also the first bytes of those that have to be rewritten by hand.
+fn forget_in_annotations(
+    document: &Document,
+    name: &str,
+    others: &[&str],
+) -> Result<(Vec<Edit>, Vec<usize>)> {
+    let annotations = document.value["metadata"]["annotations"].as_object();
+    let named = annotations.into_iter().flatten();
+    let named = named.filter(|it| it.1.as_str().is_some_and(|it| it.contains(name)));
+    let yaml = document.yaml()?;
+    let (mut edits, mut unclear) = (Vec::new(), Vec::new());
+    for (key, _) in named {
+        let path = ["metadata", "annotations", key].map(Key::from);
+        let Some((range, text)) = yaml.text_of(&path) else {
+            continue;
+        };
+        // As comments, but for the line that says how lines are folded.
+        let lines = text.split_inclusive('\n').map(|line| {
+            let content = line.trim_start();
+            let indent = &line[..line.len() - content.len()];
+            let mark = if content.starts_with(['>', '|']) {
+                ""
+            } else {
+                MARK
+            };
+            format!("{indent}{mark}{content}")
+        });
+        let lines = lines.collect::<String>();
+        let (changes, doubtful) = comments::forget(&lines, name, others);
+        let new = apply(&lines, changes);
+        let new = new.split_inclusive('\n').map(|it| it.replacen(MARK, "", 1));
+        let text = new.collect::<String>().trim_end().to_owned();
+        if !doubtful.is_empty() || text.is_empty() {
+            unclear.push(yaml.position(&path));
+        } else {
+            edits.push(document.edit(Change { range, text }));
+        }
+    }
+    Ok((edits, unclear))
+}
+
+/// Drops changes within the lines that another change removes.
+fn outside_of_removals(edits: Vec<Edit>) -> Vec<Edit> {
+    let removed: Vec<_> = edits
+        .iter()
+        .filter(|it| it.change.text.is_empty())
+        .cloned()
+        .collect();
+    let is_inside = |it: &Edit| {
+        removed.iter().any(|by| {
+            let (outer, inner) = (&by.change.range, &it.change.range);
+            outer != inner && outer.start <= inner.start && inner.end <= outer.end
+        })
+    };
+    edits.into_iter().filter(|it| !is_inside(it)).collect()
+}
+
+/// True if a rule demands a least number of replicas. A greatest one is another matter.
+fn demands_replicas(rule: &Value) -> bool {
+    let mut rule = rule.clone();
+    remove_texts(&mut rule);
+    let text = rule.to_string();
+    let is_greatest = text.contains(r#""replicas":"<"#) || text.contains("GreaterThan");
+    text.contains("replicas") && !is_greatest
+}
+
+/// Removes what only people read.
+fn remove_texts(value: &mut Value) {
+    if let Value::Object(fields) = value {
+        fields.retain(|name, _| {
+            !matches!(
+                &**name,
+                "message" | "messageExpression" | "name" | "exclude"
+            )
+        });
+        fields.values_mut().for_each(remove_texts);
+    } else if let Value::Array(items) = value {
+        items.iter_mut().for_each(remove_texts);
+    }
+}
+
+/// Returns the path of the largest member that exempts nothing else.
+///
+/// An empty list would exempt every namespace.
+fn without_empty_parents<'p, 'k>(value: &Value, path: &'p [Key<'k>]) -> &'p [Key<'k>] {
+    let mut end = path.len();
+    loop {
+        let list = get(value, &path[..end - 1]).as_array().map_or(2, Vec::len);
+        if list > 1 {
+            return &path[..end];
+        }
+        // The next list item above, or else all of `exclude`.
+        let above = path[..end - 1]
+            .iter()
+            .rposition(|it| matches!(it, Key::Index(_)));
+        let exclude = path.iter().position(|it| *it == Key::from("exclude"));
+        match (above, exclude) {
+            (Some(above), Some(exclude)) if above > exclude => end = above + 1,
+            (_, Some(exclude)) => return &path[..=exclude],
+            (Some(above), None) => return &path[..=above],
+            (None, None) => return &path[..end],
+        }
+    }
+}
+
+/// True for an item of a list of namespaces. A list of names has objects.
+fn names_namespaces(path: &[Key<'_>]) -> bool {
+    let [.., Key::Key(list), Key::Index(_)] = path else {
+        return false;
+    };
+    matches!(&**list, "namespaces" | "values" | "value")
+}
+
+/// Finds the list items with this name below `exclude`, or in an expression that negates its list.
+fn find_exempted<'a>(
+    value: &'a Value,
+    is_negated: bool,
+    path: &mut Vec<Key<'a>>,
+    name: &str,
+    found: &mut Vec<Vec<Key<'a>>>,
+) {
+    let fields = value.as_object().into_iter().flatten();
+    let negates = value["operator"]
+        .as_str()
+        .is_some_and(|it| NEGATIONS.contains(&it));
+    for (key, value) in fields {
+        path.push(Key::from(key.as_str()));
+        find_exempted(value, negates, path, name, found);
+        path.pop();
+    }
+    for (index, item) in value.as_array().into_iter().flatten().enumerate() {
+        path.push(Key::from(index));
+        let is_exempt = is_negated || path.contains(&Key::from("exclude"));
+        if item == name && is_exempt && names_namespaces(path) {
+            found.push(path.clone());
+        }
+        find_exempted(item, false, path, name, found);
+        path.pop();
+    }
+}

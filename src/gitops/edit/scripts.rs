@@ -1,0 +1,121 @@
+//! Unseal hooks beside the release's values: in patches and other values, and scripts that hooks run.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use super::hook::{self, Hook};
+use crate::gitops::find::checkout::Checkout;
+use crate::gitops::find::document::Edit;
+use crate::gitops::find::location::Location;
+use crate::gitops::find::values::Values;
+use crate::gitops::text::yaml::{Change, Node};
+use crate::gitops::{Part, Release, Result};
+
+/// Lets the hooks retry that `values` does not change.
+pub fn retry_unseal(checkout: &Checkout, release: &Release, found: &Values<'_>) -> Result<Part> {
+    let title = "let the scripts of the unseal hook retry";
+    let mut part = Part::new(title, Vec::new());
+    let mut unclear = Vec::new();
+    let mut names = scripts_of(&found.location);
+    if retry_hook(&found.location)?.1 {
+        unclear.push(found.location.place_of_hook());
+    }
+    for other in found.others(checkout) {
+        names.extend(scripts_of(&other));
+        let (changes, is_unclear) = retry_hook(&other)?;
+        part.edits.extend(other.edit(changes)?);
+        unclear.extend(is_unclear.then(|| other.place_of_hook()));
+    }
+    let mut missing = names.clone();
+    let maps = checkout
+        .documents
+        .iter()
+        .filter(|it| it.kind() == "ConfigMap");
+    for map in maps.filter(|it| found.is_near(it, release)) {
+        for name in &names {
+            let Some(script) = map.value["data"][name].as_str() else {
+                continue;
+            };
+            missing.remove(name);
+            let path = ["data".into(), name.as_str().into()];
+            match hook::retry(script) {
+                Hook::Fine => {}
+                Hook::Repeats(script) => {
+                    let changes = map.yaml()?.merge(&path, &Node::Text(script));
+                    let changes = changes.map_err(map.obstacle())?;
+                    part.edits
+                        .extend(changes.into_iter().map(|it| map.edit(it)));
+                }
+                Hook::Unclear => unclear.push(map.place_of(&path)),
+            }
+        }
+    }
+    for generated in checkout.generated_files() {
+        let Some(script) = checkout.read(&generated.file) else {
+            continue;
+        };
+        if !names.contains(&generated.key) || !found.is_near(generated.by, release) {
+            continue;
+        }
+        missing.remove(&generated.key);
+        match hook::retry(&script) {
+            Hook::Fine => {}
+            Hook::Repeats(text) => part.edits.push(Edit {
+                file: generated.file,
+                change: Change {
+                    range: 0..script.len(),
+                    text,
+                },
+            }),
+            Hook::Unclear => unclear.push(generated.file.display().to_string()),
+        }
+    }
+    let missing = missing.into_iter().filter(|it| it.contains(".sh"));
+    unclear.extend(missing.map(|it| format!("{it}, which the repository does not have")));
+    let note = |place| {
+        format!(
+            "{place}: let the unseal hook repeat its command until `bao status` succeeds, in the background: a joining member \
+             refuses the key at first, and is not reached before its hook has ended"
+        )
+    };
+    part.notes = unclear.into_iter().map(note).collect();
+    Ok(part)
+}
+
+/// Returns the names of the files that a hook runs.
+fn scripts_of(location: &Location<'_>) -> BTreeSet<String> {
+    let words = location.content["server"]["postStart"].as_array();
+    let words = words.into_iter().flatten().filter_map(Value::as_str);
+    let is_end = |it: char| it.is_whitespace() || "\"';&|()".contains(it);
+    let words = words.flat_map(|it| it.split(is_end));
+    let words = words.filter(|it| !it.contains("://"));
+    let names = words.filter_map(|it| Some(it.rsplit_once('/')?.1.to_owned()));
+    names.filter(|it| !it.is_empty()).collect()
+}
+
+/// Lets each script of the unseal hook retry. Returns true with the changes if one is unclear.
+pub fn retry_hook(location: &Location<'_>) -> Result<(Vec<Change>, bool)> {
+    let (document, server) = location.server();
+    let (mut changes, mut is_unclear) = (Vec::new(), false);
+    let words = location.content["server"]["postStart"].as_array();
+    let words: Vec<&str> = words
+        .into_iter()
+        .flatten()
+        .filter_map(Value::as_str)
+        .collect();
+    for (index, script) in words.iter().enumerate() {
+        match hook::retry(script) {
+            Hook::Fine => {}
+            Hook::Repeats(script) => {
+                let path = [&server[..], &["postStart".into(), index.into()]].concat();
+                let change = document.yaml()?.merge(&path, &Node::Text(script));
+                changes.extend(change.map_err(document.obstacle())?);
+            }
+            Hook::Unclear => is_unclear = true,
+        }
+    }
+    // A command without a shell runs once.
+    is_unclear |= words.windows(2).any(|it| it == ["operator", "unseal"]);
+    Ok((changes, is_unclear))
+}

@@ -1,0 +1,155 @@
+//! The directory of the release's cluster, in a repository with several.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use crate::gitops::{Error, Release, Result};
+
+/// Directories beside those of clusters that have what clusters share.
+const SHARED: [&str; 8] = [
+    "base",
+    "bases",
+    "common",
+    "shared",
+    "default",
+    "defaults",
+    "components",
+    "modules",
+];
+
+/// The directories of a repository with several clusters.
+#[derive(Debug, Default)]
+pub struct Clusters {
+    /// That of the release, if it is known.
+    pub own: Option<PathBuf>,
+    /// Those of the others.
+    pub others: Vec<PathBuf>,
+}
+
+impl Clusters {
+    /// Finds the directory that the release names, or that has the name of its context.
+    pub fn find(root: &Path, files: &[&Path], release: &Release) -> Result<Self> {
+        let own = match &release.cluster {
+            Some(given) => Some(relative(root, files, given)?),
+            None => named_after(files, &release.context),
+        };
+        let Some(own) = own else {
+            return Ok(Self::default());
+        };
+        // Directories beside it with files of the same names are other clusters.
+        let parent = own.parent().unwrap_or(Path::new(""));
+        let below = |directory: &Path| -> BTreeSet<PathBuf> {
+            let inside = files
+                .iter()
+                .filter_map(|it| it.strip_prefix(directory).ok());
+            inside.map(Path::to_owned).collect()
+        };
+        let files_of_own = below(&own);
+        let beside = files.iter().filter_map(|it| {
+            let mut rest = it.strip_prefix(parent).ok()?.components();
+            let first = rest.next()?;
+            rest.next()?;
+            Some(parent.join(first))
+        });
+        let beside: BTreeSet<PathBuf> = beside.filter(|it| *it != own).collect();
+        let is_cluster = |it: &PathBuf| {
+            let name = it
+                .file_name()
+                .and_then(|it| it.to_str())
+                .unwrap_or_default();
+            !SHARED.contains(&name) && !below(it).is_disjoint(&files_of_own)
+        };
+        let others = beside.into_iter().filter(is_cluster).collect();
+        Ok(Self {
+            own: Some(own),
+            others,
+        })
+    }
+
+    /// True for a file that belongs to another cluster.
+    pub fn is_of_other(&self, file: &Path) -> bool {
+        let names: Vec<_> = self.others.iter().filter_map(|it| it.file_name()).collect();
+        let directories = file.parent().into_iter().flat_map(Path::iter);
+        directories.into_iter().any(|it| names.contains(&it))
+    }
+
+    /// True for a file in the directory of the release's cluster.
+    pub fn is_own(&self, file: &Path) -> bool {
+        self.own.as_ref().is_some_and(|it| file.starts_with(it))
+    }
+}
+
+/// Returns a directory of the checkout as its files are named.
+fn relative(root: &Path, files: &[&Path], given: &Path) -> Result<PathBuf> {
+    let absolute = std::path::absolute(root).unwrap_or_default();
+    let within = given
+        .strip_prefix(root)
+        .or_else(|_| given.strip_prefix(absolute));
+    let given = within.unwrap_or(given);
+    let directory: PathBuf = given
+        .components()
+        .filter(|it| it.as_os_str() != ".")
+        .collect();
+    if files.iter().any(|it| it.starts_with(&directory)) {
+        return Ok(directory);
+    }
+    Err(Error::Refused(format!(
+        "--cluster-dir {}: the repository has no such directory with YAML files",
+        given.display()
+    )))
+}
+
+/// Returns the only directory whose name is a word of the context.
+fn named_after(files: &[&Path], context: &str) -> Option<PathBuf> {
+    let is_word = |it: char| it.is_ascii_alphanumeric() || it == '-';
+    let words: Vec<&str> = context.split(|it| !is_word(it)).collect();
+    let directories = files.iter().flat_map(|it| it.ancestors().skip(1));
+    let is_named = |it: &&Path| {
+        let name = it.file_name().and_then(|it| it.to_str());
+        name.is_some_and(|name| words.contains(&name))
+    };
+    let found: BTreeSet<&Path> = directories.filter(is_named).collect();
+    match Vec::from_iter(found)[..] {
+        [only] => Some(only.to_owned()),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn find(files: &[&str], cluster: Option<&str>, context: &str) -> Result<Clusters> {
+        let files: Vec<&Path> = files.iter().map(Path::new).collect();
+        let release = Release {
+            name: "openbao".to_owned(),
+            namespace: "vault".to_owned(),
+            replicas: 3,
+            max_entry_size: None,
+            version: None,
+            cluster: cluster.map(PathBuf::from),
+            context: context.to_owned(),
+        };
+        Clusters::find(Path::new("/repo"), &files, &release)
+    }
+
+    #[test]
+    fn directories_with_the_same_files_are_other_clusters() {
+        let files = [
+            "clusters/prod/variables.yaml",
+            "clusters/stage/variables.yaml",
+            "clusters/base/variables.yaml",
+            "clusters/docs/notes.yaml",
+        ];
+        for (cluster, context) in [(Some("./clusters/prod"), ""), (None, "admin@prod")] {
+            let found = find(&files, cluster, context).unwrap();
+            assert_eq!(found.own.as_deref(), Some(Path::new("clusters/prod")));
+            assert_eq!(found.others, [PathBuf::from("clusters/stage")]);
+        }
+        assert!(find(&files, None, "other").unwrap().own.is_none());
+        let error = find(&files, Some("clusters/prdo"), "")
+            .unwrap_err()
+            .to_string();
+        assert!(error.contains("no such directory"), "{error}");
+    }
+}

@@ -1,0 +1,164 @@
+//! One YAML document of a checkout, and its edits.
+
+use std::path::{Component, Path, PathBuf};
+
+use serde_json::Value;
+
+use crate::gitops::text::yaml::{Change, Key, Obstacle, Yaml};
+use crate::gitops::{Error, Release, Result};
+use crate::platform::kubernetes::makes_release;
+
+/// One document of a file.
+#[derive(Debug, Clone)]
+pub struct Document {
+    /// The file, relative to the checkout.
+    pub file: PathBuf,
+    /// Its first byte in the file, and its first line.
+    start: usize,
+    first_line: usize,
+    /// Its text.
+    pub text: String,
+    /// Its contents. Variables of Flux have their values, as far as the repository says them. It is
+    /// null for a text that is no YAML, such as the template of a chart.
+    pub value: Value,
+    /// Its contents as they are written.
+    pub written: Value,
+    /// The namespace of its object, as far as the repository says it.
+    pub namespace: Option<String>,
+}
+
+/// The change of one file, with its reason.
+#[derive(Debug, Clone)]
+pub struct Edit {
+    /// The file, relative to the checkout.
+    pub file: PathBuf,
+    /// What changes, in bytes of the file.
+    pub change: Change,
+}
+
+/// Splits a file into its documents.
+pub fn split(file: &Path, text: &str) -> Vec<Document> {
+    let is_separator = |line: &str| line.trim_end() == "---" || line.starts_with("--- ");
+    let (mut documents, mut start, mut first_line, mut at) = (Vec::new(), 0, 1, 0);
+    for (line, number) in text.split_inclusive('\n').zip(1..) {
+        if is_separator(line) {
+            documents.extend(parse(file, &text[start..at], start, first_line));
+            (start, first_line) = (at + line.len(), number + 1);
+        }
+        at += line.len();
+    }
+    documents.extend(parse(file, &text[start..], start, first_line));
+    documents
+}
+
+fn parse(file: &Path, text: &str, start: usize, first_line: usize) -> Option<Document> {
+    let value: Value = serde_saphyr::from_str(text).unwrap_or_default();
+    let is_template = value.is_null() && text.contains("{{");
+    let namespace = value["metadata"]["namespace"].as_str().map(str::to_owned);
+    (value.is_object() || is_template).then(|| Document {
+        file: file.to_owned(),
+        start,
+        first_line,
+        text: text.to_owned(),
+        written: value.clone(),
+        value,
+        namespace,
+    })
+}
+
+impl Document {
+    /// Returns the object's kind, or an empty text.
+    pub fn kind(&self) -> &str {
+        self.value["kind"].as_str().unwrap_or_default()
+    }
+
+    /// Returns the object's name, or an empty text.
+    pub fn name(&self) -> &str {
+        self.value["metadata"]["name"].as_str().unwrap_or_default()
+    }
+
+    /// True if it is a `HelmRelease` that makes the release.
+    pub fn makes(&self, release: &Release) -> bool {
+        let own = (self.name(), self.namespace.as_deref());
+        let release = (&*release.name, &*release.namespace);
+        self.kind() == "HelmRelease" && makes_release(&self.value["spec"], own, release)
+    }
+
+    /// True if it is a `HelmRelease` that names the release's chart, and no patch of one.
+    pub fn installs(&self, release: &Release) -> bool {
+        let spec = &self.value["spec"];
+        self.makes(release) && !(spec["chart"].is_null() && spec["chartRef"].is_null())
+    }
+
+    /// Returns the document that a text in this one is; `None` if it is none.
+    pub fn inner(&self, path: &[Key<'_>], text: &str) -> Option<Self> {
+        let at = Yaml::parse(&self.text)?.position(path);
+        let line = self.first_line + self.text[..at].matches('\n').count() + 1;
+        parse(&self.file, text, 0, line)
+    }
+
+    /// Returns the document for edits.
+    pub fn yaml(&self) -> Result<Yaml> {
+        Yaml::parse(&self.text).ok_or_else(|| self.refuse(0, "cannot be edited"))
+    }
+
+    /// True if an edit is about this document.
+    pub fn has(&self, edit: &Edit) -> bool {
+        let own = self.start..self.start + self.text.len();
+        edit.file == self.file && own.contains(&edit.change.range.start)
+    }
+
+    /// Turns a change of the document into one of its file.
+    pub fn edit(&self, change: Change) -> Edit {
+        let range = change.range.start + self.start..change.range.end + self.start;
+        let change = Change { range, ..change };
+        Edit {
+            file: self.file.clone(),
+            change,
+        }
+    }
+
+    /// Returns file and line of a byte of the document.
+    pub fn place(&self, at: usize) -> String {
+        let line = self.first_line + self.text[..at].matches('\n').count();
+        format!("{}:{line}", self.file.display())
+    }
+
+    /// Returns file, line and text of a comment. After the change, it may be on another line.
+    pub fn quote(&self, at: usize) -> String {
+        let line = self.text[at..]
+            .trim_start()
+            .lines()
+            .next()
+            .unwrap_or_default();
+        format!("{} `{}`", self.place(at), line.trim_end())
+    }
+
+    /// Creates the error of a place that cannot be edited.
+    pub fn refuse(&self, at: usize, why: &str) -> Error {
+        Error::Refused(format!("{} {why}", self.place(at)))
+    }
+
+    /// Turns an obstacle into an error with file and line.
+    pub fn obstacle(&self) -> impl Fn(Obstacle) -> Error + '_ {
+        |it| self.refuse(it.at, it.why)
+    }
+
+    /// Returns the place of a value.
+    pub fn place_of(&self, path: &[Key<'_>]) -> String {
+        let at = Yaml::parse(&self.text).map_or(0, |it| it.position(path));
+        self.place(at)
+    }
+}
+
+/// Resolves `.` and `..` in a path.
+pub fn normalize(path: &Path) -> PathBuf {
+    path.components().fold(PathBuf::new(), |mut all, it| {
+        match it {
+            Component::ParentDir => drop(all.pop()),
+            Component::CurDir => {}
+            it => all.push(it),
+        }
+        all
+    })
+}

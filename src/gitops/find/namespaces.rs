@@ -1,0 +1,53 @@
+//! The namespaces of objects, as kustomizations and Flux set them.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use serde_json::Value;
+
+use super::document::{Document, normalize};
+
+/// Finds the namespace of each object: its own, or that of a kustomization which includes it. The
+/// nearest one above it counts first.
+pub fn add_namespaces(documents: &mut [Document]) {
+    let of_kustomize = |it: &&Document| {
+        let api = it.value["apiVersion"].as_str().unwrap_or_default();
+        it.kind() == "Kustomization" && api.starts_with("kustomize.config.k8s.io")
+            || it.file.file_stem().is_some_and(|it| it == "kustomization")
+    };
+    let directory = |it: &Document| it.file.parent().map(Path::to_owned);
+    let resources = documents.iter().filter(of_kustomize).filter_map(|it| {
+        let resources = it.value["resources"].as_array().into_iter().flatten();
+        let directory = directory(it)?;
+        let resources = resources.filter_map(Value::as_str);
+        let resources = resources.map(|it| normalize(&directory.join(it))).collect();
+        Some((directory, resources))
+    });
+    let resources: BTreeMap<PathBuf, Vec<PathBuf>> = resources.collect();
+    let named = documents.iter().filter(of_kustomize).filter_map(|it| {
+        let namespace = it.value["namespace"].as_str()?;
+        Some((directory(it)?, namespace.to_owned()))
+    });
+    let mut named: BTreeMap<PathBuf, String> = named.collect();
+    let of_flux = documents.iter().filter_map(|it| {
+        let spec = &it.value["spec"];
+        let namespace = spec["targetNamespace"].as_str()?;
+        let path = spec["path"].as_str()?.trim_start_matches("./");
+        (it.kind() == "Kustomization").then(|| (normalize(Path::new(path)), namespace.to_owned()))
+    });
+    let mut open: Vec<(PathBuf, String)> = of_flux.collect();
+    open.extend(named.clone());
+    while let Some((path, namespace)) = open.pop() {
+        for resource in resources.get(&path).into_iter().flatten() {
+            if !named.contains_key(resource) {
+                open.push((resource.clone(), namespace.clone()));
+            }
+        }
+        named.entry(path).or_insert(namespace);
+    }
+    for document in documents {
+        let mut above = document.file.ancestors();
+        let own = document.namespace.take();
+        document.namespace = own.or_else(|| above.find_map(|it| named.get(it)).cloned());
+    }
+}

@@ -1,0 +1,117 @@
+//! The branch that gets a change, and the state of the checkout that it starts from.
+
+use std::path::Path;
+
+use uuid::Uuid;
+
+use crate::gitops::program::git;
+use crate::gitops::{Change, Error, Release, Result};
+
+/// The branch that gets a change.
+#[derive(Debug, Clone)]
+pub struct Branch {
+    /// Its name.
+    pub name: String,
+    /// The commit's message.
+    pub message: String,
+    /// Push it to `origin`.
+    pub push: bool,
+    /// Open a pull request with `gh` or `glab`.
+    pub pull_request: bool,
+}
+
+impl Branch {
+    /// Returns the name of the branch that a run commits to.
+    pub fn of_run(release: &Release, run: Uuid) -> String {
+        format!("baoctl/{}-raft{}", release.name, Self::id(Some(run)))
+    }
+
+    /// Returns the end of a branch's name. Releases of the same name in several clusters have one each.
+    fn id(run: Option<Uuid>) -> String {
+        let id = |run: Uuid| run.simple().to_string();
+        run.map_or_else(String::new, |run| format!("-{}", &id(run)[24..]))
+    }
+
+    /// Names the branch of a change, and writes its message. `run` has moved the data.
+    pub fn new(release: &Release, change: &Change, network_only: bool, run: Option<Uuid>) -> Self {
+        let (name, id) = (&release.name, Self::id(run));
+        let titles: String = change
+            .titles
+            .iter()
+            .flat_map(|it| ["- ", it, "\n"])
+            .collect();
+        let (of, subject, body) = if network_only {
+            let body = "Allows traffic between the members. Safe to merge before the migration.";
+            let body = body.to_owned();
+            (
+                "network",
+                format!("Let the members of {name} reach each other"),
+                body,
+            )
+        } else {
+            let run = run.map_or_else(String::new, |run| format!(" in run {run}"));
+            let body = format!("`baoctl` has moved the data{run}.");
+            ("raft", format!("Run {name} on Raft"), body)
+        };
+        Self {
+            name: format!("baoctl/{name}-{of}{id}"),
+            message: format!("{subject}\n\n{body}\n\n{titles}"),
+            push: false,
+            pull_request: false,
+        }
+    }
+}
+
+/// True if the checkout has a branch of this name.
+pub fn has_branch(root: &Path, name: &str) -> Result<bool> {
+    Ok(!git(root, &["branch", "--list", name])?.is_empty())
+}
+
+/// Removes a branch of the checkout. Returns true if it was pushed: the remote keeps it.
+pub fn remove_branch(root: &Path, name: &str) -> Result<bool> {
+    let upstream = format!("{name}@{{upstream}}");
+    let is_pushed = git(root, &["rev-parse", "--verify", "--quiet", &upstream]).is_ok();
+    git(root, &["branch", "--delete", "--force", name])?;
+    Ok(is_pushed)
+}
+
+/// Returns the branch that a checkout is on; `None` if it is on a commit, or no repository.
+pub fn current_branch(root: &Path) -> Option<String> {
+    let name = git(root, &["symbolic-ref", "--quiet", "--short", "HEAD"]).ok()?;
+    Some(name.trim().to_owned())
+}
+
+/// Refuses a checkout with changes: the commit would be made of files that are not in it. It also
+/// refuses one that lacks commits which were fetched already.
+pub fn check_is_current(root: &Path) -> Result<()> {
+    let changed = git(root, &["status", "--porcelain", "--untracked-files=no"])?;
+    if changed.is_empty() {
+        // It fails without an upstream.
+        let missing = git(root, &["rev-list", "--count", "HEAD..@{upstream}"]).unwrap_or_default();
+        return match missing.trim() {
+            "" | "0" => Ok(()),
+            missing => Err(Error::Refused(format!(
+                "{} is {missing} commits behind its upstream: run `git pull` first",
+                root.display()
+            ))),
+        };
+    }
+    let files: Vec<&str> = changed.lines().filter_map(|it| it.get(3..)).collect();
+    Err(Error::Refused(format!(
+        "{} has uncommitted changes: {}. Commit or stash them first",
+        root.display(),
+        files.join(", ")
+    )))
+}
+
+/// Refuses a checkout that is on another branch than before.
+pub fn check_branch(root: &Path, before: Option<&str>) -> Result<()> {
+    let now = current_branch(root);
+    match before.filter(|it| now.as_deref() != Some(it)) {
+        None => Ok(()),
+        Some(before) => Err(Error::Refused(format!(
+            "{} is no longer on branch {before}, which the change is for. Run `git switch {before}` first",
+            root.display()
+        ))),
+    }
+}

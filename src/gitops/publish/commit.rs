@@ -1,0 +1,83 @@
+//! Puts changed files on a branch of their own.
+
+use std::path::Path;
+
+use super::branch::{Branch, has_branch};
+use super::pull_request::open_request;
+use crate::files::file_error;
+use crate::gitops::program::{git, run};
+use crate::gitops::{Change, Error, Result};
+
+/// Creates the branch, pushes it and opens a pull request, as far as that is wanted.
+pub fn commit(root: &Path, change: &Change, branch: &Branch) -> Result<String> {
+    let name = &branch.name;
+    let is_published = branch.push || branch.pull_request;
+    if !has_branch(root, name)? {
+        create(root, change, branch)?;
+    } else if !is_published {
+        return Err(Error::Refused(format!(
+            "branch {name} exists already. If it is merged, pull and repeat the command. Otherwise publish it \
+             with --push or --pull-request, or remove it with `git branch -D {name}`"
+        )));
+    }
+    if is_published {
+        git(root, &["push", "--set-upstream", "origin", name])?;
+    }
+    if branch.pull_request {
+        return open_request(root, branch);
+    }
+    let done = if branch.push {
+        "pushed"
+    } else {
+        "committed to"
+    };
+    Ok(format!("{done} branch {name}"))
+}
+
+/// Creates the branch with one commit on top of the current one.
+///
+/// The working tree, its index and its branch stay as they are, so a killed process leaves nothing
+/// half done.
+fn create(root: &Path, change: &Change, branch: &Branch) -> Result<()> {
+    let directory = tempfile::tempdir().map_err(file_error("create", Path::new("a directory")))?;
+    let index = directory.path().join("index");
+    let run = |arguments: &[&str]| git_with_index(root, &index, arguments);
+    run(&["read-tree", "HEAD"])?;
+    let top = git(root, &["rev-parse", "--show-prefix"])?;
+    for (file, text) in &change.files {
+        let new = directory.path().join("file");
+        std::fs::write(&new, text).map_err(file_error("write", &new))?;
+        let name = format!("{}{}", top.trim(), file.display());
+        // The path decides about filters, such as those of line ends.
+        let path = format!("--path={name}");
+        let blob = git(root, &["hash-object", "-w", &path, &new.to_string_lossy()])?;
+        let mode = run(&[
+            "ls-files",
+            "--stage",
+            "--full-name",
+            "--",
+            &file.to_string_lossy(),
+        ])?;
+        let mode = mode.split(' ').next().unwrap_or("100644");
+        run(&[
+            "update-index",
+            "--cacheinfo",
+            &format!("{mode},{},{name}", blob.trim()),
+        ])?;
+    }
+    let tree = run(&["write-tree"])?;
+    let arguments = [
+        "commit-tree",
+        tree.trim(),
+        "-p",
+        "HEAD",
+        "-m",
+        &branch.message,
+    ];
+    let commit = git(root, &arguments)?;
+    git(root, &["branch", &branch.name, commit.trim()]).map(drop)
+}
+
+fn git_with_index(root: &Path, index: &Path, arguments: &[&str]) -> Result<String> {
+    run("git", root, arguments, &[("GIT_INDEX_FILE", index)])
+}

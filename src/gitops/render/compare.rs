@@ -1,0 +1,428 @@
+//! Compares what Flux makes of a repository before and after a change, and with the cluster.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use regex::Regex;
+use serde_json::Value;
+
+use super::flux::{Kustomization, Tree};
+use super::substitution::UNKNOWN;
+use crate::gitops::edit::clients::differ_in_service;
+use crate::gitops::edit::jobs;
+use crate::gitops::find::checkout::Checkout;
+use crate::gitops::find::document::{Document, split};
+use crate::gitops::find::values::{Values, find_in};
+use crate::gitops::program::git;
+use crate::gitops::{Change, Error, Release, Result};
+use crate::model::StorageKind;
+use crate::platform::ReleaseMaker;
+
+/// The end of the names of generated objects, which changes with their contents.
+const HASH: &str = r"-[2456789bcdfghkmt]{10}\b";
+/// The path of a field in a message of kustomize.
+const FIELD: &str = r"/?spec[/.][\w/.~-]*\w";
+/// The fields of a `HelmRelease` or an Application that say what it installs.
+const INSTALLED: [&str; 8] = [
+    "/chart/spec/chart",
+    "/chart/spec/version",
+    "/chartRef/name",
+    "/releaseName",
+    "/targetNamespace",
+    "/values",
+    "/source",
+    "/sources",
+];
+/// The most fields that a message names.
+const NAMED: usize = 3;
+
+/// What a comparison finds out.
+#[derive(Default)]
+pub struct Comparison {
+    /// What makes the release before the change.
+    pub maker: Option<Document>,
+    /// See [`Change::helm_release`].
+    pub helm_release: Option<Value>,
+    /// What could not be compared.
+    pub notes: Vec<String>,
+    /// The other clusters, each with the files that it uses, if that is known.
+    others: Vec<(String, Option<BTreeSet<PathBuf>>)>,
+}
+
+impl Comparison {
+    /// Returns a note on what the change of a file does to other clusters; `None` if none uses it.
+    pub fn note_on_others(&self, file: &Path, effect: &str) -> Option<String> {
+        let has_file = |it: &&(String, Option<BTreeSet<PathBuf>>)| {
+            it.1.as_ref().is_none_or(|it| it.contains(file))
+        };
+        let users: Vec<&(String, _)> = self.others.iter().filter(has_file).collect();
+        let is_known = users.iter().all(|it| it.1.is_some());
+        let names: Vec<&str> = users.iter().map(|it| &*it.0).collect();
+        let (file, names) = (file.display(), names.join(", "));
+        let is = if is_known { "is" } else { "may be" };
+        (!names.is_empty()).then(|| format!("{file} {is} for {names} too, which {effect}"))
+    }
+}
+
+/// An object's kind, namespace and name.
+type Id = (String, Option<String>, String);
+
+/// Refuses a change after which Flux makes something else than is meant. With `on_raft` it has to put
+/// the release on Raft.
+pub fn compare(
+    checkout: &Checkout,
+    found: &Values<'_>,
+    release: &Release,
+    files: &BTreeMap<PathBuf, String>,
+    on_raft: bool,
+) -> Result<Comparison> {
+    let source = checkout.documents.iter().find(|it| found.is_in(it));
+    let mut maker = source.filter(|it| it.kind() == "Application").cloned();
+    let others = checkout.clusters.others.iter();
+    let Some(tree) = Tree::create(checkout)? else {
+        let note = "install `kustomize` or `kubectl` and repeat the command: without them baoctl cannot render the \
+                    repository as Flux does, and does not see what else the change alters";
+        return Ok(Comparison {
+            maker,
+            helm_release: None,
+            notes: vec![note.to_owned()],
+            others: others.map(|it| (it.display().to_string(), None)).collect(),
+        });
+    };
+    let variable = found.replicas_variable();
+    let variable = variable.and_then(|it| it.split([':', '}', '-', '=']).next());
+    let uses_it = |it: &&Document| variable.is_some_and(|variable| it.text.contains(variable));
+    let has_variable = |it: &&Document| uses_it(it) || it.kind() == "Job" && it.text.contains("${");
+    let concerned = checkout.documents.iter().filter(has_variable).chain(source);
+    let concerned = concerned.map(|it| it.file.clone());
+    let concerned: BTreeSet<PathBuf> = concerned.chain(files.keys().cloned()).collect();
+
+    let old = files
+        .keys()
+        .map(|it| (it.clone(), checkout.read_as_is(it).unwrap_or_default()));
+    let all_before = tree.render(checkout, &old.collect(), &concerned)?;
+    let mut all_after = tree.render(checkout, files, &concerned)?;
+    let new = files.iter().flat_map(|(file, text)| split(file, text));
+    let new: Vec<Document> = new.collect();
+    let old = checkout
+        .documents
+        .iter()
+        .filter(|it| files.contains_key(&it.file));
+    let changed: Vec<&Document> = old.chain(&new).collect();
+    let is_yaml = |it: &PathBuf| it.extension().is_some_and(|it| it == "yaml" || it == "yml");
+    // Generators make `ConfigMap`s and Secrets of scripts too.
+    let has_script = !files.keys().all(is_yaml);
+    let (mut notes, mut is_rendered, mut helm_release) = (Vec::new(), false, None);
+    for (name, (kustomization, before)) in all_before {
+        let Some((_, after)) = all_after.remove(&name) else {
+            continue;
+        };
+        let directory = tree.name_of(&kustomization.directory);
+        let Ok(before) = before else {
+            notes.push(format!(
+                "check what the change does to {directory}: baoctl cannot, because `kustomize build {directory}` fails \
+                 without the change too"
+            ));
+            continue;
+        };
+        let after = after.map_err(|error| broken_build(&tree, &kustomization, &error))?;
+        is_rendered |= !before.is_empty();
+        for ((kind, _, name), [old, new]) in find_altered(&before, &after) {
+            let is_generated = has_script && matches!(&*kind, "ConfigMap" | "Secret");
+            if is_generated || changed.iter().any(|it| is_made_of(&kind, &name, it)) {
+                continue;
+            }
+            let declared = checkout.documents.iter();
+            let mut declared = declared.filter(|it| it.kind() == kind && it.name() == name);
+            let declared = declared.next();
+            let place = declared.map_or(directory.clone(), |it| it.place(0));
+            let takes_number = declared.is_some_and(|it| uses_it(&it));
+            let note = judge(&old, &new, takes_number, found, release);
+            let note = note.map_err(|why| Error::Refused(format!("{place}: {why}")))?;
+            notes.extend(note.map(|it| format!("{place}: {it}")));
+        }
+        let mut all = parse(&before, "kind: HelmRelease");
+        maker = maker.or_else(|| all.find(|it| it.makes(release)));
+        for it in parse(&after, "storage").filter(|_| on_raft) {
+            if source.is_some_and(|source| is_made_of(it.kind(), it.name(), source)) {
+                let is_switched = found.config.storage != StorageKind::Raft.name();
+                check_release(checkout, &it, release, is_switched, &directory)?;
+                if it.makes(release) && !it.text.contains(UNKNOWN) {
+                    helm_release.get_or_insert_with(|| it.value["spec"].clone());
+                }
+            }
+        }
+    }
+    if !is_rendered && notes.is_empty() {
+        notes.push(format!(
+            "render the repository with your own tools before and after the change, and compare: baoctl does that only for \
+             Flux, and found no Flux Kustomization that includes {}. If each cluster has its own, name the directory of \
+             this cluster with --cluster-dir",
+            found.location.place()
+        ));
+    }
+    let others = others.map(|it| {
+        let files = find_files(&tree, checkout, release, it).filter(|_| is_rendered);
+        (it.display().to_string(), files)
+    });
+    Ok(Comparison {
+        maker,
+        helm_release,
+        notes,
+        others: others.collect(),
+    })
+}
+
+/// Judges an object that the change alters without being about it: by a variable or patch.
+///
+/// Returns what the operator has to do about it. The error says why the change is refused.
+fn judge(
+    old: &Value,
+    new: &Value,
+    takes_number: bool,
+    found: &Values<'_>,
+    release: &Release,
+) -> std::result::Result<Option<String>, String> {
+    let (release, fields) = (&release.name, name_differences(old, new));
+    let text = |it: &Value| it.as_str().unwrap_or_default().to_owned();
+    let object = format!("{} {}", text(&new["kind"]), text(&new["metadata"]["name"]));
+    if differ_in_service(old, new, &found.fullname) {
+        return Ok(jobs::is_fixed(new).then(|| {
+            let (force, _) = jobs::FLUX;
+            format!(
+                "annotate {object} with `{force}: enabled`. Its address comes from a variable, and Kubernetes refuses \
+                 another pod in an existing Job"
+            )
+        }));
+    }
+    if takes_number {
+        return Ok(Some(format!(
+            "check {object}, which takes {fields} from the number of replicas of {release}"
+        )));
+    }
+    Err(format!(
+        "the change would also alter {fields} of {object}, which shares a variable or patch with {release}. Give \
+         {release} one of its own first"
+    ))
+}
+
+/// Returns the files that another cluster uses; `None` if its directory cannot be read.
+fn find_files(
+    tree: &Tree,
+    checkout: &Checkout,
+    release: &Release,
+    cluster: &Path,
+) -> Option<BTreeSet<PathBuf>> {
+    let release = Release {
+        cluster: Some(cluster.to_owned()),
+        ..release.clone()
+    };
+    let other = Checkout::open(checkout.root(), &release).ok()?;
+    let rendered = tree.render(&other, &BTreeMap::new(), &BTreeSet::new());
+    let rendered = rendered.ok()?.into_values();
+    let files = rendered.flat_map(|it| tree.files_of(&it.0.directory));
+    Some(files.map(|it| tree.name_of(&it).into()).collect())
+}
+
+/// Parses the objects with this text.
+fn parse<'a>(objects: &'a [String], with: &'a str) -> impl Iterator<Item = Document> + 'a {
+    let objects = objects.iter().filter(move |it| it.contains(with));
+    objects.flat_map(|it| split(Path::new(""), it))
+}
+
+/// Returns each object that differs, as it was and as it is.
+fn find_altered(before: &[String], after: &[String]) -> BTreeMap<Id, [Value; 2]> {
+    let hash = Regex::new(HASH);
+    let without_hash = |text: &String| match &hash {
+        Ok(hash) => hash.replace_all(text, "").into_owned(),
+        Err(_) => text.clone(),
+    };
+    let [before, after] = [before, after].map(|it| it.iter().map(without_hash).collect());
+    let (before, after): (BTreeSet<String>, BTreeSet<String>) = (before, after);
+    let mut altered: BTreeMap<Id, [Value; 2]> = BTreeMap::new();
+    for (index, texts) in [before.difference(&after), after.difference(&before)]
+        .into_iter()
+        .enumerate()
+    {
+        for it in texts.flat_map(|it| split(Path::new(""), it)) {
+            let id = (
+                it.kind().to_owned(),
+                it.namespace.clone(),
+                it.name().to_owned(),
+            );
+            altered.entry(id).or_default()[index] = it.value;
+        }
+    }
+    altered
+}
+
+/// True if an object comes from this document, or has it as a patch.
+fn is_made_of(kind: &str, name: &str, document: &Document) -> bool {
+    match document.kind() {
+        // Generators make one of any file.
+        "" => matches!(kind, "ConfigMap" | "Secret"),
+        "Kustomization" => document.text.contains(name),
+        // Kustomizations may add to names.
+        own => own == kind && name.contains(document.name()),
+    }
+}
+
+/// Refuses a rendered release that is not on Raft, or has too few members.
+fn check_release(
+    checkout: &Checkout,
+    rendered: &Document,
+    release: &Release,
+    is_switched: bool,
+    directory: &str,
+) -> Result<()> {
+    let found = match find_in(checkout, rendered, release) {
+        // Its text may have what only the cluster knows.
+        Err(_) if rendered.text.contains(UNKNOWN) => return Ok(()),
+        found => found?,
+    };
+    for values in found {
+        let [members, standalone] = values.members_and_standalone().map(text_of);
+        let tag = text_of(&values.server()["image"]["tag"]);
+        let what = if values.config.storage != StorageKind::Raft.name() {
+            format!("storage {:?} and not Raft", values.config.storage)
+        } else if members.parse().is_ok_and(|it: u32| it < release.replicas) {
+            format!("{members} members and not {}", release.replicas)
+        } else if let Some(version) = release.version.as_ref().filter(|it| **it != tag) {
+            format!("the image tag {tag} and not {version}")
+        } else if is_switched && !standalone.is_empty() {
+            "server.standalone.config, which is not read on Raft".to_owned()
+        } else {
+            continue;
+        };
+        return Err(Error::Refused(format!(
+            "after the change, Flux would still give {} {} {what}: a patch or a variable for {directory} \
+             overrides the change. Remove that first",
+            rendered.kind(),
+            rendered.name()
+        )));
+    }
+    Ok(())
+}
+
+/// Explains a build that fails only after the change. The message of kustomize may quote secrets, so
+/// only the path of a field is taken from it.
+fn broken_build(tree: &Tree, kustomization: &Kustomization, error: &Error) -> Error {
+    let directory = tree.name_of(&kustomization.directory);
+    let error = error.to_string();
+    let field = Regex::new(FIELD).ok().and_then(|it| it.find(&error));
+    let Some(field) = field.map(|it| it.as_str()) else {
+        return Error::Refused(format!(
+            "`kustomize build {directory}` would fail after the change. Look for patches and replacements of \
+             server.standalone, and remove them"
+        ));
+    };
+    let line = |file: PathBuf| {
+        let text = std::fs::read_to_string(&file).ok()?;
+        let line = text.lines().position(|it| it.contains(field))? + 1;
+        Some(format!("{}:{line}", tree.name_of(&file)))
+    };
+    let files = tree.files_of(&kustomization.directory);
+    let place = files
+        .into_iter()
+        .find_map(line)
+        .unwrap_or_else(|| directory.clone());
+    Error::Refused(format!(
+        "{place} needs {field} as it is: after the change, `kustomize build {directory}` would fail. Remove that patch or replacement first"
+    ))
+}
+
+/// Refuses a checkout that does not have what Flux or Argo CD has applied, or nothing to compare.
+pub fn compare_maker(root: &Path, change: &Change, live: &ReleaseMaker) -> Result<()> {
+    let name = format!("{} {}", live.kind, live.name);
+    if let Some(commit) = &live.commit
+        && git(root, &["merge-base", "--is-ancestor", commit, "HEAD"]).is_err()
+    {
+        return Err(Error::Refused(format!(
+            "the cluster has {name} from commit {}, which is not in the current branch of {}. Switch to the branch that the \
+             cluster follows and run `git pull`, or name the right repository with --repo",
+            &commit[..12],
+            root.display()
+        )));
+    }
+    let Some(own) = change.maker.as_ref().filter(|it| it.kind() == live.kind) else {
+        // An Application may be declared elsewhere than the values that it installs.
+        if live.kind == "Application" && live.commit.is_some() {
+            return Ok(());
+        }
+        return Err(Error::Refused(format!(
+            "the cluster has {name}, and baoctl finds none in {} to compare it with. Install `kustomize` or `kubectl`, which \
+             render the repository, and name the directory of this cluster with --cluster-dir",
+            root.display()
+        )));
+    };
+    let mut found = Vec::new();
+    for pointer in INSTALLED {
+        let [own, live] = [&own.value["spec"], &live.spec].map(|it| it.pointer(pointer));
+        let path = format!("spec{}", pointer.replace('/', "."));
+        let null = Value::Null;
+        find_differences(
+            &path,
+            own.unwrap_or(&null),
+            live.unwrap_or(&null),
+            &mut found,
+        );
+    }
+    if found.is_empty() {
+        return Ok(());
+    }
+    found.truncate(NAMED);
+    let applied = live.commit.as_ref().map_or_else(String::new, |commit| {
+        format!(", or use the applied one: `git switch --detach {commit}`")
+    });
+    Err(Error::Refused(format!(
+        "{name} is not the same in the repository and in the cluster: {} differ. If the repository is for several \
+         clusters, name the directory of this one with --cluster-dir. If its last commit is not applied yet, wait for \
+         that{applied}",
+        found.join(", ")
+    )))
+}
+
+fn name_differences(one: &Value, other: &Value) -> String {
+    let mut found = Vec::new();
+    find_differences("", one, other, &mut found);
+    let found = found.iter().map(|it| it.trim_start_matches('.'));
+    found.take(NAMED).collect::<Vec<_>>().join(", ")
+}
+
+/// Finds the paths at which two values differ. What is empty counts as missing.
+fn find_differences(path: &str, one: &Value, other: &Value, found: &mut Vec<String>) {
+    match (one, other) {
+        (Value::Array(one), Value::Array(other)) if one.len() == other.len() => {
+            for (index, (one, other)) in one.iter().zip(other).enumerate() {
+                find_differences(&format!("{path}[{index}]"), one, other, found);
+            }
+        }
+        (Value::Object(_), Value::Object(_) | Value::Null) | (Value::Null, Value::Object(_)) => {
+            let keys = [one, other]
+                .into_iter()
+                .filter_map(Value::as_object)
+                .flat_map(|it| it.keys());
+            for key in keys.collect::<BTreeSet<_>>() {
+                find_differences(&format!("{path}.{key}"), &one[key], &other[key], found);
+            }
+        }
+        _ => {
+            let (one, other) = (text_of(one), text_of(other));
+            if one != other && !one.contains(UNKNOWN) && !other.contains(UNKNOWN) {
+                found.push(path.to_owned());
+            }
+        }
+    }
+}
+
+/// Returns a value as text, in which `3.0` and `"3"` are the same.
+fn text_of(value: &Value) -> String {
+    match value {
+        Value::String(text) => text.clone(),
+        Value::Null => String::new(),
+        Value::Array(items) if items.is_empty() => String::new(),
+        value => value
+            .as_f64()
+            .map_or_else(|| value.to_string(), |it| it.to_string()),
+    }
+}

@@ -1,0 +1,385 @@
+//! Renders a repository as Flux does: its Kustomizations, `kustomize`, and the variables.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use serde_json::{Map, Value, json};
+use tempfile::TempDir;
+
+use super::substitution::Substitution;
+use crate::files::file_error;
+use crate::gitops::Result;
+use crate::gitops::find::checkout::Checkout;
+use crate::gitops::find::document::{Document, split};
+use crate::gitops::program::{git, run};
+
+/// The programs that render, and their subcommands.
+const PROGRAMS: [(&str, &str); 2] = [("kustomize", "build"), ("kubectl", "kustomize")];
+/// The names of kustomize's own file.
+const FILES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
+/// The API group of Flux's Kustomizations.
+const FLUX: &str = "kustomize.toolkit.fluxcd.io/";
+/// Its mark for objects whose variables stay.
+const NO_VARIABLES: &str = "kustomize.toolkit.fluxcd.io/substitute: disabled";
+
+/// A Kustomization of Flux, or the directory that its cluster starts from.
+pub struct Kustomization {
+    name: String,
+    /// Its directory in the [`Tree`].
+    pub directory: PathBuf,
+    spec: Value,
+    /// True if it was rendered itself, so that it has its patches.
+    is_rendered: bool,
+}
+
+/// Each Kustomization by name, with the texts of its objects; of none if the change does not concern it.
+pub type Rendered = BTreeMap<String, (Kustomization, Result<Vec<String>>)>;
+
+/// A copy of a repository, outside of its working tree.
+pub struct Tree {
+    /// Removed at the end.
+    _directory: TempDir,
+    /// The whole repository, and the part that was checked out.
+    top: PathBuf,
+    root: PathBuf,
+    program: (&'static str, &'static str),
+}
+
+/// What is rendered.
+struct Source<'a> {
+    tree: &'a Tree,
+    checkout: &'a Checkout,
+    documents: Vec<&'a Document>,
+    /// What Flux calls the repository: other Kustomizations lead to other ones.
+    name: Option<&'a Value>,
+    /// Files that the change concerns, and those with Kustomizations of Flux.
+    concerned: BTreeSet<PathBuf>,
+    declaring: BTreeSet<PathBuf>,
+}
+
+impl Tree {
+    /// Copies what Git has of a repository; `None` if no program can render it.
+    pub fn create(checkout: &Checkout) -> Result<Option<Self>> {
+        let path = std::env::var_os("PATH").unwrap_or_default();
+        let is_installed =
+            |it: &(&str, _)| std::env::split_paths(&path).any(|path| path.join(it.0).is_file());
+        let Some(program) = PROGRAMS.into_iter().find(is_installed) else {
+            return Ok(None);
+        };
+        let directory = tempfile::tempdir();
+        let directory = directory.map_err(file_error("create", Path::new("a directory")))?;
+        let top = directory.path().canonicalize();
+        let top = top.map_err(file_error("read", directory.path()))?;
+        let whole = git(checkout.root(), &["rev-parse", "--show-toplevel"])?;
+        let to = format!("--prefix={}/", top.display());
+        let without_large_files = [("GIT_LFS_SKIP_SMUDGE", Path::new("1"))];
+        let arguments = ["checkout-index", "--all", &to];
+        run(
+            "git",
+            Path::new(whole.trim_end()),
+            &arguments,
+            &without_large_files,
+        )?;
+        let part = git(checkout.root(), &["rev-parse", "--show-prefix"])?;
+        Ok(Some(Self {
+            _directory: directory,
+            root: top.join(part.trim_end()),
+            top,
+            program,
+        }))
+    }
+
+    /// Renders the checkout with these texts in place of its own. `concerned` are the files that
+    /// matter: without one of them, a Kustomization is not rendered.
+    pub fn render(
+        &self,
+        checkout: &Checkout,
+        texts: &BTreeMap<PathBuf, String>,
+        concerned: &BTreeSet<PathBuf>,
+    ) -> Result<Rendered> {
+        for (file, text) in texts {
+            let file = self.root.join(file);
+            std::fs::write(&file, text).map_err(file_error("write", &file))?;
+        }
+        let changed: Vec<Document> = texts
+            .iter()
+            .flat_map(|(file, text)| split(file, text))
+            .collect();
+        let same = checkout
+            .documents
+            .iter()
+            .filter(|it| !texts.contains_key(&it.file));
+        let documents: Vec<&Document> = same.chain(&changed).collect();
+        let declaring: Vec<&&Document> = documents.iter().filter(|it| is_flux(&it.value)).collect();
+        let names = declaring
+            .iter()
+            .map(|it| &it.value["spec"]["sourceRef"]["name"]);
+        let names: Vec<&Value> = names.collect();
+        let count = |name: &&&Value| names.iter().filter(|it| it == name).count();
+        let source = Source {
+            tree: self,
+            checkout,
+            concerned: concerned.iter().map(|it| self.root.join(it)).collect(),
+            name: names.iter().max_by_key(count).copied(),
+            declaring: declaring
+                .iter()
+                .map(|it| self.root.join(&it.file))
+                .collect(),
+            documents,
+        };
+        source.leave_out_remote()?;
+        Ok(source.render())
+    }
+
+    /// Returns a path in the copy as it is in the repository.
+    pub fn name_of(&self, path: &Path) -> String {
+        let path = path
+            .strip_prefix(&self.root)
+            .or_else(|_| path.strip_prefix(&self.top));
+        path.unwrap_or(Path::new(".")).display().to_string()
+    }
+
+    /// Returns the files and directories that a build of a directory reads.
+    pub fn files_of(&self, directory: &Path) -> BTreeSet<PathBuf> {
+        let mut found = BTreeSet::from([directory.to_owned()]);
+        self.collect_files(directory, &mut found);
+        found
+    }
+
+    fn collect_files(&self, directory: &Path, found: &mut BTreeSet<PathBuf>) {
+        let named = match find_file(directory) {
+            Some(file) => {
+                let value = read_yaml(&file);
+                found.insert(file);
+                value
+            }
+            None => resources_below(directory, directory).into(),
+        };
+        let mut texts = Vec::new();
+        collect_texts(&named, &mut texts);
+        for text in texts {
+            // Generators have `name=file`.
+            let path = text.rsplit('=').next().unwrap_or_default();
+            let Ok(path) = directory.join(path).canonicalize() else {
+                continue;
+            };
+            if path.starts_with(&self.top) && found.insert(path.clone()) && path.is_dir() {
+                self.collect_files(&path, found);
+            }
+        }
+    }
+}
+
+impl Source<'_> {
+    fn concerns(&self, files: &BTreeSet<PathBuf>) -> bool {
+        !self.concerned.is_disjoint(files) || !self.declaring.is_disjoint(files)
+    }
+
+    /// Leaves out what kustomize would download. The change does not alter it.
+    fn leave_out_remote(&self) -> Result<()> {
+        let is_file = |it: &&&Document| FILES.iter().any(|name| it.file.ends_with(name));
+        for document in self.documents.iter().filter(is_file) {
+            let is_remote = |it: &Value| {
+                let text = it.as_str().unwrap_or_default();
+                let marks = ["://", "github.com/", "git@"];
+                marks.iter().any(|mark| text.contains(mark))
+            };
+            let resources = document.value["resources"].as_array();
+            let Some(resources) = resources.filter(|it| it.iter().any(is_remote)) else {
+                continue;
+            };
+            let file = self.tree.root.join(&document.file);
+            let files = self.tree.files_of(file.parent().unwrap_or(&file));
+            let mut value = json!({});
+            if self.concerns(&files) {
+                value.clone_from(&document.value);
+                let local = resources.iter().filter(|it| !is_remote(it));
+                value["resources"] = local.cloned().collect();
+            }
+            write_file(&file, value, &Value::Null)?;
+        }
+        Ok(())
+    }
+
+    fn render(&self) -> Rendered {
+        let declared = self
+            .documents
+            .iter()
+            .filter_map(|it| self.kustomization(&it.value, &self.tree.root.join(&it.file), false));
+        let declared: Vec<Kustomization> = declared.collect();
+        let mut rendered = Rendered::new();
+        // What installed Flux may have declared the first one outside of the repository.
+        let start = self.checkout.clusters.own.as_ref().map(|it| Kustomization {
+            name: it.display().to_string(),
+            directory: self.tree.root.join(it),
+            spec: Value::Null,
+            is_rendered: false,
+        });
+        let start = start.filter(|it| declared.iter().all(|other| other.directory != it.directory));
+        for it in start.into_iter().chain(declared) {
+            if !rendered.contains_key(&it.name) {
+                self.add(it, &mut rendered);
+            }
+        }
+        rendered
+    }
+
+    /// Renders a Kustomization, and those that it makes.
+    fn add(&self, it: Kustomization, rendered: &mut Rendered) {
+        let known = rendered.get(&it.name);
+        if known.is_some_and(|(known, _)| known.is_rendered || known.spec == it.spec) {
+            return;
+        }
+        let is_concerned = self.concerns(&self.tree.files_of(&it.directory));
+        let objects = if is_concerned {
+            self.build(&it)
+        } else {
+            Ok(Vec::new())
+        };
+        if it.spec.is_null() && objects.is_err() {
+            return;
+        }
+        let made = objects.iter().flatten().filter(|it| it.contains(FLUX));
+        let made = made.flat_map(|text| split(Path::new(""), text));
+        let made = made.filter_map(|made| self.kustomization(&made.value, &it.directory, true));
+        let made: Vec<Kustomization> = made.collect();
+        rendered.insert(it.name.clone(), (it, objects));
+        for it in made {
+            self.add(it, rendered);
+        }
+    }
+
+    /// Reads a Kustomization of Flux that a file or directory declares; `None` if it is none, or leads
+    /// to no directory.
+    fn kustomization(
+        &self,
+        object: &Value,
+        from: &Path,
+        is_rendered: bool,
+    ) -> Option<Kustomization> {
+        let (spec, metadata) = (&object["spec"], &object["metadata"]);
+        let path = spec["path"].as_str().unwrap_or_default();
+        let path = path.trim_start_matches("./").trim_start_matches('/');
+        // Flux may see a part of the repository alone.
+        let above: Vec<&Path> = from
+            .ancestors()
+            .take_while(|it| it.starts_with(&self.tree.top))
+            .collect();
+        let directory = above
+            .iter()
+            .rev()
+            .map(|it| it.join(path))
+            .find(|it| it.is_dir())?;
+        let text = |name: &str| metadata[name].as_str().unwrap_or_default();
+        let is_own = is_flux(object) && Some(&spec["sourceRef"]["name"]) == self.name;
+        is_own.then(|| Kustomization {
+            name: format!("{}/{}", text("namespace"), text("name")),
+            directory: directory.canonicalize().unwrap_or(directory),
+            spec: spec.clone(),
+            is_rendered,
+        })
+    }
+
+    /// Runs kustomize with what the Kustomization adds, and replaces its variables.
+    fn build(&self, it: &Kustomization) -> Result<Vec<String>> {
+        let file = find_file(&it.directory);
+        let old = file.as_ref().and_then(|it| std::fs::read(it).ok());
+        let value = match &file {
+            Some(file) => read_yaml(file),
+            None => json!({"resources": resources_below(&it.directory, &it.directory)}),
+        };
+        let file = file.unwrap_or_else(|| it.directory.join(FILES[0]));
+        write_file(&file, value, &it.spec)?;
+        let (program, command) = self.tree.program;
+        let anywhere = "--load-restrictor=LoadRestrictionsNone";
+        let built = run(program, &it.directory, &[command, anywhere, "."], &[]);
+        let restored = match old {
+            Some(old) => std::fs::write(&file, old),
+            None => std::fs::remove_file(&file),
+        };
+        restored.map_err(file_error("restore", &file))?;
+        let all = self
+            .documents
+            .iter()
+            .copied()
+            .chain(&self.checkout.encrypted);
+        let variables = Substitution::find(&it.spec["postBuild"], &all, &self.checkout.clusters);
+        let objects = built?;
+        let objects = objects.split("\n---\n").map(|text| match &variables {
+            Some(variables) if !text.contains(NO_VARIABLES) => variables.replace(text),
+            _ => text.to_owned(),
+        });
+        Ok(objects.collect())
+    }
+}
+
+fn is_flux(object: &Value) -> bool {
+    object["kind"] == "Kustomization"
+        && object["apiVersion"]
+            .as_str()
+            .is_some_and(|it| it.starts_with(FLUX))
+}
+
+fn find_file(directory: &Path) -> Option<PathBuf> {
+    let files = FILES.iter().map(|it| directory.join(it));
+    files.into_iter().find(|it| it.is_file())
+}
+
+fn read_yaml(file: &Path) -> Value {
+    let text = std::fs::read_to_string(file).unwrap_or_default();
+    serde_saphyr::from_str(&text).unwrap_or_default()
+}
+
+/// Returns what Flux takes from a directory without a file of kustomize.
+fn resources_below(directory: &Path, base: &Path) -> Vec<String> {
+    let mut found = Vec::new();
+    for entry in std::fs::read_dir(directory).into_iter().flatten().flatten() {
+        let path = entry.path();
+        let is_yaml = path
+            .extension()
+            .is_some_and(|it| it == "yaml" || it == "yml");
+        if path.is_dir() && find_file(&path).is_none() {
+            found.extend(resources_below(&path, base));
+        } else if path.is_dir() || is_yaml {
+            let path = path.strip_prefix(base).unwrap_or(&path);
+            found.push(path.display().to_string());
+        }
+    }
+    found.sort();
+    found
+}
+
+fn collect_texts<'a>(value: &'a Value, found: &mut Vec<&'a str>) {
+    match value {
+        Value::String(text) => found.push(text),
+        Value::Array(items) => items.iter().for_each(|it| collect_texts(it, found)),
+        Value::Object(fields) => fields.values().for_each(|it| collect_texts(it, found)),
+        _ => {}
+    }
+}
+
+/// Writes a file of kustomize with what a Kustomization of Flux adds to it.
+fn write_file(file: &Path, value: Value, spec: &Value) -> Result<()> {
+    let mut fields: Map<String, Value> = serde_json::from_value(value).unwrap_or_default();
+    for (name, of_flux) in [
+        ("namespace", "targetNamespace"),
+        ("namePrefix", "namePrefix"),
+        ("nameSuffix", "nameSuffix"),
+    ] {
+        if spec[of_flux].is_string() {
+            fields.insert(name.to_owned(), spec[of_flux].clone());
+        }
+    }
+    // Flux does the same, since kustomize refuses a file without resources.
+    if fields.get("resources").is_none_or(|it| *it == json!([])) {
+        fields.insert("buildMetadata".to_owned(), json!(["originAnnotations"]));
+    }
+    for name in ["patches", "components", "images"] {
+        let more = spec[name].as_array().into_iter().flatten().cloned();
+        if let Value::Array(list) = fields.entry(name).or_insert_with(|| json!([])) {
+            list.extend(more);
+        }
+    }
+    let text = Value::from(fields).to_string();
+    Ok(std::fs::write(file, text).map_err(file_error("write", file))?)
+}

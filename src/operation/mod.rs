@@ -1,0 +1,210 @@
+//! What a run means, one file per operation. The layers above ask it, and infer nothing.
+//!
+//! An action of the runbook marks its operation, so a journal records nothing more than the runbook.
+
+mod join;
+mod migrate;
+mod plain;
+mod progress;
+mod reseed;
+mod restore;
+mod scale;
+mod source;
+mod vault;
+
+pub(crate) use migrate::faster_runbook;
+pub(crate) use progress::{Progress, Started};
+pub(crate) use reseed::is_cluster_of_run;
+pub use {join::has_joined, source::had_no_clients, source::has_other_cluster};
+
+use crate::action::ActionSpec;
+use crate::context::{CheckGroup, ChildNamespaces, Context, DataOrigin};
+use crate::journal::State;
+use crate::runbook::{Loaded, Runbook};
+
+/// The meaning of a run. No method has a default: a new operation has to answer each.
+pub(crate) trait Operation: Sync {
+    /// Returns what holds for each of its runs.
+    fn profile(&self) -> &'static Profile;
+    /// Returns who served clients before the run, and does again after a rollback.
+    fn service_before(&self, state: &State) -> Service;
+    /// Returns who serves clients by the journal, once the run may have changed that.
+    fn service(&self, run: &Progress<'_>) -> Service;
+    /// Says what the run has changed, and where that leaves the clients.
+    fn describe_changes(&self, run: &Progress<'_>) -> &'static str;
+    /// Says where a rollback leads. `loses_writes` is true once clients may have written.
+    fn announce_rollback(&self, state: &State, loses_writes: bool) -> &'static str;
+    /// Says where a rollback has led.
+    fn describe_rollback(&self, state: &State) -> &'static str;
+    /// Lists what a finished run leaves until its cleanup, a sentence each.
+    fn list_leftovers(&self, state: &State) -> Vec<String>;
+    /// Returns a task that remains after the cleanup of a finished run.
+    fn lasting_task(&self, state: &State) -> Option<&'static str>;
+}
+
+/// What holds for each run of an operation.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Profile {
+    /// What it does, as the rest of a sentence.
+    pub(crate) purpose: &'static str,
+    /// The command that starts it.
+    pub(crate) command: &'static Command,
+    /// The kind of action that marks its runbooks.
+    pub(crate) marker: Option<&'static str>,
+    /// Where its data comes from.
+    pub(crate) origin: DataOrigin,
+    /// Its preflight checks, in order.
+    pub(crate) checks: &'static [CheckGroup],
+    /// The kind of action that the consent to the outage is for; `None` without an outage.
+    pub(crate) consent: Option<&'static str>,
+    /// The kind of action that starts servers on Raft, whose files a rollback moves aside.
+    pub(crate) starts_raft: Option<&'static str>,
+    /// What becomes of the data that the target had.
+    pub(crate) old_data: OldData,
+}
+
+/// The fate of the data that a target had before the run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum OldData {
+    /// The new cluster replaces it. A rollback needs it, and the cleanup removes it.
+    Replaced,
+    /// The same, and the new cluster has neither its entries nor its keys.
+    Abandoned,
+    /// It had none, and gets none of its own: there is nothing to remove.
+    Absent,
+    /// It stays in use. A new run must not end the rollback of the last one unasked.
+    Kept,
+}
+
+/// A command that starts runs.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Command {
+    pub(crate) kind: RunKind,
+    pub(crate) name: &'static str,
+    /// Placeholders for what it needs, each after a space.
+    pub(crate) arguments: &'static str,
+    /// The runbook that it follows by default.
+    pub(crate) runbook: &'static str,
+    /// The runbook that `check` follows with the flags of such a run; `None` if it lacks them.
+    pub(crate) checked_by: Option<&'static str>,
+    /// The command to type instead on a host, if it works on Kubernetes only.
+    pub(crate) on_host: Option<&'static str>,
+}
+
+/// Who serves clients.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Service {
+    /// No server that the run knows of.
+    None,
+    /// None either: the source was down before the run, which so begins no outage.
+    Down,
+    /// The source, as the first member.
+    Source,
+    /// The source, in its own release.
+    OtherRelease,
+    /// A cluster that had taken the source's place.
+    OtherCluster,
+    /// The members, on Raft.
+    Raft,
+}
+
+/// Kind of a run. Each has its own command.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RunKind {
+    /// Moves the data of a server to Raft, or follows a runbook without a migration.
+    Migrate,
+    /// Moves the data of a HashiCorp Vault to an empty release beside it.
+    Vault,
+    /// Restores a Raft snapshot into empty members.
+    Restore,
+    /// Starts an empty cluster with new keys.
+    Reseed,
+    /// Adds members to a cluster.
+    Scale,
+    /// Makes a server a member of a cluster on other machines.
+    Join,
+}
+
+impl RunKind {
+    /// Returns the kind of a runbook.
+    pub fn of(runbook: &Runbook) -> Self {
+        of(runbook).profile().command.kind
+    }
+
+    pub(crate) const fn details(self) -> &'static Command {
+        match self {
+            Self::Migrate => &migrate::COMMAND,
+            Self::Vault => &vault::COMMAND,
+            Self::Restore => &restore::COMMAND,
+            Self::Reseed => &reseed::COMMAND,
+            Self::Scale => &scale::COMMAND,
+            Self::Join => &join::COMMAND,
+        }
+    }
+
+    /// Returns the command that starts such a run.
+    pub const fn command(self) -> &'static str {
+        self.details().name
+    }
+
+    /// Returns the name of the runbook that the command follows by default.
+    pub const fn default_runbook(self) -> &'static str {
+        self.details().runbook
+    }
+}
+
+/// The operations with a marker. Those before the migration seal a source too.
+const MARKED: [&dyn Operation; 6] = [
+    &vault::Vault,
+    &restore::Restore,
+    &reseed::Reseed,
+    &scale::Scale,
+    &join::Join,
+    &migrate::Migrate,
+];
+
+/// Returns the operation of the runbook that has these kinds of action.
+pub(crate) fn find(has: impl Fn(&str) -> bool) -> &'static dyn Operation {
+    let is_marked = |it: &&dyn Operation| it.profile().marker.is_some_and(&has);
+    MARKED.into_iter().find(is_marked).unwrap_or(&plain::Plain)
+}
+
+/// Returns the operation of a runbook.
+pub(crate) fn of(runbook: &Runbook) -> &'static dyn Operation {
+    find(|kind| has(runbook, kind))
+}
+
+/// Returns the operation of a recorded run; by its actions if its runbook cannot be read.
+pub(crate) fn of_run(state: &State) -> &'static dyn Operation {
+    match state.runbook().map(Loaded::recorded) {
+        Some(Ok(loaded)) => of(&loaded.runbook),
+        _ => find(|kind| state.count_intents(kind) > 0),
+    }
+}
+
+fn has(runbook: &Runbook, kind: &str) -> bool {
+    let actions = runbook.steps.iter().flat_map(|step| &step.actions);
+    actions.map(ActionSpec::kind).any(|it| it == kind)
+}
+
+/// Tells the actions and checks of a run what its runbook means.
+pub(crate) fn inform(runbook: &Runbook, ctx: Context) -> Context {
+    let profile = of(runbook).profile();
+    Context {
+        planned_origin: profile.origin,
+        checks: profile.checks,
+        children: find_children(|kind| has(runbook, kind)),
+        stops_other_cluster: has(runbook, "stop-other-cluster"),
+        adds_members: profile.command.kind == RunKind::Scale,
+        ..ctx
+    }
+}
+
+/// Returns how the runbook with these kinds of action treats child namespaces.
+pub(crate) fn find_children(has: impl Fn(&str) -> bool) -> ChildNamespaces {
+    match find(&has).profile().old_data {
+        OldData::Replaced if has("move-namespaces") => ChildNamespaces::Moved,
+        OldData::Replaced => ChildNamespaces::Broken,
+        OldData::Abandoned | OldData::Absent | OldData::Kept => ChildNamespaces::LeftBehind,
+    }
+}

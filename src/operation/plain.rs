@@ -1,0 +1,50 @@
+//! A runbook without a migration: it checks, backs up and runs programs, on any storage.
+
+use super::{OldData, Operation, Profile, Progress, Service, migrate};
+use crate::context::{CheckGroup, DataOrigin};
+use crate::journal::State;
+
+pub(super) struct Plain;
+
+impl Operation for Plain {
+    fn profile(&self) -> &'static Profile {
+        &Profile {
+            purpose: "moves no data",
+            command: &migrate::COMMAND,
+            marker: None,
+            origin: DataOrigin::Server,
+            checks: &[CheckGroup::Server],
+            consent: None,
+            starts_raft: None,
+            old_data: OldData::Kept,
+        }
+    }
+
+    fn service_before(&self, _: &State) -> Service {
+        Service::None
+    }
+
+    fn service(&self, _: &Progress<'_>) -> Service {
+        Service::None
+    }
+
+    fn describe_changes(&self, run: &Progress<'_>) -> &'static str {
+        run.describe_no_change()
+    }
+
+    fn announce_rollback(&self, _: &State, _: bool) -> &'static str {
+        "the server stays on its storage, with all its data"
+    }
+
+    fn describe_rollback(&self, _: &State) -> &'static str {
+        "the server is on its storage as before"
+    }
+
+    fn list_leftovers(&self, _: &State) -> Vec<String> {
+        Vec::new()
+    }
+
+    fn lasting_task(&self, _: &State) -> Option<&'static str> {
+        None
+    }
+}

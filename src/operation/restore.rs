@@ -1,0 +1,77 @@
+//! `baoctl restore`: empty members get the data of a snapshot. There is no old data to return to.
+
+use super::{Command, OldData, Operation, Profile, Progress, RunKind, Service};
+use crate::context::{CheckGroup, DataOrigin};
+use crate::journal::{Phase, State};
+
+pub(super) const COMMAND: Command = Command {
+    kind: RunKind::Restore,
+    name: "restore",
+    arguments: " FILE",
+    runbook: "restore-snapshot",
+    checked_by: Some("restore-snapshot"),
+    on_host: Some("the same command with --context NAME --namespace NAME"),
+};
+
+pub(super) struct Restore;
+
+impl Operation for Restore {
+    fn profile(&self) -> &'static Profile {
+        &Profile {
+            purpose: "restores a snapshot",
+            command: &COMMAND,
+            marker: Some("prepare-snapshot"),
+            origin: DataOrigin::Snapshot,
+            checks: &[
+                CheckGroup::Platform,
+                CheckGroup::Repository,
+                CheckGroup::Snapshot,
+            ],
+            consent: Some("prepare-snapshot"),
+            starts_raft: Some("switch-to-raft"),
+            old_data: OldData::Replaced,
+        }
+    }
+
+    fn service_before(&self, _: &State) -> Service {
+        Service::None
+    }
+
+    fn service(&self, run: &Progress<'_>) -> Service {
+        if run.is_cluster_open(true) {
+            Service::Raft
+        } else {
+            Service::None
+        }
+    }
+
+    fn describe_changes(&self, run: &Progress<'_>) -> &'static str {
+        if run.state.phase() == Phase::RolledBack {
+            "all changes are rolled back: no member has data, as before"
+        } else if run.is_cluster_open(true) {
+            "the members serve the data of the snapshot, and clients may use it"
+        } else if run.has_changed_target() {
+            "the members serve no clients yet; the snapshot and the old keys are unchanged"
+        } else if run.has_changes() {
+            "no member was changed; the run made only its own files and its scratch node"
+        } else {
+            "no member was changed; the run has a journal"
+        }
+    }
+
+    fn announce_rollback(&self, _: &State, _: bool) -> &'static str {
+        "no member has data, as before the run; the snapshot is unchanged"
+    }
+
+    fn describe_rollback(&self, _: &State) -> &'static str {
+        "no member holds any data, as before"
+    }
+
+    fn list_leftovers(&self, _: &State) -> Vec<String> {
+        Vec::new()
+    }
+
+    fn lasting_task(&self, _: &State) -> Option<&'static str> {
+        None
+    }
+}

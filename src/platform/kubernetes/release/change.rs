@@ -1,0 +1,228 @@
+//! Computes the change of a release. Helm, Git, the manifests and the operator each apply it.
+
+use serde_json::{Value, json};
+
+use super::isolation::{end_isolation, isolate};
+use crate::platform::config::{self, RaftPeers, ServerConfig};
+use crate::platform::kubernetes::pods::probe::accept_every_state;
+use crate::platform::{LEAST_PEERS, RaftSwitch, Result};
+
+/// Values of the chart, below `server`.
+pub(crate) const CONFIG: &str = "ha.raft.config";
+pub(crate) const REPLICAS: &str = "ha.replicas";
+pub(crate) const BUDGET: &str = "ha.disruptionBudget.enabled";
+pub(crate) const IMAGE_TAG: &str = "image.tag";
+
+/// A release as the cluster or a repository has it.
+#[derive(Default)]
+pub(crate) struct CurrentRelease<'a> {
+    /// The text of the server's configuration, with its templates.
+    pub(crate) config: &'a str,
+    /// The names of the StatefulSet and of its headless Service.
+    pub(crate) set: &'a str,
+    pub(crate) service: &'a str,
+    /// The listener, once the templates are rendered.
+    pub(crate) port: u16,
+    pub(crate) tls: bool,
+    /// The file that `BAO_CACERT` names.
+    pub(crate) ca_file: Option<&'a str>,
+    /// The name in the members' certificate, if that is not their host name.
+    pub(crate) server_name: Option<String>,
+    /// True if a Service selects the leader by labels, which the servers then have to set.
+    pub(crate) has_leader_service: bool,
+    /// The path of the liveness probe, if there is one.
+    pub(crate) liveness_path: Option<&'a str>,
+    pub(crate) budget: Budget,
+}
+
+/// The `PodDisruptionBudget` of a release.
+#[derive(Default, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Budget {
+    /// The values decide.
+    #[default]
+    OfChart,
+    /// That of the chart was switched off for a single member.
+    OffForSingle,
+    /// It has one beside the chart. Kubernetes evicts no pod with two.
+    Own,
+}
+
+/// What a release is to become.
+pub(crate) struct WantedRelease<'a> {
+    /// Storage, replicas and the version of the image.
+    pub(crate) switch: &'a RaftSwitch,
+    /// The members at the end of the run, which may switch to fewer first.
+    pub(crate) members: u32,
+    /// The stanza that replaces those of the seal; `None` keeps them.
+    pub(crate) seal: Option<&'a str>,
+}
+
+/// The change of a release.
+pub(crate) struct ReleaseEdit {
+    /// The server's configuration afterwards.
+    pub(crate) config: String,
+    /// The values of the chart by their path below `server`, in the order in which they are written.
+    pub(crate) values: Vec<(&'static str, Value)>,
+}
+
+/// Computes the change that makes a release the wanted one.
+pub(crate) fn change_release(
+    now: &CurrentRelease<'_>,
+    wanted: &WantedRelease<'_>,
+) -> Result<ReleaseEdit> {
+    let (switch, scheme) = (wanted.switch, if now.tls { "https" } else { "http" });
+    let address = |it| format!("{scheme}://{}-{it}.{}:{}", now.set, now.service, now.port);
+    let client_ca = ServerConfig::parse(now.config)?.client_ca;
+    let peers = RaftPeers {
+        addresses: (0..wanted.members.max(LEAST_PEERS)).map(address).collect(),
+        // One CA usually signs the certificates of servers and clients.
+        ca_file: now
+            .ca_file
+            .map(str::to_owned)
+            .or(client_ca)
+            .filter(|_| now.tls),
+        server_name: now.server_name.clone(),
+        register: now.has_leader_service,
+        ..RaftPeers::default()
+    };
+    let mut config = config::switch_to_raft(&end_isolation(now.config), switch, &peers)?;
+    if let Some(stanza) = wanted.seal {
+        config = config::replace_seal(&config, stanza)?;
+    }
+    if switch.isolated {
+        config = isolate(&config)?;
+    }
+    let budget = match (wanted.members, now.budget) {
+        // For a single member it lets none be unavailable: no node with it could be drained.
+        (1, _) | (_, Budget::Own) => Some(false),
+        (_, Budget::OffForSingle) => Some(true),
+        (_, Budget::OfChart) => None,
+    };
+    // A configuration that was a map stays one.
+    let map = serde_json::from_str(&config).ok().filter(Value::is_object);
+    let mut values = vec![
+        ("standalone.enabled", json!(false)),
+        ("ha.enabled", json!(true)),
+        (REPLICAS, json!(switch.replicas)),
+        ("ha.raft.enabled", json!(true)),
+        ("ha.raft.setNodeId", json!(true)),
+        (CONFIG, map.unwrap_or_else(|| json!(config))),
+        (BUDGET, json!(budget)),
+        // The kubelet would restart sealed members, which unseals none.
+        (
+            "livenessProbe.path",
+            json!(now.liveness_path.and_then(accept_every_state)),
+        ),
+        (IMAGE_TAG, json!(switch.version)),
+    ];
+    values.retain(|it| !it.1.is_null());
+    Ok(ReleaseEdit { config, values })
+}
+
+impl ReleaseEdit {
+    /// Returns the values that helm lays over those of the release.
+    pub(crate) fn overlay(self) -> Value {
+        let mut all = Value::Null;
+        for (path, value) in self.values {
+            *path
+                .split('.')
+                .fold(&mut all["server"], |it, key| &mut it[key]) = value;
+        }
+        all
+    }
+
+    /// Names the values for the operator.
+    pub(crate) fn describe(&self) -> String {
+        let values = self.values.iter().filter(|it| it.0 != CONFIG);
+        let values: Vec<String> = values
+            .map(|(path, it)| format!("server.{path}: {it}"))
+            .collect();
+        format!(
+            "{}, and the configuration as server.{CONFIG}",
+            values.join(", ")
+        )
+    }
+}
+
+/// True for a value that switches a part of the chart on.
+pub(crate) fn is_on(value: &Value) -> bool {
+    value == true || value == "true"
+}
+
+/// Returns the configuration in the values of `server`: a text, or a map that the chart writes as JSON.
+pub(crate) fn find_config(server: &Value) -> Option<String> {
+    let raft = &server["ha"]["raft"];
+    let is_raft = is_on(&server["ha"]["enabled"]) && is_on(&raft["enabled"]);
+    let config = if is_raft { raft } else { &server["standalone"] };
+    match &config["config"] {
+        Value::String(text) => Some(text.clone()),
+        map @ Value::Object(_) => Some(map.to_string()),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const FILE: &str = "listener \"tcp\" {\n  tls_client_ca_file = \"/clients.crt\"\n}\nseal \"old\" {}\nstorage \"file\" {\n  path = \"/d\"\n}\n";
+
+    fn change(now: &CurrentRelease<'_>, members: u32, seal: Option<&str>) -> ReleaseEdit {
+        let mut switch = RaftSwitch::new(members, None);
+        switch.version = seal.map(|_| "2.7.2".to_owned());
+        let switch = &switch;
+        change_release(
+            now,
+            &WantedRelease {
+                switch,
+                members,
+                seal,
+            },
+        )
+        .unwrap()
+    }
+
+    #[test]
+    fn change_has_one_ca_file_and_carries_image_and_seal() {
+        let mut now = CurrentRelease {
+            config: FILE,
+            tls: true,
+            ..CurrentRelease::default()
+        };
+        let kept = change(&now, 3, None).config;
+        assert!(
+            kept.contains("leader_ca_cert_file = \"/clients.crt\"")
+                && kept.contains("seal \"old\"")
+        );
+        now.ca_file = Some("/ca.crt");
+        let edit = change(&now, 3, Some("seal \"transit\" {}"));
+        assert!(edit.config.contains("leader_ca_cert_file = \"/ca.crt\""));
+        assert_eq!(
+            ServerConfig::parse(&edit.config).unwrap().foreign,
+            ["seal \"transit\""]
+        );
+        assert!(edit.describe().contains("server.ha.replicas: 3, "));
+        assert_eq!(edit.overlay()["server"]["image"]["tag"], "2.7.2");
+    }
+
+    #[test]
+    fn budget_of_the_chart_is_off_for_a_single_member_and_beside_another() {
+        let config = r#"{"storage": {"file": {"path": "/d"}}}"#;
+        for (members, budget, expected) in [
+            (1, Budget::OfChart, json!(false)),
+            (3, Budget::OfChart, Value::Null),
+            (3, Budget::OffForSingle, json!(true)),
+            (3, Budget::Own, json!(false)),
+        ] {
+            let now = CurrentRelease {
+                config,
+                budget,
+                ..CurrentRelease::default()
+            };
+            let server = change(&now, members, None).overlay()["server"].take();
+            assert_eq!(server["ha"]["disruptionBudget"]["enabled"], expected);
+            assert_eq!(server["ha"]["replicas"], members);
+            assert!(find_config(&server).unwrap().contains(r#""raft":{"#));
+        }
+    }
+}
