@@ -6,7 +6,7 @@ use super::args::{absolute, check_readable};
 use super::status::find_lock_holder;
 use super::target::TargetArgs;
 use crate::context::SnapshotSource;
-use crate::session::{Exit, Result, RunKind, RunOptions, load_runbook};
+use crate::session::{Exit, Result, RunKind, RunOptions};
 use crate::ui;
 
 /// Flags with which `migrate-raft` does what `restore` and `reseed` do.
@@ -23,10 +23,8 @@ pub(super) struct MigrateArgs {
 }
 
 impl MigrateArgs {
-    /// Returns the kind of run that the flags and the runbook mean, and its options.
-    pub(super) fn translate(self, runbook: Option<&str>) -> Result<(RunKind, RunOptions)> {
-        let named = runbook.map(load_runbook).transpose()?;
-        let reseeds = named.is_some_and(|it| RunKind::of(&it.runbook) == RunKind::Reseed);
+    /// Returns the kind of run that the flags mean, and its options.
+    pub(super) fn translate(self) -> Result<(RunKind, RunOptions)> {
         let mut options = RunOptions {
             lose_data: self.lose_data,
             sops_file: absolute("--sops-file", self.sops_file.as_deref())?,
@@ -38,7 +36,7 @@ impl MigrateArgs {
                 cluster_id: self.cluster_id,
             });
             RunKind::Restore
-        } else if reseeds || options.lose_data || options.sops_file.is_some() {
+        } else if options.lose_data || options.sops_file.is_some() {
             RunKind::Reseed
         } else {
             RunKind::Migrate

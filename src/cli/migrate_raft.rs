@@ -46,9 +46,7 @@ pub struct Args {
 }
 
 pub(super) async fn run(args: Args) -> Result<Exit> {
-    let (kind, earlier) = args
-        .earlier
-        .translate(args.start.runbook.runbook.as_deref())?;
+    let (kind, earlier) = args.earlier.translate()?;
     let options = RunOptions {
         repository: args.repository.source()?,
         single_backup: args.accept_single_backup,

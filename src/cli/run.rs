@@ -15,7 +15,7 @@ pub struct StartArgs {
     #[command(flatten)]
     pub(super) target: TargetArgs,
     #[command(flatten)]
-    pub(super) runbook: RunbookArgs,
+    runbook: RunbookArgs,
     /// Print each call and change nothing
     #[arg(long)]
     dry_run: bool,

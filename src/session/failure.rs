@@ -37,7 +37,7 @@ pub(super) fn describe_failure(
         step: error.step().map(str::to_owned),
         message: error.to_string(),
         checks: failed_checks(error).to_vec(),
-        changed: describe_changes(&engine.plan, state),
+        changed: describe_changes(&session.plan_of_run(engine), state),
         next: next_commands(session, engine, state, error, exit),
         exit_code: exit.code(),
     };

@@ -210,7 +210,8 @@ impl RunSession {
             describe_failure(self, engine, state, error)
         };
         if !members.is_empty() {
-            let lines = self.read_state(|state| describe_service(&engine.plan, state, &members));
+            let plan = self.plan_of_run(engine);
+            let lines = self.read_state(|state| describe_service(&plan, state, &members));
             failure.changed = lines.join("; ");
         }
         engine.observer.observe(&Event::Failed(failure.clone()));
@@ -223,7 +224,12 @@ impl RunSession {
     /// Asks the members who serves clients.
     async fn observe_service(&self, engine: &Engine) -> Vec<MemberStatus> {
         let state = self.read_state(State::clone);
-        observe_service(&engine.plan, &state, engine.ctx.platform.as_ref()).await
+        observe_service(
+            &self.plan_of_run(engine),
+            &state,
+            engine.ctx.platform.as_ref(),
+        )
+        .await
     }
 }
 

@@ -254,6 +254,11 @@ impl RunSession {
         }
     }
 
+    /// Returns the plan of the runbook. The engine of a cleanup or a landing has another one.
+    pub(super) fn plan_of_run(&self, engine: &Engine) -> ExecutionPlan {
+        ExecutionPlan::new(&self.runbook.runbook).for_target(&engine.ctx)
+    }
+
     /// Carries out the command.
     pub async fn execute(&self, engine: &mut Engine) -> engine::Result<RunOutcome> {
         match &self.command {

@@ -37,6 +37,7 @@ fn cleanup_is_refused_before_the_grace_period_and_while_a_member_is_down() {
     target.run(&CLEANUP).expect_code(5).expect_words(&[
         "openbao-2 is down (its log is ",
         "nothing was removed",
+        "the new cluster serves the old data",
         "baoctl cleanup",
         "# when all members serve again",
     ]);

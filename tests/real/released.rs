@@ -56,7 +56,7 @@ impl ReleasedRun {
             {
                 let keys = target.keys(SecretName::Unseal);
                 let keys = keys.or_else(|| target.keys(SecretName::Temporary)).unwrap();
-                token = keys.token.expose_secret().to_owned();
+                keys.token.expose_secret().clone_into(&mut token);
                 let key = json!({"key": keys.shares[0].expose_secret()});
                 assert_eq!(target.send("PUT", &member, "sys/unseal", "", &key), 200);
                 unsealed.push(member);
@@ -207,9 +207,6 @@ fn earlier_flags_and_step_names_run_an_earlier_runbook() {
     ];
     target.run(&source).expect_code(0);
     let run = |args: &[&str]| target.run(&[args, &["--yes", "--confirm-outage=local"]].concat());
-    run(&["migrate-raft", "--runbook=reseed", "--until=snapshot"])
-        .expect_code(5)
-        .expect_words(&["--lose-data"]);
     run(&[
         "migrate-raft",
         "--runbook=reseed",

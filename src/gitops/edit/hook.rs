@@ -31,7 +31,7 @@ const LIMIT: &str =
 /// What follows a loop that has given up.
 const FAILURE: &str = r"^(?:[\s;]*(?:echo|printf)\b[^\n;]*)*[\s;]*exit\s+[1-9]\d*";
 /// The start of a statement that compares a number of tries, and the name of that.
-const COUNTS: &str = r#"^(?:if )?\[[^\n]*?\$\{?(\w+)[^\n]*-(?:ge|gt|eq|lt|le)\s"#;
+const COUNTS: &str = r"^(?:if )?\[[^\n]*?\$\{?(\w+)[^\n]*-(?:ge|gt|eq|lt|le)\s";
 /// What a hook looks for that leaves a server which is not initialised.
 const QUESTION: &str = r"(?i)\binitialized\b|operator init -status";
 /// A question on the server's state, and one on the key. Both may be answered otherwise later.

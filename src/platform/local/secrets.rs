@@ -15,14 +15,11 @@ use crate::platform::{Error, Result, SecretData, SecretName, Secrets};
 #[async_trait]
 impl<T: Machine> Secrets for T {
     async fn secret(&self, name: SecretName) -> Result<Option<SecretData>> {
-        let files = name
+        let mut files = name
             .words()
             .iter()
             .map(|it| self.directory().join(file(it)));
-        files
-            .filter_map(|it| read(&it).transpose())
-            .next()
-            .transpose()
+        files.find_map(|it| read(&it).transpose()).transpose()
     }
 
     async fn write_secret(
