@@ -6,7 +6,7 @@ use super::args::{absolute, check_readable};
 use super::status::find_lock_holder;
 use super::target::TargetArgs;
 use crate::context::SnapshotSource;
-use crate::session::{Exit, Result, RunKind, RunOptions};
+use crate::session::{CommandError, Exit, Result, RunKind, RunOptions};
 use crate::ui;
 
 /// Flags with which `migrate-raft` does what `restore` and `reseed` do.
@@ -16,15 +16,15 @@ pub(super) struct MigrateArgs {
     from_snapshot: Option<PathBuf>,
     #[arg(long, hide = true, requires = "from_snapshot")]
     cluster_id: Option<String>,
-    #[arg(long, hide = true, requires = "runbook")]
+    #[arg(long, hide = true)]
     lose_data: bool,
-    #[arg(long, hide = true, requires = "runbook")]
+    #[arg(long, hide = true)]
     sops_file: Option<PathBuf>,
 }
 
 impl MigrateArgs {
     /// Returns the kind of run that the flags mean, and its options.
-    pub(super) fn translate(self) -> Result<(RunKind, RunOptions)> {
+    pub(super) fn translate(self, has_runbook: bool) -> Result<(RunKind, RunOptions)> {
         let mut options = RunOptions {
             lose_data: self.lose_data,
             sops_file: absolute("--sops-file", self.sops_file.as_deref())?,
@@ -37,6 +37,12 @@ impl MigrateArgs {
             });
             RunKind::Restore
         } else if options.lose_data || options.sops_file.is_some() {
+            if !has_runbook {
+                let why = "--lose-data and --sops-file are only for `baoctl reseed`";
+                return Err(
+                    CommandError::new(Exit::Usage, why).hint("the same command without them")
+                );
+            }
             RunKind::Reseed
         } else {
             RunKind::Migrate

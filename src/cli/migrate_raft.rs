@@ -46,7 +46,9 @@ pub struct Args {
 }
 
 pub(super) async fn run(args: Args) -> Result<Exit> {
-    let (kind, earlier) = args.earlier.translate()?;
+    let (kind, earlier) = args
+        .earlier
+        .translate(args.start.runbook.runbook.is_some())?;
     let options = RunOptions {
         repository: args.repository.source()?,
         single_backup: args.accept_single_backup,

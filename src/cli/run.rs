@@ -15,7 +15,7 @@ pub struct StartArgs {
     #[command(flatten)]
     pub(super) target: TargetArgs,
     #[command(flatten)]
-    runbook: RunbookArgs,
+    pub(super) runbook: RunbookArgs,
     /// Print each call and change nothing
     #[arg(long)]
     dry_run: bool,
