@@ -31,7 +31,8 @@ impl Action for StopSource {
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
-        let (ctx, members) = (&ctx.of_source(), ctx.of_source().platform.members());
+        let ctx = &ctx.of_source();
+        let members = ctx.platform.members();
         for member in &members {
             if ctx.platform.instance(member).await?.is_some() {
                 return Ok(Observation::Pending);

@@ -279,7 +279,12 @@ async fn remove_earlier(work_dir: &Path, discard: bool) -> Result<()> {
         return refuse(why, &["status", "rehearse --discard"]);
     }
     let what = || format!("remove the earlier rehearsal in {dir}");
-    earlier.kill_all().await.or_exit(Exit::Failed, &[])?;
+    // Its error names its own cause, which a context would repeat.
+    let killed = earlier
+        .kill_all()
+        .await
+        .map_err(|error| format!("{}: {error}", what()));
+    killed.or_exit(Exit::Failed, &[])?;
     let removed = std::fs::remove_dir_all(work_dir).with_context(what);
     removed.or_exit(Exit::Failed, &[])
 }
