@@ -74,6 +74,9 @@ spec:
           emptyDir: {}
         - name: program
           hostPath: {path: PROGRAM, type: File}
+        # The program needs no library, but a loader.
+        - name: loader
+          hostPath: {path: LOADER, type: File}
       containers:
         - name: vault
           image: quay.io/openbao/openbao:2.6.2
@@ -100,6 +103,7 @@ spec:
             - {name: config, mountPath: /vault/config}
             - {name: home, mountPath: /home/vault}
             - {name: program, mountPath: /usr/local/bin/vault, readOnly: true}
+            - {name: loader, mountPath: LOADER, readOnly: true}
           ports:
             - {containerPort: 8200, name: http}
             - {containerPort: 8201, name: https-internal}

@@ -4,11 +4,15 @@ use baoctl::platform::kubernetes::{Cluster, KubernetesPlatform, Options};
 
 use crate::api::runtime;
 use crate::behaviour::check_platform;
-use crate::release::{PLAIN, Release};
+use crate::release::{Kind, PLAIN, Release};
 use crate::table::Figures;
 
 pub fn full_platform_behaviour() -> Figures {
-    let release = Release::install("platform", PLAIN);
+    let kind = Kind {
+        overlays: &["no-hook"],
+        ..PLAIN
+    };
+    let release = Release::install("platform", kind);
     runtime().block_on(check_platform(&open_platform(&release)));
     Figures::default()
 }

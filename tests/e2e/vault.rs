@@ -96,6 +96,11 @@ fn start_vault(namespace: &str, members: u32) {
     let output = Command::new(script).arg("vault").output().unwrap();
     let program = expect_success(&output, "cluster vault");
     let mut manifest = include_str!("../cluster/vault.yaml").replace("PROGRAM", program.trim());
+    let loaders = ["/lib64/ld-linux-x86-64.so.2", "/lib/ld-linux-aarch64.so.1"];
+    manifest = manifest.replace(
+        "LOADER",
+        loaders[usize::from(cfg!(target_arch = "aarch64"))],
+    );
     if members > 1 {
         let join = r#"storage "raft" {
       retry_join { leader_api_addr = "http://vault-0.vault-internal:8200" }"#;

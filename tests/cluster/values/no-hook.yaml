@@ -1,0 +1,3 @@
+# Overlay: nothing unseals a server that restarts.
+server:
+  postStart: []
