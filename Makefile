@@ -1,10 +1,11 @@
 # Two commands do all the set-up: `make rehearse` and `make test`.
-.PHONY: postgresql conda kustomize install rehearse check test test-crashes test-servers lint deny bench generated picture bao e2e e2e-full cluster-up cluster-down clean
+.PHONY: postgresql conda kustomize helm install dist fuzz rehearse check test test-crashes test-servers lint deny bench generated picture bao e2e e2e-full cluster-up cluster-down clean
 
 BAO := .cache/bao/2.6.2/bao
 # Serves from `pebbledb`, which 2.6 does not have, and not from `file`.
 NEWER_BAO := .cache/bao/2.7.2/bao
 KUSTOMIZE := .cache/kustomize/5.8.1/bin/kustomize
+HELM := .cache/helm/3.19.0/bin/helm
 POSTGRESQL := .cache/postgresql/17/bin/postgres
 RATTLER := .cache/tools/rattler
 DENY_VERSION := 0.19.0
@@ -18,6 +19,8 @@ TESTS := $(patsubst tests/%.rs,%,$(wildcard tests/*.rs)) $(patsubst tests/%/main
 QUICK_TESTS := $(filter-out engine real e2e host kubernetes_%,$(TESTS))
 
 export BAOCTL_BAO := $(abspath $(BAO))
+# Property tests get the same inputs each time. `make fuzz` tries others.
+export PROPTEST_RNG_SEED ?= 1
 
 # The commit chooses among the points of a crash where not all are tried.
 BAOCTL_CRASH_OFFSET ?= $(shell echo $$((0x0$$(git rev-parse HEAD 2>/dev/null | cut -c1-4))))
@@ -36,21 +39,32 @@ install:
 ifndef BINARY
 	cargo build --release --locked
 endif
-	install -D -m 755 $(or $(BINARY),target/release/baoctl) $(DESTDIR)$(PREFIX)/bin/baoctl
-	install -d $(SHARE)/man/man1
+	install -d $(DESTDIR)$(PREFIX)/bin $(addprefix $(SHARE)/,man/man1 bash-completion/completions zsh/site-functions fish/vendor_completions.d)
+	install -m 755 $(or $(BINARY),target/release/baoctl) $(DESTDIR)$(PREFIX)/bin/baoctl
 	install -m 644 docs/man/*.1 $(SHARE)/man/man1
-	install -D -m 644 completions/baoctl.bash $(SHARE)/bash-completion/completions/baoctl
-	install -D -m 644 completions/_baoctl $(SHARE)/zsh/site-functions/_baoctl
-	install -D -m 644 completions/baoctl.fish $(SHARE)/fish/vendor_completions.d/baoctl.fish
+	install -m 644 completions/baoctl.bash $(SHARE)/bash-completion/completions/baoctl
+	install -m 644 completions/_baoctl $(SHARE)/zsh/site-functions/_baoctl
+	install -m 644 completions/baoctl.fish $(SHARE)/fish/vendor_completions.d/baoctl.fish
+
+## A tarball and on Linux a Debian package, with their checksums, in dist/. On Linux the program is static.
+STATIC := $(if $(filter Linux,$(shell uname -s)),-C target-feature=+crt-static)
+dist:
+	cargo rustc --profile $(PROFILE) --locked --bin baoctl -- $(STATIC)
+	packaging/package $(or $(CARGO_TARGET_DIR),target)/$(PROFILE:dev=debug)/baoctl dist
+
+## The property tests of the parsers, with CASES inputs each from a new seed, which it prints.
+CASES ?= 20000
+fuzz:
+	PROPTEST_CASES=$(CASES) PROPTEST_RNG_SEED=$(shell date +%s) cargo test --locked --lib --test inputs --test journal -- any_
 
 ## Format, clippy, unit tests, and the crash tests at each eighth point: for each change.
-check: kustomize
+check: kustomize helm
 	cargo fmt --check
 	cargo clippy --locked --all-targets -- -D warnings
 	$(call CRASH_POINTS,8) cargo test --locked --lib --bins $(QUICK_TESTS:%=--test %) --test engine $(ARGS)
 
 ## Every test that needs no cluster. The crash tests need a processor, those on real servers mostly wait: they run side by side.
-test: bao kustomize postgresql
+test: bao kustomize helm postgresql
 	cargo test --locked --no-run
 	$(MAKE) --no-print-directory --keep-going --output-sync=target -j2 test-crashes test-servers
 
@@ -81,9 +95,10 @@ endif
 e2e-full:
 	BAOCTL_E2E_FULL=1 $(MAKE) e2e
 
-## Format, clippy, ruff and shellcheck; licences, duplicates and sources of the dependencies.
-lint: deny $(SCRIPT_LINTERS)/ruff
+## Format, clippy, ruff, shellcheck and actionlint; licences, duplicates and sources of the dependencies.
+lint: deny $(SCRIPT_LINTERS)/actionlint
 	.ci/lint-scripts $(SCRIPT_LINTERS)
+	$(SCRIPT_LINTERS)/actionlint -shellcheck $(SCRIPT_LINTERS)/shellcheck
 	cargo fmt --check
 	cargo clippy --locked --all-targets -- -D warnings
 	cargo clippy --locked --test e2e --test host --test kubernetes_lock -- -D warnings
@@ -127,6 +142,11 @@ kustomize: $(KUSTOMIZE)
 .cache/kustomize/%/bin/kustomize:
 	$(MAKE) --no-print-directory conda INTO=.cache/kustomize/$* PACKAGES=kustomize==$*
 
+## Renders charts in the tests.
+helm: $(HELM)
+.cache/helm/%/bin/helm:
+	$(MAKE) --no-print-directory conda INTO=.cache/helm/$* PACKAGES=kubernetes-helm==$*
+
 ## The database that a rehearsal must not touch in the tests, as conda-forge builds it.
 postgresql: $(POSTGRESQL)
 .cache/postgresql/%/bin/postgres:
@@ -151,8 +171,8 @@ cluster-down:
 $(DENY):
 	$(MAKE) --no-print-directory conda INTO=.cache/tools/cargo-deny-$(DENY_VERSION) PACKAGES=cargo-deny==$(DENY_VERSION)
 
-$(SCRIPT_LINTERS)/ruff:
-	$(MAKE) --no-print-directory conda INTO=$(abspath $(SCRIPT_LINTERS)/..) PACKAGES="ruff shellcheck"
+$(SCRIPT_LINTERS)/actionlint:
+	$(MAKE) --no-print-directory conda INTO=$(abspath $(SCRIPT_LINTERS)/..) PACKAGES="ruff shellcheck actionlint"
 
 clean:
 	cargo clean
