@@ -44,8 +44,9 @@ complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "scale" -d 'Add member
 complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "rehearse" -d 'Carry out a whole migration on local servers'
 complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "snapshot" -d 'Inspect, verify, convert and compare Raft snapshots'
 complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "runbook" -d 'List, print and validate runbooks'
-complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "completions" -d 'Print the completion script of a shell'
+complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "docs" -d 'Print a guide, the token\'s policy or the Kubernetes Role'
 complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "man" -d 'Print the manual page, or write one page per command'
+complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "completions" -d 'Print the completion script of a shell'
 complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l platform -d 'Platform of the server [default: the one that the other flags are for, else local]' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
@@ -72,7 +73,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l voters -d 'Membe
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l vault -d 'Check the move of this release of HashiCorp Vault to the target, for `baoctl migrate-vault`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l from-snapshot -d 'Use this Raft snapshot instead of a server\'s data' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l cluster-id -d 'Id of the cluster that the snapshot must come from, as `bao status` shows it [default: that of the target\'s last run]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l keys-file -d 'File with the unseal keys and a token, as `bao operator init -format=json` prints them: `{"unseal_keys_b64": ["…"], "root_token": "…"}`. The token needs the rights in docs/policy.hcl' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
@@ -101,10 +102,14 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l helper-image -d 
 complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l journal -d 'Journal of the run, if it was moved' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l every -d 'Repeat after this time, for example 10m' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l max-outage -d 'Longest accepted outage, for example 60s. Without --every: exit code 5 if the estimate exceeds it, or if there is none. With --every: repeat until the estimate is below it' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l runbook -d 'Estimate for another runbook: a name that `baoctl runbook list` prints, or a file' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
+complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l json -d 'Print one JSON object per round'
 complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l platform -d 'Platform of the server [default: the one that the other flags are for, else local]' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
@@ -132,10 +137,10 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l voters -d
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l from -d 'First step to run, if those before it are done. `baoctl runbook show` prints the steps' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, which takes about another minute' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l keys-file -d 'File with the unseal keys and a token, as `bao operator init -format=json` prints them: `{"unseal_keys_b64": ["…"], "root_token": "…"}`. The token needs the rights in docs/policy.hcl' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l confirm-outage -d 'Answer the questions that ask you to type the namespace, before an outage or a loss of data. For local servers: local' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data: the namespace, the unit or container of a host, or `local`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads. The run checks first that it can change it, and commits the change to a new branch at its end; see `baoctl land`' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l cluster-dir -d 'Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l from-snapshot -r -F
@@ -144,14 +149,14 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l sops-file
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l dry-run -d 'Print each call and change nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -s y -l yes -d 'Answer yes to questions, but not to those that ask for the namespace'
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l json -d 'Print one JSON object per line instead of text'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -s q -l quiet -d 'Print only failures and the summary'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -s v -l verbose -d 'Print each call and more details'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l accept-single-backup -d 'Continue with the run\'s own backup alone, although Velero or a driver with VolumeSnapshots could make another'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l lose-data
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l vault -d 'Release of the Vault, as `helm list` names it' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l vault -d 'Release of the Vault, as `helm list` names it, or the name of a Deployment' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l platform -d 'Platform of the server [default: the one that the other flags are for, else local]' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
@@ -177,15 +182,15 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l voters -
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l from -d 'First step to run, if those before it are done. `baoctl runbook show` prints the steps' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, which takes about another minute' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l keys-file -d 'File with the unseal keys and a token, as `bao operator init -format=json` prints them: `{"unseal_keys_b64": ["…"], "root_token": "…"}`. The token needs the rights in docs/policy.hcl' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l confirm-outage -d 'Answer the questions that ask you to type the namespace, before an outage or a loss of data. For local servers: local' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data: the namespace, the unit or container of a host, or `local`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l take-services -d 'Let the Services of the Vault lead to OpenBao afterwards, so that clients keep their address'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l dry-run -d 'Print each call and change nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -s y -l yes -d 'Answer yes to questions, but not to those that ask for the namespace'
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l json -d 'Print one JSON object per line instead of text'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -s q -l quiet -d 'Print only failures and the summary'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -s v -l verbose -d 'Print each call and more details'
@@ -216,19 +221,19 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l voters -d 'Member
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l from -d 'First step to run, if those before it are done. `baoctl runbook show` prints the steps' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, which takes about another minute' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l keys-file -d 'File with the unseal keys and a token, as `bao operator init -format=json` prints them: `{"unseal_keys_b64": ["…"], "root_token": "…"}`. The token needs the rights in docs/policy.hcl' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l confirm-outage -d 'Answer the questions that ask you to type the namespace, before an outage or a loss of data. For local servers: local' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data: the namespace, the unit or container of a host, or `local`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l dry-run -d 'Print each call and change nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
-complete -c baoctl -n "__fish_baoctl_using_subcommand join" -s y -l yes -d 'Answer yes to questions, but not to those that ask for the namespace'
+complete -c baoctl -n "__fish_baoctl_using_subcommand join" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l json -d 'Print one JSON object per line instead of text'
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -s q -l quiet -d 'Print only failures and the summary'
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -s v -l verbose -d 'Print each call and more details'
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l from-directory -d 'Restore this data directory of a stopped server on file storage, or a tar file of its contents' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l from-directory -d 'Restore this data directory of a stopped server on file storage: a directory, or a tar, gzip, zstd or zip file, with the data at any depth' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l cluster-id -d 'Id of the cluster that the snapshot must come from, as `bao status` shows it [default: that of the target\'s last run]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l platform -d 'Platform of the server [default: the one that the other flags are for, else local]' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
@@ -255,14 +260,14 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l voters -d 'Mem
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l from -d 'First step to run, if those before it are done. `baoctl runbook show` prints the steps' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, which takes about another minute' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l keys-file -d 'File with the unseal keys and a token, as `bao operator init -format=json` prints them: `{"unseal_keys_b64": ["…"], "root_token": "…"}`. The token needs the rights in docs/policy.hcl' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l confirm-outage -d 'Answer the questions that ask you to type the namespace, before an outage or a loss of data. For local servers: local' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data: the namespace, the unit or container of a host, or `local`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l dry-run -d 'Print each call and change nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
-complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -s y -l yes -d 'Answer yes to questions, but not to those that ask for the namespace'
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l json -d 'Print one JSON object per line instead of text'
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -s q -l quiet -d 'Print only failures and the summary'
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -s v -l verbose -d 'Print each call and more details'
@@ -293,15 +298,15 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l voters -d 'Memb
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l from -d 'First step to run, if those before it are done. `baoctl runbook show` prints the steps' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, which takes about another minute' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l keys-file -d 'File with the unseal keys and a token, as `bao operator init -format=json` prints them: `{"unseal_keys_b64": ["…"], "root_token": "…"}`. The token needs the rights in docs/policy.hcl' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l confirm-outage -d 'Answer the questions that ask you to type the namespace, before an outage or a loss of data. For local servers: local' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data: the namespace, the unit or container of a host, or `local`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l lose-data -d 'Accept the loss of the source\'s data. Without this flag, baoctl refuses a source with data'
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l dry-run -d 'Print each call and change nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
-complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -s y -l yes -d 'Answer yes to questions, but not to those that ask for the namespace'
+complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l json -d 'Print one JSON object per line instead of text'
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -s q -l quiet -d 'Print only failures and the summary'
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -s v -l verbose -d 'Print each call and more details'
@@ -326,7 +331,11 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l helper-image -d
 complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l journal -d 'Journal of the run, if it was moved' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
+complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l json -d 'Print one JSON object'
 complete -c baoctl -n "__fish_baoctl_using_subcommand status" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l platform -d 'Platform of the server [default: the one that the other flags are for, else local]' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
@@ -349,7 +358,11 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l helper-image -d
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l journal -d 'Journal of the run, if it was moved' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
+complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l json -d 'Print one JSON object per line instead of text'
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -s q -l quiet -d 'Print only failures and the summary'
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -s v -l verbose -d 'Print each call and more details'
@@ -377,10 +390,10 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l helper-image -d
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l journal -d 'Journal of the run, if it was moved' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l keys-file -d 'File with the unseal keys and a token, as `bao operator init -format=json` prints them: `{"unseal_keys_b64": ["…"], "root_token": "…"}`. The token needs the rights in docs/policy.hcl' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l confirm-outage -d 'Answer the questions that ask you to type the namespace, before an outage or a loss of data. For local servers: local' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data: the namespace, the unit or container of a host, or `local`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l from-snapshot -d 'New path of the snapshot, if it was moved' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l sops-file -d 'Write the new keys to this file, encrypted by `sops`' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l accept-changed-runbook -d 'Continue with the runbook as it was edited after the run started'
@@ -388,7 +401,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l accept-single-b
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l from-cluster -d 'Take over a run that was started on another machine, with the journal copy in the Kubernetes cluster'
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
-complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -s y -l yes -d 'Answer yes to questions, but not to those that ask for the namespace'
+complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l json -d 'Print one JSON object per line instead of text'
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -s q -l quiet -d 'Print only failures and the summary'
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -s v -l verbose -d 'Print each call and more details'
@@ -416,16 +429,16 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l helper-image 
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l journal -d 'Journal of the run, if it was moved' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l keys-file -d 'File with the unseal keys and a token, as `bao operator init -format=json` prints them: `{"unseal_keys_b64": ["…"], "root_token": "…"}`. The token needs the rights in docs/policy.hcl' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l confirm-outage -d 'Answer the questions that ask you to type the namespace, before an outage or a loss of data. For local servers: local' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data: the namespace, the unit or container of a host, or `local`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l dry-run -d 'Print each call and change nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l lose-writes -d 'Accept the loss of what clients wrote to the new cluster, and save nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l from-cluster -d 'Take over a run that was started on another machine, with the journal copy in the Kubernetes cluster'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
-complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -s y -l yes -d 'Answer yes to questions, but not to those that ask for the namespace'
+complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l json -d 'Print one JSON object per line instead of text'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -s q -l quiet -d 'Print only failures and the summary'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -s v -l verbose -d 'Print each call and more details'
@@ -450,10 +463,16 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l helper-image -d
 complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l journal -d 'Journal of the run, if it was moved' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
+complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand report" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l repo -d 'Checkout of the repository' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l cluster-dir -d 'Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod [default: the one with the name of the context]' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l voters -d 'Members of the cluster: 1, 3 or 5 [default: those of the run, or else 3]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l render-chart -d 'Chart of the server, to verify the changed values with `helm template`: REPO/NAME, oci://…, or a path [default: the one in the repository, if there is one]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l watch -d 'Time to watch the release once Flux or Argo CD manages it again, for example 90s or 15m' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l platform -d 'Platform of the server [default: the one that the other flags are for, else local]' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
@@ -475,10 +494,10 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l helper-image -d '
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l journal -d 'Journal of the run, if it was moved' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l keys-file -d 'File with the unseal keys and a token, as `bao operator init -format=json` prints them: `{"unseal_keys_b64": ["…"], "root_token": "…"}`. The token needs the rights in docs/policy.hcl' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l confirm-outage -d 'Answer the questions that ask you to type the namespace, before an outage or a loss of data. For local servers: local' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data: the namespace, the unit or container of a host, or `local`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l network-only -d 'Change only network policies and node firewalls, which is harmless before the migration'
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l dry-run -d 'Print the difference, and change nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l push -d 'Push the branch to `origin`'
@@ -486,7 +505,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l pull-request -d '
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l from-cluster -d 'Take over a run that was started on another machine, with the journal copy in the Kubernetes cluster'
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
-complete -c baoctl -n "__fish_baoctl_using_subcommand land" -s y -l yes -d 'Answer yes to questions, but not to those that ask for the namespace'
+complete -c baoctl -n "__fish_baoctl_using_subcommand land" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l json -d 'Print one JSON object per line instead of text'
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -s q -l quiet -d 'Print only failures and the summary'
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -s v -l verbose -d 'Print each call and more details'
@@ -512,15 +531,15 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l helper-image -
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l journal -d 'Journal of the run, if it was moved' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l keys-file -d 'File with the unseal keys and a token, as `bao operator init -format=json` prints them: `{"unseal_keys_b64": ["…"], "root_token": "…"}`. The token needs the rights in docs/policy.hcl' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l confirm-outage -d 'Answer the questions that ask you to type the namespace, before an outage or a loss of data. For local servers: local' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data: the namespace, the unit or container of a host, or `local`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l dry-run -d 'List what would be removed, and change nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l from-cluster -d 'Take over a run that was started on another machine, with the journal copy in the Kubernetes cluster'
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
-complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -s y -l yes -d 'Answer yes to questions, but not to those that ask for the namespace'
+complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l json -d 'Print one JSON object per line instead of text'
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -s q -l quiet -d 'Print only failures and the summary'
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -s v -l verbose -d 'Print each call and more details'
@@ -550,16 +569,16 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l voters -d 'Membe
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l from -d 'First step to run, if those before it are done. `baoctl runbook show` prints the steps' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, which takes about another minute' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l keys-file -d 'File with the unseal keys and a token, as `bao operator init -format=json` prints them: `{"unseal_keys_b64": ["…"], "root_token": "…"}`. The token needs the rights in docs/policy.hcl' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l confirm-outage -d 'Answer the questions that ask you to type the namespace, before an outage or a loss of data. For local servers: local' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data: the namespace, the unit or container of a host, or `local`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads. The run checks first that it can change it, and commits the change to a new branch at its end; see `baoctl land`' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l cluster-dir -d 'Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l dry-run -d 'Print each call and change nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
-complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -s y -l yes -d 'Answer yes to questions, but not to those that ask for the namespace'
+complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l json -d 'Print one JSON object per line instead of text'
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -s q -l quiet -d 'Print only failures and the summary'
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -s v -l verbose -d 'Print each call and more details'
@@ -569,19 +588,22 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l shares -d 'Nu
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l threshold -d 'Number of shares needed to unseal' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l source -d 'Storage of the source. pebbledb needs `bao` 2.7' -r -f -a "file\t''
 pebbledb\t''"
-complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l data-dir -d 'Use a copy of this data directory instead of sample data: a directory or a tar of it. With --source pebbledb: the directory of the store' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l data-dir -d 'Use a copy of this data directory instead of sample data: a directory, or a tar, gzip, zstd or zip file, with the data at any depth. With --source pebbledb: the directory of the store' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l from-snapshot -d 'Use this Raft snapshot instead of a server\'s data' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l cluster-id -d 'Id of the cluster that the snapshot must come from, as `bao status` shows it [default: that of the target\'s last run]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l keys-file -d 'File with the unseal keys and a token for that data, as `bao operator init -format=json` prints them' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l voters -d 'Members of the cluster afterwards: 1, 3 or 5 [default: as the runbook says, 3]. A single one has no failover: clients wait while it restarts' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l work-dir -d 'Directory for the servers and the run\'s files' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l bao -d 'The `bao` program [default: `$BAOCTL_BAO`, the cache of `make bao`, then the PATH]' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l bao -d 'The `bao` program [default: `$BAOCTL_BAO`, .cache/bao/*/bao below the current directory, then the PATH]' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l from -d 'First step to run, if those before it are done. `baoctl runbook show` prints the steps' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, which takes about another minute' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l large -d 'Add a value that exceeds Raft\'s default limit of 1 MiB'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l namespaces -d 'Add child namespaces. They need --runbook migrate-raft-fast'
+complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l keep -d 'Keep the servers running at the end'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l discard -d 'Remove the earlier rehearsal in the directory first, even if it is not finished'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l source-only -d 'Only create the source, for `baoctl migrate-raft --platform local`'
@@ -624,30 +646,32 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_s
 complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from help" -f -a "validate" -d 'Validate a runbook file'
 complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from help" -f -a "schema" -d 'Print the JSON schema of runbooks, for editors'
 complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
-complete -c baoctl -n "__fish_baoctl_using_subcommand completions" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c baoctl -n "__fish_baoctl_using_subcommand docs" -s h -l help -d 'Print help'
 complete -c baoctl -n "__fish_baoctl_using_subcommand man" -l out -d 'Write the pages to this directory' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand man" -s h -l help -d 'Print help'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook completions man help" -f -a "check" -d 'Run the preflight checks, and change nothing'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook completions man help" -f -a "watch" -d 'Estimate the outage on the live data, and change nothing'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook completions man help" -f -a "migrate-raft" -d 'Move a server from file storage to a Raft cluster'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook completions man help" -f -a "migrate-vault" -d 'Move a HashiCorp Vault to an empty release of OpenBao beside it'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook completions man help" -f -a "join" -d 'Make the server of this machine a member of a cluster on other machines'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook completions man help" -f -a "restore" -d 'Restore a Raft snapshot or a data directory into a release without data'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook completions man help" -f -a "reseed" -d 'Replace a server with an empty Raft cluster that has new keys'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook completions man help" -f -a "status" -d 'Show the migration\'s progress and each server\'s state'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook completions man help" -f -a "attach" -d 'Show the run that another terminal started, and answer its questions'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook completions man help" -f -a "resume" -d 'Continue a run that failed or was stopped'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook completions man help" -f -a "rollback" -d 'Return to the old storage'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook completions man help" -f -a "report" -d 'Print the report of a run as Markdown'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook completions man help" -f -a "land" -d 'Write the switch to Raft to Git, then let Flux or Argo CD manage the release again'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook completions man help" -f -a "cleanup" -d 'Remove the old data and everything else that an ended run left behind'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook completions man help" -f -a "scale" -d 'Add members to a release on Raft, up to three or five voters'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook completions man help" -f -a "rehearse" -d 'Carry out a whole migration on local servers'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook completions man help" -f -a "snapshot" -d 'Inspect, verify, convert and compare Raft snapshots'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook completions man help" -f -a "runbook" -d 'List, print and validate runbooks'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook completions man help" -f -a "completions" -d 'Print the completion script of a shell'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook completions man help" -f -a "man" -d 'Print the manual page, or write one page per command'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook completions man help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
+complete -c baoctl -n "__fish_baoctl_using_subcommand completions" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "check" -d 'Run the preflight checks, and change nothing'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "watch" -d 'Estimate the outage on the live data, and change nothing'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "migrate-raft" -d 'Move a server from file storage to a Raft cluster'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "migrate-vault" -d 'Move a HashiCorp Vault to an empty release of OpenBao beside it'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "join" -d 'Make the server of this machine a member of a cluster on other machines'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "restore" -d 'Restore a Raft snapshot or a data directory into a release without data'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "reseed" -d 'Replace a server with an empty Raft cluster that has new keys'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "status" -d 'Show the migration\'s progress and each server\'s state'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "attach" -d 'Show the run that another terminal started, and answer its questions'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "resume" -d 'Continue a run that failed or was stopped'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "rollback" -d 'Return to the old storage'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "report" -d 'Print the report of a run as Markdown'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "land" -d 'Write the switch to Raft to Git, then let Flux or Argo CD manage the release again'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "cleanup" -d 'Remove the old data and everything else that an ended run left behind'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "scale" -d 'Add members to a release on Raft, up to three or five voters'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "rehearse" -d 'Carry out a whole migration on local servers'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "snapshot" -d 'Inspect, verify, convert and compare Raft snapshots'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "runbook" -d 'List, print and validate runbooks'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "docs" -d 'Print a guide, the token\'s policy or the Kubernetes Role'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "man" -d 'Print the manual page, or write one page per command'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "completions" -d 'Print the completion script of a shell'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and __fish_seen_subcommand_from snapshot" -f -a "inspect" -d 'Verify a snapshot and show what it contains'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and __fish_seen_subcommand_from snapshot" -f -a "verify" -d 'Verify checksums, sizes, order and end of a snapshot'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and __fish_seen_subcommand_from snapshot" -f -a "convert" -d 'Convert the data directory of a sealed or stopped server to a snapshot'

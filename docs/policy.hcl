@@ -1,6 +1,6 @@
 # The smallest policy for the token that you give to `baoctl`, if it is not a root token:
 #
-#   bao policy write baoctl docs/policy.hcl
+#   baoctl docs policy | bao policy write baoctl -
 #   bao token create -orphan -policy=baoctl -ttl=336h
 #
 # Create an orphan: any other token is revoked together with its parent. Delete the policy and the

@@ -5,6 +5,9 @@
 use serde_json::{Map, Value, json};
 use yamlpath::{Component, Document};
 
+/// The most names that are translated in a runbook.
+const MAX_CHANGES: usize = 200;
+
 type Names = [(&'static str, &'static str)];
 
 const ACTIONS: &Names = &[
@@ -151,6 +154,10 @@ pub(crate) fn translate_runbook(text: &str) -> Option<String> {
     for (step, it) in runbook["steps"].as_array()?.iter().enumerate() {
         for (index, action) in it["actions"].as_array().into_iter().flatten().enumerate() {
             let mut change = |path: &[&str], is_key: bool, name: Option<&'static str>| {
+                // Each query reads the whole list of actions.
+                if name.is_none() || changes.len() >= MAX_CHANGES {
+                    return;
+                }
                 let to_action: [Component<'_>; 4] =
                     ["steps".into(), step.into(), "actions".into(), index.into()];
                 let route = to_action

@@ -3,7 +3,7 @@
 mod ownership;
 
 use std::fs::{self, DirBuilder, File};
-use std::io::{self, BufWriter, Write};
+use std::io::{self, BufWriter, Read, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
@@ -134,6 +134,32 @@ pub fn open_private(path: &Path) -> Result<File> {
         .mode(0o600)
         .open(path)
         .map_err(file_error("open", path))
+}
+
+/// The largest configuration, runbook, values file or certificate.
+pub(crate) const MAX_TEXT_BYTES: u64 = 1 << 20;
+
+/// Reads a file of the operator, and refuses one of more than `limit` bytes.
+pub(crate) fn read_limited(path: &Path, limit: u64) -> Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    let read = File::open(path).and_then(|file| read_up_to(file, limit, &mut bytes));
+    read.map(|()| bytes).map_err(file_error("read", path))
+}
+
+/// Reads a text of the operator, and refuses one of more than [`MAX_TEXT_BYTES`].
+pub(crate) fn read_text(path: &Path) -> io::Result<String> {
+    let mut bytes = Vec::new();
+    read_up_to(File::open(path)?, MAX_TEXT_BYTES, &mut bytes)?;
+    String::from_utf8(bytes).map_err(|_| io::Error::other("it is no text in UTF-8"))
+}
+
+/// Reads to the end, unless that comes after more than `limit` bytes.
+pub(crate) fn read_up_to(from: impl Read, limit: u64, into: &mut Vec<u8>) -> io::Result<()> {
+    if from.take(limit + 1).read_to_end(into)? as u64 > limit {
+        let why = format!("it is larger than the limit of {} MiB", limit >> 20);
+        return Err(io::Error::new(io::ErrorKind::FileTooLarge, why));
+    }
+    Ok(())
 }
 
 /// Reads a file; `None` if it does not exist.

@@ -112,7 +112,7 @@ impl Action for CompareEntries {
             let follower = ctx.node(&member)?;
             let next = format!(
                 "{SOURCE_IS_SAFE}. Compare again (`baoctl resume`), or roll back: see \
-                 docs/guide/roll-back.md"
+                 `baoctl docs roll-back`"
             );
             check_replication(
                 ctx,
@@ -216,7 +216,7 @@ async fn compare_voter(
         parity.passed(),
         "{voter} lacks {} entries, and {} differ for no known reason, for example {}. \
          {SOURCE_IS_SAFE}. Stop clients from writing and compare again (`baoctl resume`), or roll \
-         back: see docs/guide/roll-back.md",
+         back: see `baoctl docs roll-back`",
         parity.missing.total,
         parity.unexplained.total,
         names.join(", ")

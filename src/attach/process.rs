@@ -2,7 +2,7 @@
 
 use std::fs::File;
 use std::io::{self, IsTerminal};
-use std::os::fd::{AsFd, AsRawFd, OwnedFd};
+use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::os::unix::process::CommandExt;
@@ -74,17 +74,15 @@ pub fn connect(run_dir: &Path) -> io::Result<UnixStream> {
     with_short_path(run_dir, |path| UnixStream::connect(path))
 }
 
-/// Names the socket by the directory's descriptor where its path is too long for the system.
+/// Names the socket by a link to its directory where its path is too long for the system.
 fn with_short_path<T>(run_dir: &Path, open: impl FnOnce(&Path) -> io::Result<T>) -> io::Result<T> {
     let path = run_dir.join(SOCKET);
     if path.as_os_str().len() <= MAX_PATH {
         return open(&path);
     }
-    let directory = File::open(run_dir)?;
-    let descriptors = Path::new("/proc/self/fd");
-    open(
-        &descriptors
-            .join(directory.as_raw_fd().to_string())
-            .join(SOCKET),
-    )
+    // `$TMPDIR` of macOS is long itself.
+    let directory = tempfile::tempdir_in("/tmp")?;
+    let link = directory.path().join("run");
+    std::os::unix::fs::symlink(std::path::absolute(run_dir)?, &link)?;
+    open(&link.join(SOCKET))
 }

@@ -1,17 +1,26 @@
 //! Unseal shares and a token, from `bao operator init` or the unseal Secret.
 
+mod cli_token;
+mod text;
+
 use std::collections::{BTreeMap, BTreeSet};
+use std::io::Read;
 
 use secrecy::{ExposeSecret, SecretString};
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
-use crate::storage::shamir::{Secret, combine_shares, split_secret};
+pub use self::cli_token::CliToken;
+use crate::files;
+use crate::storage::shamir::{Secret, belong_together, combine_shares, split_secret};
 
 /// The field of the unseal Secret with the shares, one per line.
 pub const UNSEAL_KEY: &str = "unseal-key";
 /// The field of the unseal Secret with the token.
 pub const ROOT_TOKEN: &str = "root-token";
+
+/// The longest text with keys. A device in place of a file has no end.
+const MAX_KEYS_BYTES: u64 = 1 << 20;
 
 /// Unseal shares and a token.
 #[derive(Debug, Clone, Deserialize)]
@@ -30,13 +39,62 @@ fn no_token() -> SecretString {
 }
 
 impl Keys {
-    /// Parses the output of `bao operator init -format=json`. The error never quotes it.
+    /// Parses the output of `bao operator init`, or keys as people write them. The error never quotes it.
     pub fn parse(text: &str) -> Result<Self, String> {
-        serde_json::from_str(text).map_err(|error| {
-            format!(
-                "line {} is not the output of `bao operator init -format=json`: it needs the field `unseal_keys_b64`",
-                error.line()
-            )
+        Self::read(text.as_bytes())
+    }
+
+    /// Reads such a text in any usual encoding.
+    #[doc(hidden)]
+    pub fn read(from: impl Read) -> Result<Self, String> {
+        // Allocated at once: a buffer that grows leaves copies in memory.
+        let mut bytes = Zeroizing::new(Vec::with_capacity(1 << 16));
+        files::read_up_to(from, MAX_KEYS_BYTES, &mut bytes).map_err(|it| it.to_string())?;
+        text::parse(&text::decode(&bytes))
+    }
+
+    /// Names a share that cannot be right, by its number. `threshold` is 0 if it is not known.
+    #[doc(hidden)]
+    pub fn find_bad_share(&self, threshold: u32) -> Option<String> {
+        let (mut numbers, mut shares, of) = (Vec::new(), Vec::new(), self.shares.len());
+        for (number, share) in (1..).zip(&self.shares) {
+            let problem = match decode_share(share) {
+                None => "is neither hex nor base64: give it as `bao operator init` printed it",
+                Some(bytes) if bytes.len() > 100 => {
+                    "is encrypted with PGP: its holder decrypts it with `base64 -d | gpg -dq`"
+                }
+                Some(bytes) if threshold > 1 && bytes.len() != 33 => {
+                    "does not have the length of a share of this server: 44 characters, or 66 in hex"
+                }
+                Some(bytes) => {
+                    if !shares.contains(&bytes) {
+                        numbers.push(number);
+                        shares.push(bytes);
+                    }
+                    continue;
+                }
+            };
+            return Some(format!("unseal share {number} of {of} {problem}"));
+        }
+        let threshold = threshold as usize;
+        if threshold < 2 || belong_together(&shares, threshold) {
+            return None;
+        }
+        let is_stray = |index: &usize| {
+            let others = [&shares[..*index], &shares[index + 1..]].concat();
+            others.len() > threshold && belong_together(&others, threshold)
+        };
+        Some(match (0..shares.len()).find(is_stray) {
+            Some(index) => format!(
+                "unseal share {} does not belong to the others: correct it, or leave it out",
+                numbers[index]
+            ),
+            None => format!(
+                "the {} unseal shares do not belong together: one is mistyped, or of another server. \
+                 With {} or more, baoctl can tell a single wrong one",
+                shares.len(),
+                threshold + 2
+            ),
         })
     }
 
@@ -148,7 +206,7 @@ mod tests {
 
     #[test]
     fn written_keys_are_read_again() {
-        let text = r#"{"unseal_keys_b64": ["a\"b", "c"], "root_token": "s.x"}"#;
+        let text = r#"{"unseal_keys_b64": ["a\\b", "c"], "root_token": "s.x"}"#;
         let keys = Keys::parse(text).unwrap();
         let written = keys.to_json();
         let again = Keys::parse(std::str::from_utf8(&written).unwrap()).unwrap();
@@ -156,7 +214,7 @@ mod tests {
             let all = keys.shares.iter().chain([&keys.token]);
             all.map(|it| it.expose_secret().to_owned()).collect()
         };
-        assert_eq!(exposed(&again), ["a\"b", "c", "s.x"]);
+        assert_eq!(exposed(&again), ["a\\b", "c", "s.x"]);
     }
 
     #[test]

@@ -2,15 +2,20 @@
 //!
 //! Every call has a deadline, redirects are not followed, and secrets are never printed.
 
+mod environment;
 mod error;
 mod http;
 mod keys;
 mod model;
 mod node;
 
+pub(crate) use environment::read_variable;
 pub use error::{Error, Result};
+pub(crate) use http::{CLIENT_CERTIFICATE_HINT, has_client_certificate};
 pub use http::{Deadlines, HttpNode, Transport, Tunnel, install_crypto};
 pub(crate) use http::{FORWARD_BROKEN, FORWARD_HEADER, FORWARD_UNREACHABLE};
+#[doc(hidden)]
+pub use keys::CliToken;
 pub use keys::{Keys, ROOT_TOKEN, UNSEAL_KEY, decode_share, read_shares};
 pub(crate) use model::null_as_default;
 pub use model::{

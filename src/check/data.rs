@@ -13,6 +13,7 @@ use crate::context::{
 use crate::model::StorageKind;
 use crate::platform::PEBBLEDB_LOCK;
 use crate::storage::barrier::{KEYRING, UNSEAL_KEYS};
+use crate::storage::data_dir::find_stray_directory;
 use crate::storage::key::{MAX_ENTRY_BYTES, split};
 use crate::storage::{DigestSource, SourceState, StorageError};
 
@@ -39,12 +40,19 @@ pub(super) async fn check(
     let mut statistics = EntryStatistics::default();
     let has = |key: &str| manifest.get(key).is_some_and(|file| file.bytes > 0);
     let has_keyring = has(KEYRING);
-    let (mut entries, mut key) = (manifest.digests(), String::new());
+    let (mut entries, mut key, mut stray) = (manifest.digests(), String::new(), None);
     while let Some(digest) = entries.next_digest(&mut key)? {
         // The file holds base64 within a few bytes of JSON.
         statistics.add(&key, digest.bytes, digest.bytes / 4 * 3);
+        stray = stray.or_else(|| find_stray_directory(&key).map(str::to_owned));
     }
-    if has_keyring && !has(UNSEAL_KEYS) {
+    if let Some(name) = stray {
+        findings.fail(
+            "data-entries",
+            format!("the directory {name} in the data directory has files like entries, which the server did not write there"),
+            "move it out of the data directory: it is a backup, or belongs to another program",
+        );
+    } else if has_keyring && !has(UNSEAL_KEYS) {
         let [why, next] = OLD_SEAL;
         findings.fail("data-entries", why, next);
     } else if has_keyring {
@@ -262,7 +270,7 @@ async fn find_namespace_obstacle(ctx: &Context, server: &SealStatus) -> Result<O
     }
     if server.version != TESTED_VERSION {
         return Ok(Some(
-            "baoctl cannot move child namespaces on this version of OpenBao: see docs/compatibility.md for the tested versions. \
+            "baoctl cannot move child namespaces on this version of OpenBao: see `baoctl docs compatibility` for the tested versions. \
              Unmoved, they make the server panic at its second unseal"
                 .to_owned(),
         ));

@@ -61,7 +61,7 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Opti
         findings.fail(
             "data-left-behind",
             format!("the members serve this data from Raft already, as cluster {id}"),
-            "there is nothing to migrate. To serve the old state of the data again: docs/guide/roll-back-by-hand.md",
+            "there is nothing to migrate. To serve the old state of the data again: `baoctl docs roll-back-by-hand`",
         );
     }
     Ok(status)

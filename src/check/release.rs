@@ -17,7 +17,7 @@ pub(super) async fn check(
             "release-storage",
             "the release is already configured for Raft",
             "`baoctl status` shows the progress; `baoctl resume` continues an interrupted \
-             migration. If it was switched without its data: docs/guide/rescue.md",
+             migration. If it was switched without its data: `baoctl docs rescue`",
         );
     } else {
         findings.pass(

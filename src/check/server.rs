@@ -34,14 +34,18 @@ pub(super) async fn check(
         Ok(server) => return stopped_server::check(ctx, &server, findings).await,
         Err(error) => {
             let log = ctx.platform.log_tail(&first, 3).await.unwrap_or_default();
-            findings.fail(
-                "server-reachable",
-                error.to_string(),
-                format!(
-                    "start {first} and unseal it. The end of its log: {}",
-                    log.join(" | ")
-                ),
-            );
+            let (why, log) = (error.to_string(), log.join(" | "));
+            let hint = if why.contains("_CLIENT_") {
+                "then repeat the command".to_owned()
+            } else if ["CertificateRequired", "BadCertificate", "UnknownCA"]
+                .iter()
+                .any(|it| why.contains(it))
+            {
+                bao::CLIENT_CERTIFICATE_HINT.to_owned()
+            } else {
+                format!("start {first} and unseal it. The end of its log: {log}")
+            };
+            findings.fail("server-reachable", why, hint);
             return Ok(None);
         }
     };
@@ -155,8 +159,11 @@ pub(super) async fn check_keys(
 /// The finding if there are only shares, and the next step.
 pub(super) const NO_TOKEN: [&str; 2] = [
     "there is no token",
-    "add the field `root-token` to the unseal Secret, or give shares and token with --ask-keys or --keys-file FILE",
+    "set BAO_TOKEN, or run `bao login`, or put it beside the shares. If no token is left, the shares make one with `bao operator generate-root`: see `baoctl docs keys`",
 ];
+/// The next step if the token is not valid.
+pub(super) const OTHER_TOKEN: &str = "set a valid token in BAO_TOKEN, or put it beside the shares in place of this one. \
+    `baoctl docs keys` says which rights it needs, and how to get one if none is left";
 pub(super) const AUDIT_HINT: &str = "make each audit stanza equal to its device in every option, or the restored server restarts forever";
 
 /// Returns the old keys, if there are any; too few shares fail, but are returned.
@@ -179,7 +186,13 @@ pub(super) async fn check_shares(
     } else {
         " different"
     };
-    if shares >= threshold as usize {
+    if let Some(why) = keys.find_bad_share(threshold) {
+        findings.fail(
+            "keys-shares",
+            why,
+            "the shares are numbered in the order of your input",
+        );
+    } else if shares >= threshold as usize {
         findings.pass(
             "keys-shares",
             format!("{shares}{distinct} unseal share(s), {threshold} needed"),
@@ -221,10 +234,7 @@ async fn check_token(
             findings.fail(
                 "keys-token",
                 format!("the server refuses the token: {error}"),
-                format!(
-                    "name a file with a valid token with --keys-file; it needs the policy in {}",
-                    token::POLICY
-                ),
+                OTHER_TOKEN,
             );
             return Ok(false);
         }
@@ -261,10 +271,7 @@ async fn check_token(
         findings.fail(
             "keys-token-policy",
             format!("missing capabilities: {}", denied.join("; ")),
-            format!(
-                "give it the policy in {0}: `bao policy write baoctl {0}`",
-                token::POLICY
-            ),
+            "give it this policy: `baoctl docs policy | bao policy write baoctl -`",
         );
     }
     Ok(lasts && denied.is_empty())

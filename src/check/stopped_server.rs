@@ -9,7 +9,7 @@ use crate::bao::SealStatus;
 use crate::context::sealed_data::{SealConfig, SealedData, StoredToken};
 use crate::context::{
     ChildNamespaces, Configuration, Context, Error, Keys, NO_FILE_STORAGE, Result, SourceServer,
-    lacks_file_storage, token,
+    lacks_file_storage,
 };
 use crate::model::StorageKind;
 use crate::platform;
@@ -124,7 +124,14 @@ pub(super) async fn check_data(
     status.cluster_id = Some(data.cluster_id().await?);
     findings.pass("keys-data", "the unseal shares open the data directory");
     let configuration = data.read_configuration().await?;
-    check_token(&data, &keys, &configuration, findings).await?;
+    check_token(
+        &data,
+        &keys,
+        Keys::find_token_origin(ctx).await.is_some(),
+        &configuration,
+        findings,
+    )
+    .await?;
     check_audit(ctx, &status, &configuration.audit, findings).await?;
     if check_downgrade(ctx, &status.version, &configuration, findings) {
         TESTED_VERSION.clone_into(&mut status.version);
@@ -161,7 +168,7 @@ fn check_downgrade(
         findings.warn("server-version", why, hint);
     } else {
         let hint = format!(
-            "return to OpenBao {TESTED_VERSION}, restart the servers, and repeat the command: docs/guide/rescue.md"
+            "return to OpenBao {TESTED_VERSION}, restart the servers, and repeat the command: `baoctl docs rescue`"
         );
         findings.fail("server-version", why, hint);
     }
@@ -171,6 +178,7 @@ fn check_downgrade(
 async fn check_token(
     data: &SealedData<'_>,
     keys: &Keys,
+    is_of_shell: bool,
     configuration: &Configuration,
     findings: &mut Findings,
 ) -> Result<()> {
@@ -180,21 +188,19 @@ async fn check_token(
         _ if !is_root && !configuration.namespaces.is_empty() => findings.fail(
             "keys-token",
             "moving child namespaces needs a root token, and baoctl cannot confirm that it was given one",
-            "pass one in --keys-file. If you have none, serve the old data first and create one: docs/guide/rescue.md",
+            "pass one in --keys-file. If you have none, serve the old data first and create one: `baoctl docs rescue`",
         ),
-        _ if !keys.has_token() => findings.warn(
+        // The shell may have the token of any server.
+        _ if !keys.has_token() || is_of_shell && found == StoredToken::Missing => findings.warn(
             "keys-token",
             "there is no token: clients will be served, and then the run stops before it compares the data",
-            "then create a token, and resume with the keys and the token in --keys-file FILE",
+            "then create a token, and resume with it in BAO_TOKEN, or beside the shares in --keys-file FILE",
         ),
         StoredToken::Found { .. } => findings.pass("keys-token", "the data directory has the token"),
         StoredToken::Missing => findings.fail(
             "keys-token",
             "the data directory does not have the token: the new cluster would refuse it",
-            format!(
-                "name a file with a valid token with --keys-file; it needs the policy in {}",
-                token::POLICY
-            ),
+            super::server::OTHER_TOKEN,
         ),
         StoredToken::Unknown => findings.warn(
             "keys-token",

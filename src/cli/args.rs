@@ -82,11 +82,12 @@ impl OutputArgs {
 pub struct RunArgs {
     #[command(flatten)]
     keys: KeysArgs,
-    /// Answer yes to questions, but not to those that ask for the namespace
+    /// Answer yes to questions, but not to those that ask you to type a name
     #[arg(short, long)]
     yes: bool,
-    /// Answer the questions that ask you to type the namespace, before an outage or a loss of data. For local servers: local
-    #[arg(long, value_name = "NAMESPACE")]
+    /// Answer the questions that ask you to type a name, before an outage or a loss of data: the namespace, the unit or
+    /// container of a host, or `local`
+    #[arg(long, value_name = "NAME")]
     confirm_outage: Option<String>,
     #[command(flatten)]
     pub(super) output: OutputArgs,
@@ -98,19 +99,22 @@ impl RunArgs {
     /// A wrong name for the outage is refused before key holders type their shares.
     pub(super) async fn options(&self, target: &OpenTarget, own: RunOptions) -> Result<RunOptions> {
         let name = target.platform.target().namespace;
+        let what = if target.kubernetes.is_some() {
+            "the namespace"
+        } else {
+            "the name to confirm"
+        };
         if let Some(given) = self.confirm_outage.as_ref().filter(|it| **it != name) {
-            let why = format!("--confirm-outage names {given:?}, but the namespace is {name:?}");
+            let why = format!("--confirm-outage names {given:?}, but {what} is {name:?}");
             let next = format!("the same command with --confirm-outage {name}");
             return Err(CommandError::new(Exit::Usage, why).hint(next));
         }
-        Ok(RunOptions {
-            keys: self.keys.read(target).await?,
-            keys_flag: self.keys.flag_to_repeat(),
-            keys_file: absolute("--keys-file", self.keys.keys_file.as_deref())?,
+        let own = RunOptions {
             yes: self.yes,
             confirm_outage: self.confirm_outage.clone(),
             ..own
-        })
+        };
+        self.keys.add_to(own, target).await
     }
 }
 
@@ -167,7 +171,7 @@ impl RepositoryArgs {
 }
 
 /// Parses a number of voters. An even one survives no more failures than one voter less.
-fn parse_voters(given: &str) -> std::result::Result<u32, String> {
+pub(super) fn parse_voters(given: &str) -> std::result::Result<u32, String> {
     let voters = given.parse().ok().filter(|it| [1, 3, 5].contains(it));
     voters.ok_or_else(|| "a cluster has 1, 3 or 5 voters".to_owned())
 }

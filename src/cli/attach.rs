@@ -5,6 +5,7 @@ use std::path::Path;
 use std::process::Child;
 
 use super::args::OutputArgs;
+use super::keys::KeysArgs;
 use super::target::TargetArgs;
 use crate::attach::{self, Ended};
 use crate::engine::ExecutionPlan;
@@ -22,6 +23,8 @@ Examples:
 pub struct Args {
     #[command(flatten)]
     target: TargetArgs,
+    #[command(flatten)]
+    _keys: KeysArgs,
     #[command(flatten)]
     output: OutputArgs,
 }

@@ -1,8 +1,9 @@
 //! `baoctl check`.
 
-use super::args::{OutputArgs, RunbookArgs, SnapshotArgs, absolute, add_cluster_id};
+use super::args::{OutputArgs, RunbookArgs, SnapshotArgs, add_cluster_id};
 use super::keys::KeysArgs;
 use super::target::TargetArgs;
+use crate::context::Keys;
 use crate::engine::ExecutionPlan;
 use crate::event::{Event, Level, Observer};
 use crate::model::{CheckStatus, Finding, Mode};
@@ -56,19 +57,22 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
     let target = args.target.open(true, Some(&runbook)).await?;
     check_no_outage(&target)?;
     let options = RunOptions {
-        keys: args.keys.read(&target).await?,
-        keys_file: absolute("--keys-file", args.keys.keys_file.as_deref())?,
         snapshot: add_cluster_id(snapshot, &target),
         ..RunOptions::default()
     };
+    let options = args.keys.add_to(options, &target).await?;
     let plan = ExecutionPlan::new(&runbook.runbook);
-    let session = RunSession::new(target, runbook, Mode::DryRun, options);
+    let mut session = RunSession::new(target, runbook, Mode::DryRun, options);
+    session.replace_refused_token().await;
     let output = args.output.open();
     let ctx = session.context(output.observer());
     let failed = |error: context::Error| {
         let exit = Exit::of_status(error.status());
         session.target.error(exit, error, &["status"])
     };
+    if let Some(origin) = Keys::find_token_origin(&ctx).await {
+        ctx.note(Level::Info, format!("uses the token of {origin}"));
+    }
     let mut checked = check::run_checks(&ctx).await.map_err(failed)?;
     for action in plan.steps.iter().flat_map(|step| &step.actions) {
         if let Some(why) = action.inner.lacks(&ctx).await.map_err(failed)? {

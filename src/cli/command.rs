@@ -8,7 +8,7 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use super::args::OutputArgs;
 use super::target::RELEASE;
 use super::{
-    attach, check, cleanup, completions, earlier, hosts, join, land, man, migrate_raft,
+    attach, check, cleanup, completions, docs, earlier, hosts, join, land, man, migrate_raft,
     migrate_vault, rehearse, report, reseed, restore, resume, rollback, runbook, scale, snapshot,
     status, watch,
 };
@@ -47,7 +47,7 @@ Exit codes:
   9  the run stopped after the step of --until, and clients are down; `baoctl resume` continues
   129, 130, 143  stopped by SIGHUP, SIGINT, SIGTERM; `baoctl resume` continues
 
-Documentation: `man baoctl`, and the directory docs/ in a checkout";
+Documentation: `baoctl docs` lists the guides, and `man baoctl` has the commands";
 
 /// True for a flag that a command shares with others and has no use for.
 fn is_useless(command: &str, flag: &str) -> bool {
@@ -57,6 +57,9 @@ fn is_useless(command: &str, flag: &str) -> bool {
             ["migrate-vault", "restore", "reseed", "scale", "land"].contains(&command)
         }
         "platform" => ["join", "migrate-vault", "land"].contains(&command),
+        "keys_file" | "keys_command" | "keys_fd" | "ask_keys" => {
+            ["status", "report", "attach", "watch"].contains(&command)
+        }
         "max_outage" => ["join", "scale"].contains(&command),
         "context" | "namespace" | "kubeconfig" | "voters" => command == "join",
         _ => false,
@@ -82,7 +85,7 @@ const TASKS: [(&str, &[&str]); 7] = [
     ("Practise on this machine", &["rehearse"]),
     ("Data", &["snapshot"]),
     ("Write runbooks", &["runbook"]),
-    ("Shell", &["completions", "man"]),
+    ("Help", &["docs", "man", "completions"]),
 ];
 
 /// Move an OpenBao server from file storage to a Raft cluster, without losing data.
@@ -115,6 +118,7 @@ enum Command {
     Runbook(runbook::Args),
     Completions(completions::Args),
     Man(man::Args),
+    Docs(docs::Args),
 }
 
 /// Parses the command line, runs the command and prints its error.
@@ -209,6 +213,7 @@ fn run(command: Command) -> Result<Exit> {
     match command {
         Command::Completions(args) => completions::run(&args, &mut command_line()),
         Command::Man(args) => man::run(&args, command_line()),
+        Command::Docs(args) => docs::run(&args),
         Command::Runbook(args) => runbook::run(args),
         Command::Snapshot(args) => snapshot::run(&args),
         Command::Report(args) => report::run(&args),

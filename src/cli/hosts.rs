@@ -13,6 +13,7 @@ use clap::{ArgAction, ArgMatches, FromArgMatches};
 use self::ssh::Machine;
 use self::status::{Next, Status};
 use super::keys::KeysArgs;
+use crate::bao::CliToken;
 use crate::context::Keys;
 use crate::model::quote;
 use crate::session::{CommandError, Exit, OrExit, Result, RunKind, join_flags};
@@ -98,12 +99,15 @@ pub(super) async fn run(matches: ArgMatches, root: clap::Command) -> Result<Exit
     }
     if name != "status" {
         let keys = KeysArgs::from_arg_matches(given).or_exit(Exit::Usage, &[])?;
-        let file = keys.keys_file.as_ref().map(|it| it.display().to_string());
+        let file = keys.lasting_file().map(|it| it.display().to_string());
         hosts.keys_flag = match (file, keys.flag_to_repeat()) {
             (None, flag) => format!(" {}", flag.unwrap_or("--keys-file FILE")),
             (file, _) => join_flags([("keys-file", file)]),
         };
-        hosts.keys = keys.read_for(None).await?;
+        hosts.keys = keys.read(None).await?;
+        if let (Some(keys), Some(token)) = (&mut hosts.keys, CliToken::find()) {
+            token.complete(keys);
+        }
     }
     for machine in &hosts.machines {
         machine.install()?;

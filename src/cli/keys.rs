@@ -1,26 +1,28 @@
-//! Flags for the unseal keys: a file, a command, a file descriptor, or questions.
+//! Flags for the unseal keys: a file, a pipe, a command, a file descriptor, or questions.
 
+use std::fs::File;
 use std::io::Read;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use clap::Args;
 use secrecy::SecretString;
-use zeroize::Zeroizing;
 
-use crate::bao::SealStatus;
+use super::args::absolute;
+use crate::bao::{CliToken, SealStatus};
 use crate::context::Keys;
-use crate::session::{CommandError, Exit, OpenTarget, OrExit, Result};
+use crate::session::{CommandError, Exit, OpenTarget, OrExit, Result, RunOptions};
 use crate::ui::Prompt;
 
 /// Sources of the unseal shares and a token. Without a flag they come from the release's Secret.
 #[derive(Debug, Clone, Default, Args)]
-#[group(multiple = false)]
+#[group(id = "keys", multiple = false)]
 pub struct KeysArgs {
-    /// File with the unseal keys and a token, as `bao operator init -format=json` prints them:
-    /// `{"unseal_keys_b64": ["…"], "root_token": "…"}`. The token needs the rights in docs/policy.hcl
+    /// File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web
+    /// UI's download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or
+    /// that of `bao login`. `baoctl docs policy` prints the rights that it needs
     #[arg(long, value_name = "FILE", help_heading = "Keys")]
-    pub keys_file: Option<PathBuf>,
+    keys_file: Option<PathBuf>,
     /// Shell command that prints such a file, for example `sops -d keys.json`
     #[arg(long, value_name = "COMMAND", help_heading = "Keys")]
     keys_command: Option<String>,
@@ -35,12 +37,26 @@ pub struct KeysArgs {
 /// Next command after keys that cannot be read.
 const OTHER_KEYS: [&str; 1] =
     ["the same command with --keys-file FILE, or with another --keys-command"];
-/// The output of `init` is never longer. A device in place of a file has no end.
-const MAX_BYTES: u64 = 1 << 20;
 
 impl KeysArgs {
+    /// True if a flag names keys.
+    pub(super) fn are_given(&self) -> bool {
+        self.keys_file.is_some() || self.flag_to_repeat().is_some()
+    }
+
+    /// Returns the file of the keys, if a later process can read it again.
+    pub(super) fn lasting_file(&self) -> Option<&Path> {
+        let streams = ["/dev/fd", "/dev/stdin", "/proc"];
+        self.keys_file.as_deref().filter(|file| {
+            let is_stream = file
+                .metadata()
+                .is_ok_and(|it| !it.is_file() && !it.is_dir());
+            !is_stream && *file != Path::new("-") && !streams.iter().any(|it| file.starts_with(it))
+        })
+    }
+
     /// Returns the flag that a later command must repeat, if the keys are not stored.
-    pub(super) const fn flag_to_repeat(&self) -> Option<&'static str> {
+    pub(super) fn flag_to_repeat(&self) -> Option<&'static str> {
         if self.keys_command.is_some() {
             Some("--keys-command COMMAND")
         } else if self.keys_fd.is_some() {
@@ -48,55 +64,67 @@ impl KeysArgs {
         } else if self.ask_keys {
             Some("--ask-keys")
         } else {
-            None
+            let is_stream = self.keys_file.is_some() && self.lasting_file().is_none();
+            is_stream.then_some("--keys-file FILE")
         }
     }
 
-    /// Reads keys that only this process gets. A file is only checked: the run reads it again when it needs the keys.
-    pub(super) async fn read(&self, target: &OpenTarget) -> Result<Option<Keys>> {
-        if let Some(file) = &self.keys_file {
-            Keys::from_file(file).or_exit(Exit::Usage, &OTHER_KEYS)?;
-            return Ok(None);
-        }
+    /// Reads the keys, and adds them to a run's options. A file is only checked: the run reads it
+    /// again when it needs the keys.
+    pub(super) async fn add_to(&self, own: RunOptions, target: &OpenTarget) -> Result<RunOptions> {
         let status = if self.ask_keys {
             observe_status(target).await
         } else {
             None
         };
-        self.read_for(status).await
+        let (keys, file) = (self.read(status).await?, self.lasting_file());
+        Ok(RunOptions {
+            keys: keys.filter(|_| file.is_none()),
+            keys_flag: self.flag_to_repeat(),
+            keys_file: absolute("--keys-file", file)?,
+            cli_token: CliToken::find(),
+            ..own
+        })
     }
 
-    /// Reads all keys, also those of a file. `status` is that of the server, if it is known.
-    pub(super) async fn read_for(&self, status: Option<SealStatus>) -> Result<Option<Keys>> {
-        let keys = if let Some(command) = self.keys_command.clone() {
-            in_background(move || read_command(&command)).await?
-        } else if let Some(number) = self.keys_fd {
-            in_background(move || read_descriptor(number)).await?
-        } else if self.ask_keys {
-            ask_holders(status).await?
-        } else if let Some(file) = &self.keys_file {
-            Keys::from_file(file).or_exit(Exit::Usage, &OTHER_KEYS)?
-        } else {
-            return Ok(None);
+    /// Reads the keys. `status` is that of the server, if it is known.
+    pub(super) async fn read(&self, status: Option<SealStatus>) -> Result<Option<Keys>> {
+        if self.ask_keys {
+            return ask_holders(status).await.map(Some);
+        }
+        // It may block, and signals must still stop the command.
+        let flags = self.clone();
+        tokio::task::spawn_blocking(move || flags.read_text()).await?
+    }
+
+    fn read_text(&self) -> Result<Option<Keys>> {
+        let open = |path: &Path, flag: String| match File::open(path) {
+            Ok(file) => read_stream(file, &flag),
+            Err(error) => Err(unusable(&flag, error)),
         };
-        Ok(Some(keys))
+        let keys = match (&self.keys_command, self.keys_fd, self.keys_file.as_deref()) {
+            (Some(command), ..) => read_command(command),
+            (_, Some(number), _) => {
+                let path = format!("/dev/fd/{number}");
+                open(Path::new(&path), format!("--keys-fd {number}"))
+            }
+            (.., Some(file)) if file == Path::new("-") => {
+                read_stream(std::io::stdin(), "the keys on standard input")
+            }
+            (.., Some(file)) => open(file, format!("the keys file {}", file.display())),
+            (None, None, None) => return Ok(None),
+        };
+        keys.map(Some)
     }
-}
-
-/// Runs a read that may block, so that signals still stop the command.
-async fn in_background(read: impl FnOnce() -> Result<Keys> + Send + 'static) -> Result<Keys> {
-    tokio::task::spawn_blocking(read).await?
 }
 
 fn unusable(flag: &str, why: impl std::fmt::Display) -> CommandError {
     CommandError::new(Exit::Usage, format!("{flag}: {why}")).hint(OTHER_KEYS[0])
 }
 
-fn read_descriptor(number: u32) -> Result<Keys> {
-    let flag = format!("--keys-fd {number}");
-    let file = std::fs::File::open(format!("/dev/fd/{number}"));
-    let file = file.map_err(|error| unusable(&flag, error))?;
-    Keys::from_json(&read_all(file, &flag)?, &flag).or_exit(Exit::Usage, &OTHER_KEYS)
+fn read_stream(from: impl Read, flag: &str) -> Result<Keys> {
+    let keys = Keys::read(from).map_err(|why| format!("{flag}: {why}"));
+    keys.or_exit(Exit::Usage, &OTHER_KEYS)
 }
 
 fn read_command(command: &str) -> Result<Keys> {
@@ -109,19 +137,13 @@ fn read_command(command: &str) -> Result<Keys> {
         .map_err(|error| unusable(flag, error))?;
     let output = child.stdout.take();
     let output = output.ok_or_else(|| unusable(flag, "the command has no output"))?;
-    let text = read_all(output, flag)?;
+    let keys = read_stream(output, flag);
     let status = child.wait().map_err(|error| unusable(flag, error))?;
-    if !status.success() {
+    // A command that prints too much ends by a signal, and the limit is the better reason.
+    if !status.success() && (keys.is_ok() || status.code().is_some_and(|code| code < 128)) {
         return Err(unusable(flag, format!("the command ended with {status}")));
     }
-    Keys::from_json(&text, flag).or_exit(Exit::Usage, &OTHER_KEYS)
-}
-
-fn read_all(from: impl Read, flag: &str) -> Result<Zeroizing<String>> {
-    let mut text = Zeroizing::new(String::new());
-    let read = from.take(MAX_BYTES).read_to_string(&mut text);
-    read.map_err(|error| unusable(flag, error))?;
-    Ok(text)
+    keys
 }
 
 async fn observe_status(target: &OpenTarget) -> Option<SealStatus> {
@@ -153,8 +175,9 @@ async fn ask_holders(status: Option<SealStatus>) -> Result<Keys> {
             None => return Err(unanswered()),
         }
     }
-    let token = match prompt.secret("token").await {
-        None if needed.is_none() => SecretString::from(""),
+    let other = CliToken::find().map(|it| format!("token, or Enter for that of {}", it.origin));
+    let token = match prompt.secret(other.as_deref().unwrap_or("token")).await {
+        None if needed.is_none() || other.is_some() => SecretString::from(""),
         token => token.ok_or_else(unanswered)?,
     };
     Ok(Keys { shares, token })

@@ -9,6 +9,8 @@ use crate::session::{Exit, Result, RunKind, RunOptions};
 /// file storage or on Raft, baoctl tests your keys on a copy of its data and starts three empty members. Then it stops the
 /// Vault, copies its data, and opens the new cluster with the same keys. The Vault stays as it was: `baoctl rollback` starts
 /// it again.
+///
+/// It also moves an OpenBao that cannot change in place, because a Deployment runs it.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
@@ -21,7 +23,7 @@ Examples:
   # Releases with other names
   baoctl migrate-vault --vault secrets --release bao --context prod -n vault --keys-file keys.json")]
 pub struct Args {
-    /// Release of the Vault, as `helm list` names it
+    /// Release of the Vault, as `helm list` names it, or the name of a Deployment
     #[arg(long, value_name = "RELEASE", default_value = "vault")]
     vault: String,
     /// Let the Services of the Vault lead to OpenBao afterwards, so that clients keep their address

@@ -6,6 +6,7 @@ mod check;
 mod cleanup;
 mod command;
 mod completions;
+mod docs;
 mod earlier;
 mod hosts;
 mod join;

@@ -1,6 +1,7 @@
 //! `baoctl report`.
 
 use super::args::print_document;
+use super::keys::KeysArgs;
 use super::target::TargetArgs;
 use crate::context::check_facts;
 use crate::session::{Exit, OrExit, Result};
@@ -13,6 +14,8 @@ use crate::{journal, report};
 pub struct Args {
     #[command(flatten)]
     target: TargetArgs,
+    #[command(flatten)]
+    _keys: KeysArgs,
 }
 
 pub(super) fn run(args: &Args) -> Result<Exit> {

@@ -1,14 +1,13 @@
 //! `baoctl restore`.
 
-use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use super::args::check_readable;
 use super::run::StartArgs;
 use crate::context::{CONVERTED_DIRECTORY, SnapshotSource};
 use crate::session::{Exit, OpenTarget, OrExit, Result, RunKind, RunOptions};
-use crate::storage::{self, ConvertOptions, DataSource, ReadOptions, SourceState};
-use crate::ui::Progress;
+use crate::storage::{self, ConvertOptions, DataCopy, ReadOptions, SourceState};
+use crate::ui::{self, Progress};
 
 /// Restore a Raft snapshot or a data directory into a release without data
 ///
@@ -21,14 +20,15 @@ Examples:
   baoctl restore nightly.snap --context prod -n vault
   baoctl restore nightly.snap --context prod -n vault --keys-file keys.json
 
-  # Only a copy of the data directory is left, as a directory or a tar file
-  baoctl restore --from-directory data.tar --context prod -n vault")]
+  # Only a copy of the data directory is left, as a directory or an archive
+  baoctl restore --from-directory data.tar.gz --context prod -n vault")]
 pub struct Args {
     /// The snapshot, as `bao operator raft snapshot save` writes it
     #[arg(required_unless_present = "from_directory")]
     file: Option<PathBuf>,
-    /// Restore this data directory of a stopped server on file storage, or a tar file of its contents
-    #[arg(long, value_name = "DIR|TAR", conflicts_with = "file")]
+    /// Restore this data directory of a stopped server on file storage: a directory, or a tar, gzip, zstd or zip
+    /// file, with the data at any depth
+    #[arg(long, value_name = "DIR|ARCHIVE", conflicts_with = "file")]
     from_directory: Option<PathBuf>,
     /// Id of the cluster that the snapshot must come from, as `bao status` shows it [default: that
     /// of the target's last run]
@@ -44,7 +44,8 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
         (file, None) => ("the snapshot", file.as_deref().unwrap_or(Path::new(""))),
     };
     let path = check_readable(option, given)?;
-    let (cluster_id, is_directory) = (args.cluster_id, args.from_directory.is_some());
+    let cluster_id = args.cluster_id;
+    let is_directory = args.from_directory.is_some() || DataCopy::is_at(&path);
     let options = |target: &OpenTarget| {
         let path = if is_directory {
             convert(&path, target)?
@@ -63,16 +64,16 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
 fn convert(path: &Path, target: &OpenTarget) -> Result<PathBuf> {
     let run_dir = target.platform.run_dir();
     let out = run_dir.join(CONVERTED_DIRECTORY);
-    let next = ["the same command with another directory"];
-    let source = if path.is_dir() {
-        DataSource::Directory(path)
-    } else {
-        DataSource::Tar(Box::new(File::open(path).or_exit(Exit::Usage, &next)?))
-    };
+    let next = ["the same command with another copy"];
     let options = ConvertOptions::new(ReadOptions::new(SourceState::Sealed), run_dir);
     let progress = Progress::new("convert the data directory");
-    let converted = storage::convert_data(source, &out, &options, &progress);
+    let converted = DataCopy::open(path, run_dir)
+        .and_then(|copy| storage::convert_data(copy.source(), &out, &options, &progress));
+    drop(progress);
     let why = |error: storage::Error| format!("cannot restore {}: {error}", path.display());
-    converted.map_err(why).or_exit(Exit::Usage, &next)?;
+    let converted = converted.map_err(why).or_exit(Exit::Usage, &next)?;
+    if let Some(left_out) = converted.data.describe_left_out() {
+        ui::print_note(&format!("warning: {left_out}"));
+    }
     Ok(out)
 }

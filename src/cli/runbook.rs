@@ -77,6 +77,6 @@ fn validate_as_json(file: &Path) -> Result<Exit> {
         Err(runbook::Error::Invalid(findings)) => (false, findings),
         Err(error) => return Err(error).or_exit(Exit::Usage, &["baoctl runbook schema"]),
     };
-    ui::print_line(&json!({"version": 1, "valid": valid, "findings": findings}).to_string());
+    ui::print_json(&json!({"version": 1, "valid": valid, "findings": findings}));
     Ok(if valid { Exit::Done } else { Exit::Usage })
 }

@@ -5,10 +5,11 @@ use std::path::{Path, PathBuf};
 use clap::Subcommand;
 use serde_json::json;
 
+use crate::model::quote;
 use crate::session::{CommandError, Exit, OrExit, Result};
 use crate::storage::{
-    self, ConvertOptions, DataSource, Digest, DigestList, DigestSource, ReadOptions,
-    SnapshotDigests, SnapshotReader, SourceState, StorageError, data_dir,
+    self, ConvertOptions, DataCopy, Digest, DigestList, DigestSource, ReadOptions, SnapshotDigests,
+    SnapshotReader, SourceState, StorageError, data_dir,
 };
 use crate::ui::{self, Progress};
 
@@ -39,7 +40,7 @@ enum Command {
     /// The unseal keys stay the same. Restore the result into one member, with `bao operator raft snapshot restore -force`.
     /// For several members, save a snapshot of that one and name it with --graft: it has the Raft TLS keyring that they need.
     Convert {
-        /// The directory of `storage "file"`, or `-` for a tar stream of its contents
+        /// The directory of `storage "file"`, or a tar, gzip, zstd or zip file with it at any depth; `-` for standard input
         #[arg(value_name = "DIR")]
         directory: PathBuf,
         /// The snapshot to write. It appears when it is complete
@@ -53,9 +54,9 @@ enum Command {
     ///
     /// Exit code 1 means that they differ, 2 that one cannot be read.
     Diff {
-        /// A data directory or a snapshot
+        /// A snapshot, a data directory, or an archive of one
         a: PathBuf,
-        /// A data directory or a snapshot
+        /// A snapshot, a data directory, or an archive of one
         b: PathBuf,
         /// Print one JSON object
         #[arg(long)]
@@ -76,11 +77,24 @@ pub(super) fn run(args: &Args) -> Result<Exit> {
     }
 }
 
+/// Opens a snapshot, and refuses a copy of a data directory.
+fn open_snapshot(file: &Path) -> Result<SnapshotReader<std::fs::File>> {
+    if DataCopy::is_at(file) {
+        let name = quote(&file.display().to_string());
+        let why = format!(
+            "{name} is no Raft snapshot. A copy of a data directory can be converted to one"
+        );
+        return Err(CommandError::new(Exit::Usage, why)
+            .hint(format!("baoctl snapshot convert {name} --out FILE")));
+    }
+    Ok(SnapshotReader::open(file)?)
+}
+
 fn inspect(file: &Path, as_json: bool) -> Result<Exit> {
-    let snapshot = SnapshotReader::open(file)?;
+    let snapshot = open_snapshot(file)?;
     let found = storage::inspect(snapshot, &Progress::new("read the snapshot"))?;
     if as_json {
-        ui::print_line(&json!({"version": 1, "inspection": found}).to_string());
+        ui::print_json(&json!({"version": 1, "inspection": found}));
         return Ok(Exit::Done);
     }
     let verified = &found.verified;
@@ -119,7 +133,7 @@ fn inspect(file: &Path, as_json: bool) -> Result<Exit> {
 }
 
 fn verify(file: &Path) -> Result<Exit> {
-    let snapshot = SnapshotReader::open(file)?;
+    let snapshot = open_snapshot(file)?;
     let entries = storage::verify(snapshot, &Progress::new("verify the snapshot"))?.entries;
     let file = file.display();
     ui::print_line(&format!(
@@ -149,21 +163,24 @@ fn convert(directory: &Path, out: &Path, graft: Option<&Path>) -> Result<Exit> {
         raft_tls,
         ..ConvertOptions::new(ReadOptions::new(SourceState::Sealed), scratch)
     };
-    let source = if directory == Path::new("-") {
-        DataSource::Tar(Box::new(std::io::stdin()))
-    } else {
-        DataSource::Directory(directory)
-    };
+    let copy = DataCopy::open(directory, scratch)?;
     let title = "convert the data directory";
-    let made = storage::convert_data(source, out, &options, &Progress::new(title))?;
+    let made = storage::convert_data(copy.source(), out, &options, &Progress::new(title))?;
     let (out, entries, archive) = (out.display(), made.entries, &made.archive);
     let (bytes, sha256) = (archive.bytes, &archive.sha256);
     ui::print_line(&format!(
         "{out}: {entries} entries, {bytes} bytes, SHA-256 {sha256}"
     ));
+    if !copy.root().is_empty() {
+        ui::print_line(&format!("  the data is in {}", copy.root()));
+    }
     for skipped in &made.data.skipped.first {
         let (key, reason) = (&skipped.key, skipped.reason);
         ui::print_line(&format!("  skipped: {key} ({reason})"));
+    }
+    let more = made.data.skipped.total - made.data.skipped.first.len() as u64;
+    if more > 0 {
+        ui::print_line(&format!("  skipped: {more} more"));
     }
     for large in &made.data.oversized.first {
         ui::print_line(&format!(
@@ -212,14 +229,20 @@ fn open_digests<'a>(
     path: &Path,
     list: &'a mut DigestList,
 ) -> std::result::Result<Side<'a>, StorageError> {
-    if !path.is_dir() {
+    if !DataCopy::is_at(path) {
         return Ok(Side::new(SnapshotDigests(SnapshotReader::open(path)?)));
     }
-    let (source, options) = (
-        DataSource::Directory(path),
+    let copy = DataCopy::open(path, &std::env::temp_dir())?;
+    let (options, progress) = (
         ReadOptions::new(SourceState::Sealed),
+        Progress::new("read the data directory"),
     );
-    *list = data_dir::entries(source, &options, &Progress::new("read the data directory"))?.0;
+    let (entries, summary) = data_dir::entries(copy.source(), &options, &progress)?;
+    drop(progress);
+    if let Some(left_out) = summary.describe_left_out() {
+        ui::print_note(&format!("{}: {left_out}", path.display()));
+    }
+    *list = entries;
     Ok(Side::new(list.digests()))
 }
 
@@ -237,7 +260,7 @@ fn diff(a: &Path, b: &Path, as_json: bool) -> Result<Exit> {
     let found = found.map_err(|error| unreadable(if left.has_failed { a } else { b }, error))?;
     let same = found.is_empty();
     if as_json {
-        ui::print_line(&json!({"version": 1, "same": same, "diff": found}).to_string());
+        ui::print_json(&json!({"version": 1, "same": same, "diff": found}));
     } else {
         for (sign, list) in [
             ("-", &found.only_left),

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
+use super::keys::KeysArgs;
 use super::target::TargetArgs;
 use crate::attach::find_open_question;
 use crate::context::{NO_FILE_STORAGE, SealedSource, check_facts, lacks_file_storage};
@@ -26,6 +27,8 @@ use crate::ui;
 pub struct Args {
     #[command(flatten)]
     target: TargetArgs,
+    #[command(flatten)]
+    _keys: KeysArgs,
     /// Print one JSON object
     #[arg(long)]
     json: bool,
@@ -307,7 +310,7 @@ fn print_json(target: &OpenTarget, status: &Status) {
         "cluster_address": address.as_ref().ok(),
         "cluster_address_error": address.as_ref().err().map(ToString::to_string),
     });
-    ui::print_line(&status.to_string());
+    ui::print_json(&status);
 }
 
 #[cfg(test)]

@@ -206,7 +206,7 @@ impl TargetArgs {
                     .hint("baoctl restore --from-directory DIR    # a copy of a Vault's data directory"))
             }
             Some(target) => Ok(target),
-            None => self.open_cluster(observe_only, wanted, voters).await,
+            None => Box::pin(self.open_cluster(observe_only, wanted, voters)).await,
         }
     }
 
@@ -408,6 +408,15 @@ impl TargetArgs {
             return Ok((context, namespace));
         }
         let why = "a release on Kubernetes needs --context and --namespace; they have no default";
+        let known = kubernetes::list_contexts(self.kubeconfig.as_deref());
+        let why = if self.context.is_some() || known.is_empty() {
+            why.to_owned()
+        } else {
+            format!(
+                "{why}. The kubeconfig has these contexts: {}",
+                known.join(", ")
+            )
+        };
         Err(CommandError::new(Exit::Usage, why)
             .hint("the same command with --context NAME --namespace NAME"))
     }

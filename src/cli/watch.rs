@@ -10,6 +10,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::args::parse_duration;
+use super::keys::KeysArgs;
 use super::target::TargetArgs;
 use crate::action::copy_live_data;
 use crate::context::{self, Context, Timings, TrialResult};
@@ -43,6 +44,8 @@ Examples:
 pub struct Args {
     #[command(flatten)]
     target: TargetArgs,
+    #[command(flatten)]
+    _keys: KeysArgs,
     /// Repeat after this time, for example 10m
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     every: Option<Duration>,
@@ -107,7 +110,7 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
         let round = measure(target, &ctx, &session.runbook).await;
         let round = round.or_exit(Exit::Failed, &[&target.command("check")])?;
         if args.json {
-            ui::print_line(&json!({"version": 1, "watch": round}).to_string());
+            ui::print_json(&json!({"version": 1, "watch": round}));
         } else {
             ui::print_line(&describe(&round));
         }

@@ -68,7 +68,7 @@ pub enum Error {
     /// A recorded fact does not have the form that this version knows.
     #[error(
         "cannot decode `{fact}`, the result of `{from}` in the journal: {why}. Use the version of \
-         baoctl that started the run, or see docs/guide/roll-back-by-hand.md"
+         baoctl that started the run, or see `baoctl docs roll-back-by-hand`"
     )]
     UnreadableFact {
         /// The fact.

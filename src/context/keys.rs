@@ -1,21 +1,37 @@
 //! Finds the operator's unseal keys, and those of the cluster that the run created.
 
+use std::fs::File;
 use std::path::Path;
 
 use secrecy::ExposeSecret;
 use sha2::{Digest, Sha256};
-use zeroize::Zeroizing;
 
 use super::{Context, Error, KeysFingerprint, Result};
 pub use crate::bao::{Keys, ROOT_TOKEN, UNSEAL_KEY, decode_share, read_shares};
 use crate::platform::{SecretData, SecretName};
 
 impl Keys {
+    /// Finds the source's keys, with the token of the operator's shell if they need it.
+    pub async fn find_old(ctx: &Context) -> Result<Self> {
+        let mut keys = Self::find_stored(ctx).await?;
+        if let Some(token) = &ctx.cli_token {
+            token.complete(&mut keys);
+        }
+        Ok(keys)
+    }
+
+    /// Returns the variable or file of the token, if it does not come with the shares.
+    pub(crate) async fn find_token_origin(ctx: &Context) -> Option<&str> {
+        let token = ctx.cli_token.as_ref()?;
+        let keys = Self::find_stored(ctx).await.ok()?;
+        token.is_needed_by(&keys).then_some(&token.origin)
+    }
+
     /// Finds the source's keys: from the operator, the stashed copy or the unseal Secret.
     ///
     /// Prefers the keys that this run has read before. If there are none, the first are returned:
     /// another set of shares opens the data as well, and the server decides.
-    pub async fn find_old(ctx: &Context) -> Result<Self> {
+    pub(crate) async fn find_stored(ctx: &Context) -> Result<Self> {
         let read = ctx.find::<KeysFingerprint>().map(|read| read.fingerprint);
         let mut found = Self::find_given(ctx);
         let is_known = |keys: &Result<Self>| {
@@ -31,21 +47,20 @@ impl Keys {
             found.extend(data.as_ref().and_then(Self::from_secret).map(Ok));
         }
         if found.is_empty() {
-            return Err(Error::refused(
-                "there is no unseal key in the unseal Secret or its stashed copy: name a file with --keys-file, or repeat \
-                 --keys-command, --keys-fd or --ask-keys, which store nothing",
-            ));
+            let nowhere = match ctx.platform.target().platform.as_str() {
+                "host" => "no unseal keys were given",
+                _ => "there is no unseal key in the unseal Secret or its stashed copy",
+            };
+            return Err(Error::refused(format!(
+                "{nowhere}: name a file with --keys-file, or repeat --keys-command, --keys-fd or \
+                 --ask-keys, which store nothing"
+            )));
         }
         let known = found.iter().position(is_known);
         let keys = found.swap_remove(known.unwrap_or_default())?;
-        let mut shares = keys.shares.iter();
-        match shares.position(|share| decode_share(share).is_none()) {
+        match keys.find_bad_share(0) {
             None => Ok(keys),
-            Some(at) => Err(Error::refused(format!(
-                "unseal share {} of {} is neither hex nor base64: give it as `bao operator init` printed it",
-                at + 1,
-                keys.shares.len()
-            ))),
+            Some(why) => Err(Error::refused(why)),
         }
     }
 
@@ -69,7 +84,7 @@ impl Keys {
         given
     }
 
-    /// Reads the output of `bao operator init -format=json` from a file. Errors never quote it.
+    /// Reads the keys of a file. Errors never quote it.
     pub fn from_file(path: &Path) -> Result<Self> {
         let fail = |why: String| Error::refused(format!("the keys file {}: {why}", path.display()));
         // The keys are read again and again, and a pipe could be read only once.
@@ -77,9 +92,8 @@ impl Keys {
         if !metadata.is_file() {
             return Err(fail("it is not a regular file".to_owned()));
         }
-        let text = std::fs::read_to_string(path).map(Zeroizing::new);
-        let text = text.map_err(|error| fail(error.to_string()))?;
-        Self::parse(&text).map_err(fail)
+        let file = File::open(path).map_err(|error| fail(error.to_string()))?;
+        Self::read(file).map_err(fail)
     }
 
     /// Parses the same output from another `origin`, which the error names.

@@ -76,6 +76,9 @@ pub struct Context {
     pub keys_file: Option<PathBuf>,
     /// Keys that the operator gave to this process only.
     pub keys_given: Option<Keys>,
+    /// The token of the operator's shell, for keys that have none.
+    #[doc(hidden)]
+    pub cli_token: Option<crate::bao::CliToken>,
     /// The operator's snapshot, which is restored instead of a server's data.
     pub snapshot: Option<SnapshotSource>,
     /// The cluster that the server joins.
@@ -165,6 +168,7 @@ impl Context {
             replicas,
             keys_file: None,
             keys_given: None,
+            cli_token: None,
             snapshot: None,
             cluster_address: None,
             lose_data: false,

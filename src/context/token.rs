@@ -7,8 +7,8 @@ use secrecy::SecretString;
 use super::Result;
 use crate::bao::{Node, TokenDetails};
 
-/// The file with the minimal policy, for hints.
-pub const POLICY: &str = "docs/policy.hcl";
+/// The command that prints the minimal policy, for hints.
+pub const POLICY: &str = "`baoctl docs policy`";
 /// The minimum lifetime when a run starts: backups, trial restore and outage follow.
 pub const FOR_A_RUN: Duration = Duration::from_hours(1);
 /// The minimum lifetime when the source is sealed.

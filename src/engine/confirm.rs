@@ -7,10 +7,10 @@ use super::max_outage::{check_estimate, estimate_next_outage, estimate_time_to_s
 use super::run::Engine;
 use super::{Error, Result, fact};
 use crate::action::credentials::warn_of_outage;
-use crate::context::{Context, Source};
+use crate::context::{Checks, Context, Source};
 use crate::event::{Answer, ApprovedBy, Confirmation, Question};
 use crate::journal::{self, Record, State};
-use crate::model::Impact;
+use crate::model::{CheckStatus, Impact};
 
 /// Describes who agreed, and how.
 pub(super) fn describe_approval(by: ApprovedBy) -> String {
@@ -80,6 +80,9 @@ impl Engine {
         if asks_consent && !state.is_in_outage() {
             let seconds = time_to_serve.map(|it| it.seconds);
             consequences.extend(warn_of_outage(&self.context(&step.actions[0]), seconds).await);
+            let checks = fact::<Checks>(&state).map(|it| it.0).unwrap_or_default();
+            let warnings = checks.iter().filter(|it| it.status == CheckStatus::Warn);
+            consequences.extend(warnings.map(|it| format!("warning of {}: {}", it.id, it.message)));
         }
         let downgrade = fact::<Source>(&state).and_then(|it| it.downgrade);
         if let Some(version) = downgrade.filter(|_| asks_consent) {

@@ -103,6 +103,8 @@ fn read_attribute(path: &Path, name: &str) -> io::Result<Option<Vec<u8>>> {
             Ok(Some(value))
         }
         Err(Errno::NODATA | Errno::NOTSUP) => Ok(None),
+        #[cfg(target_os = "macos")]
+        Err(Errno::NOATTR) => Ok(None),
         Err(error) => Err(error.into()),
     }
 }

@@ -92,7 +92,7 @@ pub(super) fn announce_rollback(state: &State, loses_writes: bool) -> &'static s
     match service_before(state) {
         Service::Down => {
             "clients are not served afterwards: the release is as before the run, and its server \
-             did not run. docs/guide/rescue.md says how it runs again"
+             did not run. `baoctl docs rescue` says how it runs again"
         }
         Service::OtherCluster => {
             "the cluster that the run stopped serves again, with its own data and without the old \
@@ -110,7 +110,7 @@ pub(super) fn describe_rollback(state: &State) -> &'static str {
     if has_other_cluster(state) {
         "the cluster that the run had stopped is as before, without the old data"
     } else if had_no_clients(state) {
-        "clients are not served: the old server does not run, as before. docs/guide/rescue.md says how it runs again"
+        "clients are not served: the old server does not run, as before. `baoctl docs rescue` says how it runs again"
     } else {
         "the source serves from its old storage as before"
     }
@@ -131,6 +131,6 @@ pub(super) fn describe_old_data(state: &State) -> String {
     };
     format!(
         "the old {data}{volume}: `baoctl rollback` needs it, `baoctl cleanup` removes it \
-         (docs/guide/roll-back.md); its file {lock} keeps servers from starting on it"
+         (`baoctl docs roll-back`); its file {lock} keeps servers from starting on it"
     )
 }

@@ -114,7 +114,7 @@ fn list_migration_leftovers(state: &State, platform: &str) -> Vec<String> {
     }));
     let downgrade = fact::<Source>(state).and_then(|it| it.downgrade);
     leftovers.extend(downgrade.map(|version| {
-        format!("to do: the release now runs OpenBao {version}. Read docs/guide/rescue.md before you upgrade it again")
+        format!("to do: the release now runs OpenBao {version}. Read `baoctl docs rescue` before you upgrade it again")
     }));
     let suspended: Option<SuspendedReconcilers> = fact(state);
     leftovers.extend(suspended.into_iter().flat_map(|it| it.reminders));
@@ -138,7 +138,7 @@ fn list_migration_leftovers(state: &State, platform: &str) -> Vec<String> {
     let stopped: Option<StoppedCluster> = fact(state);
     if let Some(file) = stopped.and_then(|it| it.snapshot) {
         leftovers.push(format!(
-            "what the cluster held that the run stopped, in {}: docs/guide/rescue.md says how to \
+            "what the cluster held that the run stopped, in {}: `baoctl docs rescue` says how to \
              read it. Its key may only be in the Secrets of the run, until `baoctl cleanup`",
             file.display()
         ));

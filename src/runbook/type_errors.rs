@@ -14,15 +14,29 @@ use super::load::{TypeError, describe_error, missing, unknown};
 use super::manual::ManualStep;
 use super::raw::{MANUAL, RUNBOOK, RawAction, STEP};
 
+/// The errors that are listed.
+const MAX_ERRORS: usize = 20;
+/// The largest text whose parts are read: each part takes a pass over the whole.
+const MAX_BYTES: usize = 32 << 10;
+
 /// Returns all type errors with their positions, or `first` when no part alone shows one.
 pub(super) fn find_type_errors(text: &str, first: TypeError) -> Vec<TypeError> {
     let mut parts = Parts {
         text,
         found: Vec::new(),
     };
-    parts.check_runbook();
+    if text.len() <= MAX_BYTES {
+        parts.check_runbook();
+    }
     if parts.found.is_empty() {
         parts.found.push(first);
+    }
+    let is_cut = text.len() > MAX_BYTES || parts.found.len() >= MAX_ERRORS;
+    if let Some((_, last)) = parts.found.last_mut().filter(|_| is_cut) {
+        *last = format!(
+            "{last}. More errors may follow: the limit is {MAX_ERRORS}, and one in a runbook of over {} KiB",
+            MAX_BYTES >> 10
+        );
     }
     parts.found
 }
@@ -55,6 +69,9 @@ impl Parts<'_> {
 
     /// Reads the part at a path. `None` if it is missing or ill-typed.
     fn read<T: DeserializeOwned>(&mut self, path: &[At]) -> Option<T> {
+        if self.found.len() >= MAX_ERRORS {
+            return None;
+        }
         let part = PhantomData;
         let read =
             with_deserializer_from_str(self.text, |yaml| Only { path, part }.deserialize(yaml));

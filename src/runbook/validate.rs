@@ -13,6 +13,9 @@ use super::raw::RawRunbook;
 use crate::action::ActionSpec;
 use crate::journal::CLEANUP;
 
+/// The most actions of a runbook, and the most steps.
+const MAX_ACTIONS: usize = 1000;
+
 /// An action with its step and its position in the text.
 pub(super) struct LocatedAction<'a> {
     pub step: usize,
@@ -38,6 +41,10 @@ pub(super) fn validate(runbook: &RawRunbook, directory: Option<&Path>, findings:
             })
         })
         .collect();
+    if actions.len().max(runbook.steps.value.len()) > MAX_ACTIONS {
+        let why = format!("it has more actions or steps than the limit of {MAX_ACTIONS}");
+        return findings.error(runbook.steps.referenced, why);
+    }
     check_texts(runbook, findings);
     check_order(&actions, findings);
     check_counts(runbook.steps.referenced, &actions, findings);

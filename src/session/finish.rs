@@ -67,7 +67,7 @@ impl RunSession {
         if let Some(journal) = &self.journal {
             engine.ctx.marker = show_marks(engine.ctx.marker, journal.clone(), observer.clone());
         }
-        self.show_plan(&engine);
+        self.show_plan(&engine, self.describe_keys().await);
         let outcome = self.execute(&mut engine).await;
         let is_cleaned_up = matches!(outcome, Ok(RunOutcome::CleanedUp));
         let exit = match outcome {
@@ -92,22 +92,7 @@ impl RunSession {
         exit
     }
 
-    /// Returns where the unseal keys come from.
-    fn describe_keys(&self) -> String {
-        let options = &self.options;
-        match (
-            &options.keys_file,
-            options.keys_flag,
-            &self.target.kubernetes,
-        ) {
-            (Some(file), ..) => file.display().to_string(),
-            (None, Some(flag), _) => format!("given with {flag}"),
-            (None, None, Some(platform)) => format!("Secret {}", platform.unseal_secret()),
-            (None, None, None) => "the work directory".to_owned(),
-        }
-    }
-
-    fn show_plan(&self, engine: &Engine) {
+    fn show_plan(&self, engine: &Engine, keys: String) {
         let target = &self.target;
         let path = |_: &SharedJournal| target.journal.display().to_string();
         engine.observer.observe(&Event::Banner(Banner {
@@ -122,7 +107,7 @@ impl RunSession {
             target: target.platform.target(),
             flags: target.flags.0.clone(),
             server: target.platform.address(),
-            keys: self.describe_keys(),
+            keys,
             journal: self.journal.as_ref().map(path),
             resumed: self.is_resumed,
         }));

@@ -10,6 +10,8 @@ use crate::journal::Header;
 pub(super) const KEYS_FILE: &str = "keys-file";
 /// The flag that gives the keys again if they are not stored, for example `--ask-keys`.
 pub(super) const KEYS_ONCE: &str = "keys-once";
+/// The fingerprint of a token among the keys that the source refused.
+const REFUSED_TOKEN: &str = "refused-token";
 pub(super) const FROM_SNAPSHOT: &str = "from-snapshot";
 /// The cluster that a restored snapshot must come from.
 pub const CLUSTER_ID: &str = "cluster-id";
@@ -35,6 +37,10 @@ impl RunOptions {
         let given = [
             (KEYS_FILE, self.keys_file.as_ref().map(path)),
             (KEYS_ONCE, self.keys_flag.map(str::to_owned)),
+            (
+                REFUSED_TOKEN,
+                self.cli_token.as_ref().and_then(|it| it.replaces.clone()),
+            ),
             (FROM_SNAPSHOT, snapshot.map(|it| path(&it.path))),
             (CLUSTER_ID, snapshot.and_then(|it| it.cluster_id.clone())),
             (CLUSTER_ADDRESS, cluster.map(|it| it.api.clone())),
@@ -93,6 +99,9 @@ impl RunOptions {
             branch: header.inputs.get(REPOSITORY_BRANCH).cloned(),
         });
         self.repository = self.repository.take().or(recorded);
+        if let Some(token) = &mut self.cli_token {
+            token.replaces = header.inputs.get(REFUSED_TOKEN).cloned();
+        }
         if self.keys_file.is_none() {
             self.keys_file = file(KEYS_FILE);
         }

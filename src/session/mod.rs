@@ -17,6 +17,7 @@ mod serving;
 mod signals;
 mod start;
 mod target;
+mod token;
 
 pub use crate::operation::RunKind;
 pub use error::{CommandError, Exit, OrExit, Result};

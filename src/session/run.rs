@@ -34,6 +34,9 @@ pub struct RunOptions {
     pub keys: Option<Keys>,
     /// The flag that gives such keys again, for example `--ask-keys`.
     pub keys_flag: Option<&'static str>,
+    /// The token of the operator's shell, for keys that have none.
+    #[doc(hidden)]
+    pub cli_token: Option<crate::bao::CliToken>,
     /// Snapshot to restore instead of a server's data.
     pub snapshot: Option<SnapshotSource>,
     /// The cluster that the server joins.
@@ -189,6 +192,7 @@ impl RunSession {
         let ctx = Context {
             keys_file: options.keys_file.clone(),
             keys_given: options.keys.clone(),
+            cli_token: options.cli_token.clone(),
             snapshot: options.snapshot.clone(),
             cluster_address: options.cluster_address.clone(),
             lose_data: options.lose_data,

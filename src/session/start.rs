@@ -46,6 +46,7 @@ impl RunSession {
         let replaced = previous.as_ref();
         let replaced = replaced.and_then(|previous| previous.describe(&target, is_dry_run));
         let mut session = Self::new(target, runbook, mode, options);
+        Box::pin(session.replace_refused_token()).await;
         let target = &session.target;
         if is_dry_run {
             // A real run checks this under the lock.

@@ -13,6 +13,10 @@ pub const MAX_KEY_BYTES: usize = 32_768;
 /// written again.
 pub const MAX_ENTRY_BYTES: u64 = 1 << 20;
 
+/// The largest entry that is read: six times the largest request that a listener accepts by default,
+/// in base64.
+pub(crate) const MAX_VALUE_BYTES: u64 = 256 << 20;
+
 /// The suffix of the files of unfinished writes.
 pub const TEMP_SUFFIX: &str = ".temp";
 

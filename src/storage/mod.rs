@@ -35,6 +35,8 @@ pub use convert::{
     AUDIT_TABLES, Conversion, ConvertOptions, EntryFilter, PLUGIN_CATALOG, convert_data,
     rewrite_snapshot,
 };
+#[doc(hidden)]
+pub use data_dir::DataCopy;
 pub use data_dir::{
     DataSource, DataSummary, ReadOptions, SkipReason, Skipped, SourceState, create_manifest,
 };

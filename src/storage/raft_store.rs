@@ -408,6 +408,17 @@ mod tests {
         assert_eq!(save(&first).unwrap(), None);
     }
 
+    proptest::proptest! {
+        #[test]
+        fn any_damaged_store_is_an_error_or_a_whole_snapshot(id in 0..9_usize, at in 0..120_usize, byte: u8) {
+            let mut damaged = store();
+            damaged[id * PAGE + at] = byte;
+            if let Ok(Some((saved, found))) = save(&damaged) {
+                assert_eq!(saved.entries, found.len() as u64);
+            }
+        }
+    }
+
     #[test]
     fn damaged_store_is_an_error() {
         assert!(save(&store()[..PAGE]).is_err());

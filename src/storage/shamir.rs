@@ -24,7 +24,9 @@ pub fn combine_shares(shares: &[Secret]) -> Option<Secret> {
     }
     let weight = |own: &u8| {
         let others = coordinates.iter().filter(|x| *x != own);
-        others.fold(1, |weight, x| multiply(weight, divide(*x, x ^ own)))
+        let fraction = |(above, below), x: &u8| (multiply(above, *x), multiply(below, x ^ own));
+        let (above, below) = others.fold((1, 1), fraction);
+        divide(above, below)
     };
     let weights: Vec<u8> = coordinates.iter().map(weight).collect();
     let length = shares.first()?.len() - 1;
@@ -35,6 +37,18 @@ pub fn combine_shares(shares: &[Secret]) -> Option<Secret> {
         })
     });
     Some(Zeroizing::new(secret.collect()))
+}
+
+/// True if every `threshold` of these different shares give the same secret.
+pub(crate) fn belong_together(shares: &[Secret], threshold: usize) -> bool {
+    let Some((base, rest)) = shares.split_at_checked(threshold.saturating_sub(1)) else {
+        return true;
+    };
+    let mut secrets = rest
+        .iter()
+        .map(|last| combine_shares(&[base, std::slice::from_ref(last)].concat()));
+    let first = secrets.next();
+    first.is_none_or(|first| first.is_some() && secrets.all(|it| it == first))
 }
 
 /// Splits a secret into shares, all of which are needed. Returns `None` without random bytes.

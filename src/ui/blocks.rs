@@ -36,16 +36,22 @@ pub(super) fn format_banner(banner: &Banner) -> Vec<Line> {
         .and(Role::None, format!("{resumed}, "))
         .and(role, mode);
     let mut lines = vec![Line::new("runbook", "", title)];
-    lines.extend(format_rows([
-        (label, Text::new(Role::Strong, &target.context)),
-        ("namespace", Text::new(Role::Strong, &target.namespace)),
-        ("release", target.release.as_str().into()),
+    let mut rows = vec![(label, Text::new(Role::Strong, &target.context))];
+    match target.platform.as_str() {
+        "host" => rows.push(("service", Text::new(Role::Strong, &target.release))),
+        _ => rows.extend([
+            ("namespace", Text::new(Role::Strong, &target.namespace)),
+            ("release", target.release.as_str().into()),
+        ]),
+    }
+    rows.extend([
         ("server", banner.server.as_str().into()),
         ("keys", banner.keys.as_str().into()),
         ("run", banner.run.as_str().into()),
         ("journal", journal.unwrap_or("none in a dry run").into()),
         ("baoctl", banner.baoctl.as_str().into()),
-    ]));
+    ]);
+    lines.extend(format_rows(rows));
     lines
 }
 
@@ -141,9 +147,11 @@ fn explain_impacts(used: &[Impact], theme: Theme) -> Text {
 }
 
 fn describe_failure(failure: &Failure) -> String {
-    let step = failure.step.as_ref();
-    let step = step.map_or_else(String::new, |step| format!("step {step}: "));
-    format!("{step}{}", failure.message)
+    let Some(step) = &failure.step else {
+        return failure.message.clone();
+    };
+    let own = failure.message.strip_prefix(&format!("{step}: "));
+    format!("step {step}: {}", own.unwrap_or(&failure.message))
 }
 
 /// Says in a log that the run failed.

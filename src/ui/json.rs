@@ -1,6 +1,7 @@
 //! One JSON object per line, for programs.
 
 use super::sink::{Clock, Sink};
+use super::text::escape_controls;
 use crate::event::{Event, Observer, TimedEvent};
 
 /// Writes each event as `{"version":1,"time":"…","event":"…", …}` and flushes.
@@ -19,7 +20,7 @@ impl Json {
 
 impl Observer for Json {
     fn observe(&self, event: &Event) {
-        self.out
-            .write_line(&TimedEvent::new((self.clock)(), event).to_line());
+        let line = TimedEvent::new((self.clock)(), event).to_line();
+        self.out.write_line(&escape_controls(&line));
     }
 }

@@ -53,6 +53,8 @@ pub(super) struct RunningAction {
     pub(super) title: String,
     pub(super) started: Instant,
     pub(super) stall: Stall,
+    /// True once a log has said that it started.
+    pub(super) is_announced: bool,
     theme: Theme,
     line: Option<LiveLine>,
     /// Unit of the bar, and true when it shows the rate.
@@ -86,6 +88,7 @@ impl RunningAction {
             title,
             started,
             stall: Stall::new(now),
+            is_announced: false,
             theme,
             line,
             bar_style: None,

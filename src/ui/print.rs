@@ -1,21 +1,28 @@
 //! Output of commands without a run: results on stdout, errors and notes on stderr.
 
-use std::io::{self, Write};
+use std::io::{self, IsTerminal, Write};
 
 use console::Term;
 
 use super::line::{UNLIMITED, write_lines};
+use super::text::{clean_document, escape_controls};
 use super::{Sink, Theme, blocks};
 
-/// Prints a line of a command's result.
+/// Prints a line of a command's result, without control characters.
 pub fn print_line(text: &str) {
-    Sink::stdout().write_line(text);
+    Sink::stdout().write_line(&clean_document(text));
 }
 
-/// Prints a document as it is. A reader may close the pipe early, but a file must be complete.
+/// Prints a line of JSON. Characters that a terminal would act on are escaped.
+pub(crate) fn print_json(value: &serde_json::Value) {
+    Sink::stdout().write_line(&escape_controls(&value.to_string()));
+}
+
+/// Prints a document, as it is unless a terminal shows it. A reader may close the pipe early, but a file must be complete.
 pub fn print_text(text: &str) -> io::Result<()> {
     let mut stdout = io::stdout().lock();
-    let written = stdout.write_all(text.as_bytes());
+    let shown = stdout.is_terminal().then(|| clean_document(text));
+    let written = stdout.write_all(shown.as_deref().unwrap_or(text).as_bytes());
     match written.and_then(|()| stdout.flush()) {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(error),
         _ => Ok(()),
@@ -31,7 +38,7 @@ pub fn print_error(message: &str, next: &[&str]) {
 
 /// Prints a note beside a command's result.
 pub fn print_note(text: &str) {
-    Sink::stderr().write_line(text);
+    Sink::stderr().write_line(&clean_document(text));
 }
 
 /// Returns the columns of stderr where that is a terminal.

@@ -15,16 +15,22 @@ use super::theme::{self, Role, Theme};
 use crate::event::{Event, Level};
 use crate::model::{ActionStatus, CheckStatus, Finding, Mode, StepStatus};
 
+/// Time after which a log says that an action has started. Most have ended by then.
+const A_WHILE: Duration = Duration::from_secs(2);
+
 /// Makes the lines of a run, and shows the moving ones at a terminal.
 pub(super) struct Renderer {
     theme: Theme,
     clock: Clock,
     screen: Option<Screen>,
     has_live_lines: bool,
+    is_verbose: bool,
     mode: Option<Mode>,
     estimate: Option<f64>,
     /// Group of the last check, when nothing was printed since.
     check_group: Option<String>,
+    /// The checks that passed since the last other line, counted by group.
+    passed: Vec<(String, usize)>,
     running: Vec<RunningAction>,
     service: Option<LiveLine>,
 }
@@ -41,6 +47,8 @@ impl Renderer {
             clock,
             screen,
             has_live_lines: verbosity > Verbosity::Quiet,
+            is_verbose: verbosity == Verbosity::Verbose,
+            passed: Vec::new(),
             mode: None,
             estimate: None,
             check_group: None,
@@ -51,13 +59,38 @@ impl Renderer {
 
     /// Returns the lines of an event.
     pub(super) fn render(&mut self, event: &Event) -> Vec<Line> {
-        let theme = self.theme;
-        if !matches!(
+        let is_among_checks = matches!(
             event,
             Event::Check(_) | Event::Progress { .. } | Event::Waiting { .. }
-        ) {
-            self.check_group = None;
-        }
+        );
+        let mut lines = if is_among_checks {
+            Vec::new()
+        } else {
+            self.end_checks()
+        };
+        lines.extend(self.render_event(event));
+        lines
+    }
+
+    /// Returns a line for each group of checks that passed.
+    fn end_checks(&mut self) -> Vec<Line> {
+        self.check_group = None;
+        let tick = self.theme.tick();
+        let line = |(group, count): (String, usize)| {
+            let lead =
+                Text::new(Role::Good, format!("  {tick} ")).and(Role::Strong, format!("{group}: "));
+            let checks = if count == 1 { "check" } else { "checks" };
+            Line::new(
+                format!("checks of {group}"),
+                lead,
+                format!("{count} {checks} passed"),
+            )
+        };
+        self.passed.drain(..).map(line).collect()
+    }
+
+    fn render_event(&mut self, event: &Event) -> Vec<Line> {
+        let theme = self.theme;
         let line = match event {
             Event::Banner(banner) => {
                 self.mode = Some(banner.mode);
@@ -163,12 +196,12 @@ impl Renderer {
                 title,
             } => {
                 let id = format!("{step}/{action}");
-                let line = Line::for_log_only(id.as_str(), format!("started: {title}"));
                 let screen = self.screen.as_ref().filter(|_| self.has_live_lines);
                 let started = Instant::now().checked_sub(self.age());
-                let action = RunningAction::new(id, title, theme, screen, started);
+                let mut action = RunningAction::new(id, title, theme, screen, started);
+                let line = self.is_verbose.then(|| announce(&mut action));
                 self.running.push(action);
-                vec![line]
+                line.into_iter().flatten().collect()
             }
             Event::Calls {
                 step,
@@ -231,13 +264,27 @@ impl Renderer {
                 // Dropping it removes its bar.
                 let title = index.map_or(action.clone(), |index| self.running.remove(index).title);
                 let end = (*status, *seconds);
-                vec![finished_action(&id, title, end, summary, theme)]
+                let line = finished_action(&id, title, end, summary, theme);
+                vec![match status {
+                    ActionStatus::NotApplicable => line.at_verbosity(Verbosity::Verbose),
+                    _ => line,
+                }]
             }
             _ => Vec::new(),
         }
     }
 
     fn render_check(&mut self, finding: &Finding) -> Vec<Line> {
+        // A skipped check with a reason says what is not known.
+        let is_silent = finding.status == CheckStatus::Skip && finding.message.is_empty();
+        if !self.is_verbose && (finding.status == CheckStatus::Pass || is_silent) {
+            match self.passed.iter_mut().find(|it| it.0 == finding.group) {
+                _ if is_silent => {}
+                Some((_, count)) => *count += 1,
+                None => self.passed.push((finding.group.clone(), 1)),
+            }
+            return Vec::new();
+        }
         let (symbol, role, verbosity) = match finding.status {
             CheckStatus::Pass => (self.theme.tick(), Role::Good, Verbosity::Normal),
             CheckStatus::Warn => ("!", Role::Warn, Verbosity::Quiet),
@@ -267,7 +314,7 @@ impl Renderer {
         lines
     }
 
-    /// Returns a hint for each action that makes no progress.
+    /// Names in a log each action that takes a while, with a hint if it makes no progress.
     pub(super) fn hints(&mut self) -> Vec<Line> {
         let now = Instant::now();
         let lead = Text::new(Role::Warn, self.theme.symbol("  ⋯ ", "  . "));
@@ -275,7 +322,13 @@ impl Renderer {
             let hint = running.stall.hint_when_due(now)?;
             Some(Line::new(running.id.as_str(), lead.clone(), hint))
         };
-        self.running.iter_mut().filter_map(hint).collect()
+        let slow = self
+            .running
+            .iter_mut()
+            .filter(|it| it.started.elapsed() >= A_WHILE);
+        let mut lines: Vec<Line> = slow.filter_map(announce).collect();
+        lines.extend(self.running.iter_mut().filter_map(hint));
+        lines
     }
 
     /// Removes the running actions without a trace: they have not failed.
@@ -295,7 +348,9 @@ impl Renderer {
             let lead = action_lead((theme.cross(), Role::Bad), Some(seconds));
             Line::for_terminal_only(lead, running.title.as_str())
         };
-        self.running.drain(..).map(line).collect()
+        let mut lines = self.end_checks();
+        lines.extend(self.running.drain(..).map(line));
+        lines
     }
 
     /// Removes the moving lines and adds the last ones.
@@ -333,6 +388,12 @@ impl Renderer {
         let id = format!("{step}/{action}");
         self.running.iter_mut().find(|running| running.id == id)
     }
+}
+
+/// Returns the line of a log that an action has started, once.
+fn announce(action: &mut RunningAction) -> Option<Line> {
+    let line = || Line::for_log_only(action.id.as_str(), format!("started: {}", action.title));
+    (!std::mem::replace(&mut action.is_announced, true)).then(line)
 }
 
 /// `  ✓   1.2 s  Seal the source · openbao-0 is sealed`

@@ -1,5 +1,7 @@
 //! Formats numbers, times and text of servers for every form of output.
 
+use std::fmt::Write;
+
 use indicatif::HumanCount;
 
 use crate::event::OutageEstimate;
@@ -125,6 +127,25 @@ pub(crate) fn clean_text(text: &str) -> String {
             c => c,
         })
         .collect()
+}
+
+/// Replaces control characters. Tabs and line ends stay.
+pub(crate) fn clean_document(text: &str) -> String {
+    let is_harmful = |c: char| c.is_control() && !matches!(c, '\n' | '\t') || is_bidi_control(c);
+    text.replace("\r\n", "\n").replace(is_harmful, "\u{fffd}")
+}
+
+/// Escapes the control characters that JSON allows in a text.
+pub(crate) fn escape_controls(json: &str) -> String {
+    let mut escaped = String::with_capacity(json.len());
+    for c in json.chars() {
+        if c.is_control() || is_bidi_control(c) {
+            let _ = write!(escaped, "\\u{:04x}", u32::from(c));
+        } else {
+            escaped.push(c);
+        }
+    }
+    escaped
 }
 
 /// Cleans text like [`clean_text`], and joins several lines to one.

@@ -80,6 +80,14 @@ pub const FULL: &[Case] = &[
         trial::full_trial_refuses_members_that_form_no_cluster,
     ),
     (
+        "full_release_on_an_existing_pvc_moves_to_one_voter",
+        crate::own_volume::full_release_on_an_existing_pvc_moves_to_one_voter,
+    ),
+    (
+        "full_deployment_moves_to_the_release_beside_it",
+        crate::own_volume::full_deployment_moves_to_the_release_beside_it,
+    ),
+    (
         "full_vault_moves_to_the_release_beside_it",
         vault::full_vault_moves_to_the_release_beside_it,
     ),

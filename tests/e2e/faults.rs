@@ -53,8 +53,12 @@ fn why(output: &CommandOutput) -> String {
 fn await_intent(release: &Release, kind: &str) {
     let journal = release.work().join("journal.jsonl");
     let intent = format!(r#""kind":"{kind}","calls""#);
+    // Followers that have joined by themselves leave that action nothing to intend.
+    let is_there = |text: String| {
+        text.contains(&intent) || kind == "join" && text.contains(r#""step":"join""#)
+    };
     wait_for(&format!("the intent of {kind}"), || {
-        std::fs::read_to_string(&journal).is_ok_and(|text| text.contains(&intent))
+        std::fs::read_to_string(&journal).is_ok_and(is_there)
     });
 }
 

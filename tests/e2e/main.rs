@@ -20,6 +20,7 @@ mod max_outage;
 mod namespaces;
 mod operator;
 mod other_systems;
+mod own_volume;
 mod platform;
 mod release;
 mod rescue;

@@ -8,5 +8,6 @@ mod container;
 mod container_faults;
 mod machine;
 mod released;
+mod starts;
 mod unit;
 mod unit_faults;

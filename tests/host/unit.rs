@@ -33,6 +33,7 @@ const ROLLBACK: [&str; 6] = [
 pub const CONFIGURATION: &str = "cd /etc/openbao && stat --format='%n %U %G %a' * && sha256sum *";
 /// Reads all secrets.
 const SECRETS: &str = r#"
+[ ! -e /root/me.crt ] || export BAO_CLIENT_CERT=/root/me.crt BAO_CLIENT_KEY=/root/me.key
 export BAO_SKIP_VERIFY=true BAO_TOKEN="$(tr -d ' \n' </root/keys.json | sed 's/.*"root_token":"\([^"]*\)".*/\1/')"
 for number in 1 2 3 4 5 6 7 8; do bao kv get -mount=secret -field=password "app-$number"; echo; done
 bao status | grep 'Storage Type'"#;

@@ -192,7 +192,7 @@ fn missing_bao_program_is_an_error_that_says_how_to_get_it() {
     other
         .run(&["rehearse", "--bao", "/nowhere/bao"])
         .expect_code(2)
-        .expect_words(&["/nowhere/bao", "make bao"]);
+        .expect_words(&["/nowhere/bao", "install OpenBao"]);
     assert!(!other.work().exists());
 
     edit(&target.work().join("local.json"), |value| {
@@ -200,7 +200,7 @@ fn missing_bao_program_is_an_error_that_says_how_to_get_it() {
     });
     target
         .run(&MIGRATE)
-        .expect_words(&["/nowhere/bao", "make bao"])
+        .expect_words(&["/nowhere/bao", "install OpenBao"])
         .expect_code(5);
     assert_serves(&target);
 }
@@ -368,7 +368,10 @@ fn keys_are_read_from_a_command_or_a_file_descriptor() {
         .run(&["status"])
         .expect_words(&[&format!("`baoctl resume {again}")]);
     for (flags, words) in [
-        (&["--keys-command", "echo canary"][..], "line 1"),
+        (
+            &["--keys-command", "echo canary"][..],
+            "found no unseal share",
+        ),
         (&["--keys-command", "false"], "another --keys-command"),
         (&["--keys-fd", "0"], "--keys-fd 0"),
         (&["--keys-fd", "99"], "--keys-fd 99"),

@@ -339,7 +339,7 @@ async fn missing_program_error_says_how_to_get_it() {
         assert!(matches!(error, Error::MissingProgram { .. }), "{error:?}");
         let text = error.to_string();
         assert!(
-            text.contains("make bao") && text.contains("--bao PATH"),
+            text.contains("install OpenBao") && text.contains("--bao PATH"),
             "{text}"
         );
         assert!(text.contains(&program.display().to_string()), "{text}");

@@ -11,6 +11,7 @@ mod behaviour;
 mod cleanup;
 mod exact;
 mod faults;
+mod inputs;
 mod isolation;
 #[path = "../journal/common.rs"]
 mod journal;

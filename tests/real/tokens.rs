@@ -146,7 +146,7 @@ fn resume_accepts_another_token_after_the_first_was_revoked() {
     source.target.run(&args).expect_code(4).expect_words(&[
         "403",
         "--keys-file FILE",
-        "docs/policy.hcl",
+        "baoctl docs policy",
         "the new cluster serves the old data",
     ]);
     source.target.keys_file(&second);
@@ -176,7 +176,7 @@ fn insufficient_token_is_refused_before_any_change() {
             &[
                 "keys-token-policy: fail",
                 "sys/audit (read, sudo); sys/wrapping/wrap (update)",
-                "bao policy write baoctl docs/policy.hcl",
+                "baoctl docs policy | bao policy write baoctl -",
             ],
         ),
         (
@@ -188,7 +188,7 @@ fn insufficient_token_is_refused_before_any_change() {
         ),
         (
             source.token("nothing", &json!({})),
-            &["keys-token: fail", "403", "docs/policy.hcl"],
+            &["keys-token: fail", "403", "baoctl docs keys"],
         ),
         (
             source.token("baoctl", &json!({"ttl": "20m"})),

@@ -193,11 +193,13 @@ fn terminal_shows_a_run_from_banner_to_summary() {
         raw.contains("clients are served; the run needs no terminal"),
         "{raw}"
     );
-    assert!(!screen.contains("the run needs no terminal"), "{screen}");
+    for text in ["the run needs no terminal", "not needed"] {
+        assert!(!screen.contains(text), "{screen}");
+    }
     for text in [
         "outage ended after",
         "already done",
-        "not needed",
+        "The source: 1 check passed",
         "0 missing, 0 unexplained",
         "openbao-2, each compared by its own snapshot",
     ] {

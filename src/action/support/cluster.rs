@@ -321,7 +321,7 @@ pub async fn observe_client_writes(ctx: &Context) -> Result<Option<String>> {
             return Ok(Some(format!(
                 "{member} restarted after it received the data: it may have been unsealed with \
                  the old key, and clients may have written. `baoctl resume` continues the run; \
-                 docs/guide/roll-back-by-hand.md describes a rollback by hand"
+                 `baoctl docs roll-back-by-hand` describes a rollback by hand"
             )));
         }
     }

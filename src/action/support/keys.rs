@@ -121,7 +121,7 @@ pub async fn has_foreign_stash(ctx: &Context, stashed: &SecretData) -> Result<bo
 pub async fn fields_to_return(ctx: &Context, stashed: &SecretData) -> Result<SecretData> {
     let is_undone = ctx.state.is_rolling_back();
     let mut fields = if !is_undone && has_foreign_stash(ctx, stashed).await? {
-        Keys::find_old(ctx).await?.to_secret()
+        Keys::find_stored(ctx).await?.to_secret()
     } else {
         stashed.clone()
     };

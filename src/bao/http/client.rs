@@ -3,15 +3,15 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use reqwest::{Certificate, Client, Method};
+use reqwest::{Client, Method};
 use secrecy::SecretString;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::error::Call;
 use super::path::encode;
-use super::pinned::trust_only;
 use super::request::Request;
+use super::tls;
 use crate::bao::{Error, Result};
 use crate::journal::Armed;
 
@@ -94,8 +94,7 @@ impl HttpNode {
             call: format!("connecting to {address}"),
             why,
         };
-        let pinned = transport.certificate.as_deref().map(trust_only);
-        let pinned = pinned.transpose().map_err(unreachable)?;
+        let is_plain = address.starts_with("http://") && transport.ca_pem.is_none();
         let client = |idle: usize| {
             let mut builder = Client::builder()
                 .redirect(reqwest::redirect::Policy::none())
@@ -107,18 +106,16 @@ impl HttpNode {
             if let Some(socket) = &transport.socket {
                 builder = builder.unix_socket(socket.as_path());
             }
-            if let Some(config) = &pinned {
-                builder = builder.tls_backend_preconfigured(config.clone());
-            } else if let Some(pem) = &transport.ca_pem {
-                builder = builder.tls_certs_only(Certificate::from_pem_bundle(pem)?);
-            } else if address.starts_with("http://") {
+            let builder = if is_plain {
                 // Reading the system's certificates costs more than all else a client does.
-                builder = builder.tls_certs_only([]);
-            }
-            builder.build()
+                builder.tls_certs_only([])
+            } else {
+                tls::configure(builder, transport)?
+            };
+            builder.build().map_err(|error| error.to_string())
         };
         let clients = client(0).and_then(|fresh| Ok((fresh, client(64)?)));
-        let (fresh, kept) = clients.map_err(|error| unreachable(error.to_string()))?;
+        let (fresh, kept) = clients.map_err(unreachable)?;
         Ok(Self {
             base: format!("{}/v1/", address.trim_end_matches('/')),
             name,

@@ -11,8 +11,10 @@ mod request;
 mod snapshot;
 #[cfg(test)]
 mod tests;
+mod tls;
 mod tunnel;
 
 pub use client::{Deadlines, HttpNode, Transport, install_crypto};
 pub(crate) use forward::{FORWARD_BROKEN, FORWARD_HEADER, FORWARD_UNREACHABLE};
+pub(crate) use tls::{CLIENT_CERTIFICATE_HINT, has_client_certificate};
 pub use tunnel::Tunnel;

@@ -11,11 +11,15 @@ use rustls::crypto::{
     WebPkiSupportedAlgorithms, ring, verify_tls12_signature, verify_tls13_signature,
 };
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, OtherError, SignatureScheme};
 
+use super::tls::NO_IDENTITY;
+
 /// Returns a TLS configuration for the server with this certificate (PEM, its own first).
-pub(super) fn trust_only(pem: &[u8]) -> Result<ClientConfig, String> {
+///
+/// `identity` has the certificates and the key of the client.
+pub(super) fn trust_only(pem: &[u8], identity: Option<&[u8]>) -> Result<ClientConfig, String> {
     let certificate = CertificateDer::from_pem_slice(pem);
     let certificate = certificate.map_err(|error| format!("its certificate: {error}"))?;
     let provider = ring::default_provider();
@@ -28,7 +32,13 @@ pub(super) fn trust_only(pem: &[u8]) -> Result<ClientConfig, String> {
         .map_err(|error| error.to_string())?
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(verifier));
-    Ok(config.with_no_client_auth())
+    let Some(pem) = identity else {
+        return Ok(config.with_no_client_auth());
+    };
+    let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
+    let both = chain.ok().zip(PrivateKeyDer::from_pem_slice(pem).ok());
+    let config = both.and_then(|(chain, key)| config.with_client_auth_cert(chain, key).ok());
+    config.ok_or_else(|| NO_IDENTITY.to_owned())
 }
 
 /// Accepts a server that has the private key of this certificate.

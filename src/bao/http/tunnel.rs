@@ -31,7 +31,7 @@ impl Tunnel {
             call: "opening a tunnel".to_owned(),
             why,
         };
-        let config = trust_only(certificate).map_err(failed)?;
+        let config = trust_only(certificate, None).map_err(failed)?;
         let url = Url::parse(address).map_err(|error| failed(error.to_string()))?;
         let host = url.host_str().unwrap_or_default();
         let to = format!("{host}:{}", url.port_or_known_default().unwrap_or(443));

@@ -7,6 +7,9 @@ use std::ops::Range;
 
 use crate::platform::{Error, Result};
 
+/// Levels of blocks and lists within each other.
+const MAX_DEPTH: usize = 64;
+
 /// The items between two braces, or of a whole text.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(in crate::platform) struct Object(Vec<Item>);
@@ -38,7 +41,11 @@ enum Kind {
 impl Object {
     /// Parses a text. An error names line and column, never the text itself.
     pub(in crate::platform) fn parse(text: &str) -> Result<Self> {
-        let mut parser = Parser { text, at: 0 };
+        let mut parser = Parser {
+            text,
+            at: 0,
+            depth: 0,
+        };
         let parsed = if is_json(text) {
             parser.json()
         } else {
@@ -48,8 +55,13 @@ impl Object {
             let before = &text[..parser.at.min(text.len())];
             let line = before.matches('\n').count() + 1;
             let column = before.chars().rev().take_while(|it| *it != '\n').count() + 1;
+            let why = if parser.depth > MAX_DEPTH {
+                format!(": it is nested deeper than the limit of {MAX_DEPTH} levels")
+            } else {
+                String::new()
+            };
             Error::Refused(format!(
-                "cannot parse the server's configuration at line {line} column {column}"
+                "cannot parse the server's configuration at line {line} column {column}{why}"
             ))
         })
     }
@@ -164,6 +176,8 @@ pub(in crate::platform) fn is_true(text: &str) -> bool {
 struct Parser<'a> {
     text: &'a str,
     at: usize,
+    /// The values that are open at that place.
+    depth: usize,
 }
 
 /// Each method returns `None` for an error, whose place is `at`.
@@ -251,7 +265,10 @@ impl Parser<'_> {
     fn value(&mut self) -> Option<Value> {
         self.skip()?;
         let start = self.at;
-        let kind = if self.accept('{')? {
+        self.depth += 1;
+        let kind = if self.depth > MAX_DEPTH {
+            return None;
+        } else if self.accept('{')? {
             Kind::Object(self.items(Some('}'))?)
         } else if self.accept('[')? {
             let mut list = Vec::new();
@@ -265,6 +282,7 @@ impl Parser<'_> {
         } else {
             Kind::Text(self.word()?)
         };
+        self.depth -= 1;
         Some(Value {
             kind,
             span: start..self.at,
@@ -325,7 +343,10 @@ impl Parser<'_> {
                     .iter()
                     .map(|line: &&str| line.len() - line.trim_start().len());
                 let margin = margin.min().filter(|_| is_indented).unwrap_or(0);
-                let text = lines.iter().map(|line| &line[margin..]).collect();
+                let text = lines
+                    .iter()
+                    .map(|line| line.get(margin..).unwrap_or(line))
+                    .collect();
                 self.at += length;
                 return Some(text);
             }
@@ -366,4 +387,40 @@ fn flatten(item: Item) -> Vec<Item> {
         span: span.clone(),
     };
     below.into_iter().map(join).flat_map(flatten).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    #[test]
+    fn nesting_beyond_the_limit_is_refused() {
+        let nested = |depth| format!("x = {}{}", "[".repeat(depth), "]".repeat(depth));
+        assert!(Object::parse(&nested(MAX_DEPTH)).is_ok());
+        for text in [
+            nested(100_000),
+            "a {".repeat(100_000),
+            "{\"a\":".repeat(100_000),
+        ] {
+            let error = Object::parse(&text).unwrap_err().to_string();
+            assert!(error.contains("the limit of 64 levels"), "{error}");
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn any_configuration_is_parsed_within_its_text_or_refused(
+            parts in prop::collection::vec(
+                prop_oneof![r#"[\]\[{}"=:,#$\\ \n]"#, "a|\"b\"|a = |a \\{|/\\*|\\*/|<<-?E\n|\nE\n| é|\u{a0}", "\\PC"],
+                0..16,
+            )
+        ) {
+            let text = parts.concat();
+            for item in Object::parse(&text).unwrap_or_default().0 {
+                prop_assert!(text.get(item.span).is_some() && text.get(item.value.span).is_some());
+            }
+        }
+    }
 }

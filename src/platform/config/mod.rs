@@ -42,6 +42,8 @@ pub(crate) struct ServerConfig {
     pub(crate) certificate: Option<String>,
     /// The file with the CA of that listener's clients.
     pub(crate) client_ca: Option<String>,
+    /// True if that listener refuses clients without a certificate.
+    pub(crate) needs_client_certificate: bool,
     /// `cluster_addr`, if it is set.
     pub(crate) cluster_addr: Option<String>,
     /// `api_addr`, if it is set.
@@ -68,6 +70,7 @@ impl ServerConfig {
             .find(|block| block.kind() == "tcp");
         let of = |object: &Object, name: &str| object.text(name).map(str::to_owned);
         let of_listener = |name: &str| listener.and_then(|block| of(block.object, name));
+        let is_set = |name: &str| of_listener(name).is_some_and(|value| is_true(&value));
         let address = of_listener("address");
         let address = address.as_deref().and_then(|it| it.rsplit_once(':'));
         let host = address.map_or("", |(host, _)| host);
@@ -89,9 +92,11 @@ impl ServerConfig {
             port: address
                 .and_then(|(_, port)| port.parse().ok())
                 .unwrap_or(API_PORT),
-            tls: !of_listener("tls_disable").is_some_and(|value| is_true(&value)),
+            tls: !is_set("tls_disable"),
             certificate: of_listener("tls_cert_file"),
             client_ca: of_listener("tls_client_ca_file"),
+            needs_client_certificate: !is_set("tls_disable")
+                && is_set("tls_require_and_verify_client_cert"),
             cluster_addr: of(body, "cluster_addr").or_else(|| of(storage.object, "cluster_addr")),
             api_addr: of(body, "api_addr").or_else(|| of(storage.object, "redirect_addr")),
             node_id: of(storage.object, "node_id"),

@@ -9,6 +9,7 @@ use super::container::Container;
 use super::installation::{Installation, Runner};
 use super::supervisor::find_supervisors;
 use super::trial::{self, PLAIN_TRIAL};
+use super::unit::{Unit, find_property};
 use crate::model::Finding;
 use crate::platform::Result;
 
@@ -28,10 +29,7 @@ pub(super) fn inspect(installation: &Installation) -> Result<Vec<Finding>> {
     let mut findings = Vec::new();
     match &installation.runner {
         Runner::Unit(unit) => {
-            findings.push(Finding::pass(
-                "host-service",
-                format!("{name} is a systemd unit"),
-            ));
+            findings.push(check_unit(installation, unit)?);
             found.extend(unit.command_after_start()?);
             let (files, _) = unit.environment()?;
             found.extend(
@@ -90,10 +88,32 @@ pub(super) fn inspect(installation: &Installation) -> Result<Vec<Finding>> {
     Ok(findings)
 }
 
+/// Refuses a unit whose stop does not reach the server.
+fn check_unit(installation: &Installation, unit: &Unit) -> Result<Finding> {
+    let (name, shown) = (&installation.name, unit.show("KillMode")?);
+    let mode = find_property(&shown, "KillMode");
+    Ok(
+        if installation.process.is_child && ["process", "none"].contains(&mode) {
+            Finding::fail(
+                "host-service",
+                format!(
+                    "with KillMode={mode}, `systemctl stop {name}` ends only the program that started the server"
+                ),
+                format!(
+                    "set `KillMode=control-group` with `systemctl edit {name}`. That needs no restart"
+                ),
+            )
+        } else {
+            Finding::pass("host-service", format!("{name} is a systemd unit"))
+        },
+    )
+}
+
 /// Refuses data that the next container would not get.
 fn check_volume(installation: &Installation, container: &Container) -> Result<Option<Finding>> {
     let data = Configuration::read(installation)?.parsed.path;
-    let anonymous = container.find_anonymous_volume(Path::new(&data));
+    let anonymous =
+        container.find_anonymous_volume(&installation.process.resolve(Path::new(&data)));
     Ok(anonymous.map(|(volume, hint)| {
         let why = format!(
             "{data} is in the anonymous volume {volume}: a new container, for example of OpenBao \

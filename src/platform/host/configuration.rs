@@ -14,6 +14,9 @@ use crate::platform::config::{self, RaftPeers, ServerConfig};
 use crate::platform::local::{NODE_ID, RaftMember};
 use crate::platform::{Error, RaftSwitch, Result};
 
+/// The file of OpenBao's images with the text of `BAO_LOCAL_CONFIG`.
+const INLINE_FILE: &str = "local.json";
+
 /// The server's configuration as its files are now.
 #[derive(Clone)]
 pub(super) struct Configuration {
@@ -35,11 +38,12 @@ impl Configuration {
         let (mut storage, mut others) = (None, Vec::new());
         let mut other_texts = BTreeMap::new();
         for path in list_files(installation)? {
-            let Some(bytes) = files::read_if_exists(&path)? else {
+            // The image writes its variable to this file at each start.
+            let is_inline = installation.inline_config.is_some() && path.ends_with(INLINE_FILE);
+            if is_inline || matches!(path.try_exists(), Ok(false)) {
                 continue;
-            };
-            let text = String::from_utf8(bytes)
-                .map_err(|_| Error::Refused(format!("{} is not text", path.display())))?;
+            }
+            let text = files::read_text(&path).map_err(file_error("read", &path))?;
             let object = parse(&text, &path.display().to_string())?;
             if config::has_storage(&object) {
                 if let Some((earlier, ..)) = storage.replace((path.clone(), text, object)) {
@@ -145,7 +149,7 @@ impl Configuration {
         let Some(file) = file.transpose()? else {
             return Ok(None);
         };
-        let pem = std::fs::read(&file).map_err(file_error("read", &file))?;
+        let pem = files::read_limited(&file, files::MAX_TEXT_BYTES)?;
         Ok(Some(pem))
     }
 
@@ -207,31 +211,38 @@ fn parse(text: &str, origin: &str) -> Result<Object> {
 /// Returns the error of a server without a file to change.
 fn no_storage(installation: &Installation, others: &[Object]) -> Error {
     let name = &installation.name;
-    Error::Refused(if others.iter().any(config::has_storage) {
-        format!(
+    if others.iter().any(config::has_storage) {
+        let mut files = list_files(installation).unwrap_or_default().into_iter();
+        let first = match files.find(|it| it.ends_with(INLINE_FILE)) {
+            Some(file) => format!("The image has written its text to {}. Keep that file", file.display()),
+            None => "Write its text to a file `openbao.json`, mount that as /openbao/config/openbao.json".to_owned(),
+        };
+        return Error::Refused(format!(
             "the storage stanza of {name} is in its variable BAO_LOCAL_CONFIG, which baoctl cannot \
-             change: the container keeps it for ever. Write its text to a file `openbao.json`, \
-             mount that as /openbao/config/openbao.json, remove the variable and create the \
+             change: the container keeps it for ever. {first}, remove the variable and create the \
              container again, for example with `docker compose up -d`. If the server runs then, \
              unseal it. Then repeat this command"
-        )
-    } else {
-        let places = installation
-            .config
-            .iter()
-            .map(|it| it.display().to_string());
-        let places = places.collect::<Vec<_>>().join(", ");
-        format!(
-            "there is no storage stanza in the configuration of {name} ({places}): mount the file \
-             that has it into the container, or name it in `-config`"
-        )
-    })
+        ));
+    }
+    let paths = installation.process.config();
+    if let Runner::Container(container) = &installation.runner {
+        let mut inside = paths.iter().filter(|it| container.locate(it).is_err());
+        if let Some(why) = inside.find_map(|it| container.describe_files_inside(it)) {
+            return Error::Refused(why);
+        }
+    }
+    let places: Vec<String> = paths.iter().map(|it| it.display().to_string()).collect();
+    Error::Refused(format!(
+        "there is no storage stanza in the configuration of {name} ({}): mount the file that has \
+         it into the container, or name it in `-config`",
+        places.join(", ")
+    ))
 }
 
 /// Lists the server's configuration files on this machine, in the order that it reads them.
 fn list_files(installation: &Installation) -> Result<Vec<PathBuf>> {
     let mut found = Vec::new();
-    for path in &installation.config {
+    for path in &installation.process.config() {
         // A directory inside a container may have files that are mounted one by one.
         let mounted = match &installation.runner {
             Runner::Unit(_) => Vec::new(),
@@ -240,11 +251,6 @@ fn list_files(installation: &Installation) -> Result<Vec<PathBuf>> {
         match installation.locate(path) {
             Ok(path) if path.is_dir() => found.extend(list_directory(&path)?),
             Ok(path) => found.push(path),
-            Err(error) if mounted.is_empty() && installation.config.len() == 1 => {
-                if installation.inline_config.is_none() {
-                    return Err(error);
-                }
-            }
             Err(_) => {}
         }
         for path in mounted.iter().filter(|path| is_configuration(path)) {
@@ -263,7 +269,7 @@ fn list_directory(directory: &Path) -> Result<Vec<PathBuf>> {
 }
 
 /// True for the files that a server reads in a configuration directory.
-fn is_configuration(path: &Path) -> bool {
+pub(super) fn is_configuration(path: &Path) -> bool {
     let extension = path.extension().and_then(|it| it.to_str());
     matches!(extension, Some("hcl" | "json"))
 }

@@ -1,5 +1,6 @@
 //! Servers in containers of Podman or Docker.
 
+mod inside;
 mod twin;
 mod volume;
 
@@ -13,7 +14,8 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::companions::Companions;
-use super::installation::{Installation, Runner, config_arguments, is_bao};
+use super::installation::{Installation, Runner};
+use super::process::{RunningServer, ServerProcess, is_bao};
 use super::program::{blocking, output, run};
 use crate::bao::null_as_default;
 use crate::platform::local::Service;
@@ -70,6 +72,7 @@ struct Inspected {
 struct ContainerState {
     running: bool,
     restarting: bool,
+    pid: u32,
     status: String,
     started_at: String,
 }
@@ -246,8 +249,21 @@ impl Container {
         // An image with a name of its own has the directories of the one that it was built from.
         let mut mounts = self.found.mounts.iter();
         let has_volume = mounts.any(|mount| mount.destination.starts_with(HOME));
-        self.command().any(|word| word == "server")
-            && (is_image || has_volume || self.command().any(|word| is_bao(word)))
+        let is_running = |it: &RunningServer| it.is_wrapped_by(self.found.state.pid);
+        (is_image || has_volume) && self.command().any(|word| word == "server")
+            || self.read_command().is_some()
+            || self.found.state.running && RunningServer::find_all().iter().any(is_running)
+    }
+
+    /// Finds a call of the server in its command.
+    fn read_command(&self) -> Option<ServerProcess> {
+        let command: Vec<String> = self.command().cloned().collect();
+        ServerProcess::from_command(&command, self.directory(), |it| self.locate(it).ok())
+    }
+
+    fn directory(&self) -> PathBuf {
+        let named = self.found.config.more["WorkingDir"].as_str();
+        Path::new("/").join(named.unwrap_or_default())
     }
 
     /// True if its command or a variable's name speaks of the unseal.
@@ -259,7 +275,7 @@ impl Container {
     }
 
     /// Finds the files of its server.
-    pub fn describe(self) -> Result<Installation> {
+    pub fn describe(self, work_dir: &Path) -> Result<Installation> {
         let name = self.name().to_owned();
         if self.found.host_config.auto_remove {
             return Err(Error::Refused(format!(
@@ -267,11 +283,17 @@ impl Container {
                  it again: create it without that option"
             )));
         }
-        let mut config = config_arguments(&self.found.args);
-        if !is_bao(&self.found.path) {
-            config.push(CONFIG.into());
-        }
-        let (mut variables, mut inline_config) = (Vec::new(), None);
+        let command = format!("{:?}", self.command().collect::<Vec<_>>());
+        let observed = ServerProcess::observe(self.found.state.pid, &command, work_dir)?;
+        let process = observed.or_else(|| self.read_command());
+        // What the entrypoint of OpenBao's images makes of `server`.
+        let process = process.unwrap_or_else(|| ServerProcess {
+            arguments: [&self.found.args[..], &[format!("-config={CONFIG}")]].concat(),
+            directory: self.directory(),
+            ..ServerProcess::default()
+        });
+        let reads_variable = process.config().iter().any(|it| it.starts_with(CONFIG));
+        let (mut variables, mut inline_config) = (process.variables.clone(), None);
         for (name, value) in self
             .found
             .config
@@ -280,7 +302,7 @@ impl Container {
             .filter_map(|it| it.split_once('='))
         {
             variables.push(name.to_owned());
-            if name == INLINE_CONFIG && !value.is_empty() {
+            if name == INLINE_CONFIG && reads_variable && !value.is_empty() {
                 inline_config = Some(value.to_owned());
             }
         }
@@ -289,7 +311,7 @@ impl Container {
             host: service.unwrap_or_else(|| name.clone()),
             name,
             runner: Runner::Container(self),
-            config,
+            process,
             inline_config,
             variables,
         })

@@ -7,6 +7,7 @@ mod container;
 mod edit;
 mod installation;
 mod platform;
+mod process;
 mod program;
 mod release;
 mod start;

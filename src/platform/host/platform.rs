@@ -12,14 +12,14 @@ use super::configuration::Configuration;
 use super::installation::{Installation, Runner};
 use super::program::blocking;
 use super::{automation, container};
-use crate::bao::{HttpNode, Transport};
+use crate::bao::{CLIENT_CERTIFICATE_HINT, HttpNode, Transport, has_client_certificate};
 use crate::files;
 use crate::journal::Armed;
 use crate::model::{ClusterAddress, Finding, Target};
 use crate::platform::local::{
     Machine, Member, NodeFiles, RaftMember, SCRATCH, Service, version_of,
 };
-use crate::platform::{Backups, Clients, Jobs, Network, Platform, Result, ScratchServer};
+use crate::platform::{Backups, Clients, Error, Jobs, Network, Platform, Result, ScratchServer};
 
 /// The directory for the runs' files, below which each server has its own.
 const WORK: &str = "/var/lib/baoctl";
@@ -40,13 +40,13 @@ impl HostPlatform {
         container: Option<&str>,
         work_dir: Option<&Path>,
     ) -> Result<Self> {
-        let installation = Installation::find(unit, container)?;
+        let runner = Runner::find(unit, container)?;
         let work_dir = match work_dir {
             Some(named) => std::path::absolute(named).map_err(files::file_error("find", named))?,
-            None => Path::new(WORK).join(&installation.name),
+            None => Path::new(WORK).join(runner.name()),
         };
         Ok(Self {
-            installation,
+            installation: runner.describe(&work_dir)?,
             run_dir: work_dir.join("run"),
             work_dir,
             version: OnceCell::new(),
@@ -115,7 +115,7 @@ impl Machine for HostPlatform {
 
     fn program(&self) -> PathBuf {
         match &self.installation.runner {
-            Runner::Unit(unit) => PathBuf::from(&unit.program),
+            Runner::Unit(_) => PathBuf::from(&self.installation.process.program),
             Runner::Container(container) => self
                 .work_dir
                 .join("program")
@@ -145,6 +145,11 @@ impl Machine for HostPlatform {
 
     fn connect(&self, member: &str) -> Result<HttpNode> {
         let config = self.configuration()?;
+        if config.parsed.needs_client_certificate && !has_client_certificate() {
+            return Err(Error::Refused(format!(
+                "the listener of {member} has `tls_require_and_verify_client_cert`: {CLIENT_CERTIFICATE_HINT}"
+            )));
+        }
         let transport = Transport {
             certificate: config.read_certificate(&self.installation)?,
             ..Transport::default()

@@ -1,19 +1,24 @@
 //! Servers that systemd runs.
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use async_trait::async_trait;
 use sysinfo::System;
 
-use super::installation::{Installation, Runner, config_arguments, is_bao};
+use super::installation::{Installation, Runner};
+use super::process::{RunningServer, ServerProcess};
 use super::program::{blocking, run};
 use crate::platform::local::Service;
 use crate::platform::{Error, Instance, Result};
 
 pub(super) const SYSTEMCTL: &str = "systemctl";
 const SUFFIX: &str = ".service";
+/// The properties that a [`Unit`] is made of.
+const PROPERTIES: &str = "Id,ExecStart,WorkingDirectory,MainPID";
+/// The directories in which systemd finds a program without a path.
+const SEARCH_PATH: [&str; 4] = ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin"];
 
 /// Runs `systemctl`, and returns its output.
 pub(super) fn systemctl(args: &[&str]) -> Result<String> {
@@ -38,10 +43,12 @@ pub(super) fn find_property<'a>(shown: &'a str, name: &str) -> &'a str {
 pub(super) struct Unit {
     /// Its name, with `.service`.
     pub id: String,
-    /// The server's program.
-    pub program: String,
-    /// The server's arguments.
-    pub arguments: Vec<String>,
+    /// The words of its `ExecStart`, as systemd shows them: without quotes.
+    command: Vec<String>,
+    /// Its `WorkingDirectory`.
+    directory: PathBuf,
+    /// Its main process when it was found; 0 if it had none.
+    main: u32,
 }
 
 impl Unit {
@@ -57,41 +64,53 @@ impl Unit {
         let names = files.lines().filter_map(|it| it.split_whitespace().next());
         // A template has no properties.
         let names = names.filter(|name| !name.contains("@."));
-        let shown = show_units("Id,ExecStart", &names.map(str::to_owned).collect())?;
-        Ok(shown.iter().filter_map(|it| Self::parse(it)).collect())
+        let shown = show_units(PROPERTIES, &names.map(str::to_owned).collect())?;
+        let running = RunningServer::find_all();
+        let is_server = |unit: &Self| {
+            running.iter().any(|it| it.is_wrapped_by(unit.main)) || unit.read_command().is_some()
+        };
+        Ok(shown
+            .iter()
+            .map(|it| Self::parse(it))
+            .filter(is_server)
+            .collect())
     }
 
     /// Finds a unit by its name, with or without `.service`.
     pub fn named(name: &str) -> Result<Self> {
         let name = name.strip_suffix(SUFFIX).unwrap_or(name);
-        let id = format!("{name}{SUFFIX}");
-        let shown = run(SYSTEMCTL, &["show", "--property=Id,ExecStart", "--", &id])?;
-        Self::parse(&shown).ok_or_else(|| {
-            Error::Refused(format!(
-                "{id} does not run `bao server`: `systemctl cat {id}` shows what it runs"
-            ))
-        })
+        let shown = show_units(PROPERTIES, &[format!("{name}{SUFFIX}")].into())?;
+        Ok(Self::parse(&shown.concat()))
     }
 
-    /// Parses the properties `Id` and `ExecStart`; `None` if the unit runs no server.
-    fn parse(properties: &str) -> Option<Self> {
-        let value = |name| properties.lines().find_map(|it| it.strip_prefix(name));
+    /// Parses its [`PROPERTIES`].
+    fn parse(properties: &str) -> Self {
+        let value = |name| find_property(properties, name);
         // `{ path=/usr/bin/bao ; argv[]=/usr/bin/bao server -config=… ; ignore_errors=no ; … }`
-        let command = value("ExecStart=")?;
-        let field = |name| {
-            command
-                .split(" ; ")
-                .find_map(|it| it.trim().strip_prefix(name))
-        };
-        let program = field("{ path=")?;
-        let arguments = field("argv[]=")?.split_whitespace().map(str::to_owned);
-        let arguments: Vec<String> = arguments.skip(1).collect();
-        let is_server = is_bao(program) && arguments.first().is_some_and(|it| it == "server");
-        is_server.then(|| Self {
-            id: value("Id=").unwrap_or_default().to_owned(),
-            program: program.to_owned(),
-            arguments,
-        })
+        let words = value("ExecStart")
+            .split_once("argv[]=")
+            .unwrap_or_default()
+            .1;
+        let words = words.split(" ; ignore_errors=").next().unwrap_or_default();
+        let directory = value("WorkingDirectory").trim_start_matches(['!', '-']);
+        Self {
+            id: value("Id").to_owned(),
+            command: words.split_whitespace().map(str::to_owned).collect(),
+            directory: Path::new("/").join(directory),
+            main: value("MainPID").parse().unwrap_or_default(),
+        }
+    }
+
+    /// Finds the server in its command.
+    fn read_command(&self) -> Option<ServerProcess> {
+        let directory = self.directory.clone();
+        let mut found =
+            ServerProcess::from_command(&self.command, directory, |it| Some(it.into()))?;
+        let paths = SEARCH_PATH.map(|it| Path::new(it).join(&found.program));
+        if let Some(path) = paths.iter().find(|it| it.is_file()) {
+            found.program = path.display().to_string();
+        }
+        Some(found)
     }
 
     /// Returns its name without `.service`.
@@ -100,21 +119,35 @@ impl Unit {
     }
 
     /// Finds the files of its server.
-    pub fn describe(self) -> Result<Installation> {
-        let config = config_arguments(&self.arguments);
-        let is_variable = |path: &&std::path::PathBuf| path.to_string_lossy().contains('$');
-        if let Some(path) = config.iter().find(is_variable) {
+    pub fn describe(self, work_dir: &Path) -> Result<Installation> {
+        let id = &self.id;
+        let observed = ServerProcess::observe(self.main, &self.command.join(" "), work_dir)?;
+        let process = observed.or_else(|| self.read_command()).ok_or_else(|| {
+            Error::Refused(format!(
+                "{id} does not run `bao server`: `systemctl cat {id}` shows what it runs"
+            ))
+        })?;
+        let config = process.config();
+        if let Some(path) = config.iter().find(|it| it.to_string_lossy().contains('$')) {
             return Err(Error::Refused(format!(
-                "{} names its configuration by a variable, {}: write the path into `ExecStart`",
-                self.id,
+                "{id} names its configuration by a variable, {}, and no server runs that shows its \
+                 value: start the unit, or write the path into its command",
                 path.display()
             )));
         }
-        let (_, variables) = self.environment()?;
+        let (_, mut variables) = self.environment()?;
+        // A variable that was removed from the unit is gone at its next start.
+        if process.is_child
+            || self
+                .read_command()
+                .is_none_or(|it| it.program != self.command[0])
+        {
+            variables.extend(process.variables.iter().cloned());
+        }
         Ok(Installation {
             name: self.name().to_owned(),
             runner: Runner::Unit(self),
-            config,
+            process,
             inline_config: None,
             variables,
             host: System::host_name().unwrap_or_else(|_| "localhost".to_owned()),
@@ -258,15 +291,16 @@ mod tests {
                 "ExecStart={{ path={path} ; argv[]={command} ; ignore_errors=no ; pid=0 }}\nId=x.service\n"
             ))
         };
-        let found = unit("/usr/bin/bao server -config=/etc/openbao/openbao.hcl").unwrap();
-        assert_eq!(
-            (found.name(), found.program.as_str()),
-            ("x", "/usr/bin/bao")
-        );
-        let config = config_arguments(&found.arguments);
-        assert_eq!(config, [Path::new("/etc/openbao/openbao.hcl")]);
-        assert!(unit("/usr/bin/bao agent -config=/etc/agent.hcl").is_none());
-        assert!(unit("/usr/sbin/nginx server").is_none());
-        assert!(Unit::parse("Id=x.service\n").is_none());
+        let found = unit("/usr/bin/bao server -config=/etc/openbao/openbao.hcl");
+        let process = found.read_command().unwrap();
+        assert_eq!((found.name(), &*process.program), ("x", "/usr/bin/bao"));
+        assert_eq!(process.config(), [Path::new("/etc/openbao/openbao.hcl")]);
+        for other in [
+            "/usr/bin/bao agent -config=/etc/agent.hcl",
+            "/usr/sbin/nginx server",
+        ] {
+            assert!(unit(other).read_command().is_none());
+        }
+        assert!(Unit::parse("Id=x.service\n").read_command().is_none());
     }
 }

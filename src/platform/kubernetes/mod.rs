@@ -15,6 +15,7 @@ mod trial;
 mod volume;
 
 pub use api::client::Cluster;
+pub(crate) use api::client::list_contexts;
 pub(crate) use automation::makes_release;
 pub use lock::holder::Holder;
 pub use lock::journal_copy::{ClusterJournalCopy, Copied, Earlier, read_copy};

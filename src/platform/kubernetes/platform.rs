@@ -1,7 +1,6 @@
 //! A release in a cluster: how it is found, and what stays the same during a run.
 
 use std::collections::{BTreeMap, HashSet};
-use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
@@ -9,7 +8,6 @@ use async_trait::async_trait;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{ConfigMap, Pod, Secret};
 use kube::ResourceExt;
-use kube::api::ListParams;
 use tokio::sync::{Mutex as AsyncMutex, OnceCell};
 
 use super::api::certificate::{is_valid_for, matching_name, sample_names};
@@ -22,6 +20,7 @@ use super::network::connections;
 use super::pods::members::wanted_replicas;
 use super::pods::scratch;
 use super::release::driver::DriverKind;
+use super::release::find::find_workload;
 use super::release::helm::Helm;
 use super::release::helm_driver::TriedUpgrade;
 use super::release::layout::{ConfigKey, ServerLayout, source_of};
@@ -29,7 +28,7 @@ use super::secrets::{SecretStore, wipe};
 use super::volume::access::{Options as VolumeOptions, VolumeAccess};
 use super::volume::pebbledb::kept_in_store;
 use crate::bao::{HttpNode, Transport};
-use crate::files::{create_private_directory, file_error};
+use crate::files::{self, create_private_directory, file_error};
 use crate::journal::Armed;
 use crate::model::{Finding, StorageKind, Target};
 use crate::platform::config::ServerConfig;
@@ -104,11 +103,15 @@ impl KubernetesPlatform {
     pub async fn find(cluster: Cluster, options: Options) -> Result<Self> {
         if let Some(path) = &options.values {
             // `helm` reads it only at the switch.
-            File::open(path).map_err(file_error("read", path))?;
+            files::read_text(path).map_err(file_error("read", path))?;
         }
-        let set = find_stateful_set(&cluster, &options.release).await?;
+        let (cluster, set) = find_workload(cluster, &options).await?;
         let layout = ServerLayout::new(&set)?;
-        let (config_source, text) = find_config(&cluster, &layout).await?;
+        let (config_source, text) = match layout.inline_config.clone().filter(|_| options.is_source)
+        {
+            Some(text) => (ConfigKey::default(), text),
+            None => find_config(&cluster, &layout).await?,
+        };
         let config = ServerConfig::parse(&text)?;
         let (template, _) = layout.pvc_template_of(&config.path)?;
         let ca = layout.ca_file.as_deref().filter(|_| config.tls);
@@ -121,6 +124,7 @@ impl KubernetesPlatform {
                 observe_only: options.observe_only,
                 release: options.release.clone(),
                 pvc_template: template.to_owned(),
+                existing_pvc: layout.existing_pvcs.get(template).cloned(),
                 data: config.path.clone(),
             },
         );
@@ -242,6 +246,12 @@ impl KubernetesPlatform {
         }
         let mut hosts = self.layout.hosts_of(member, &self.options.namespace);
         let certificate = self.certificate.as_deref();
+        // A certificate that baoctl can read has a better name: the shell's may be for an Ingress.
+        if let Some((_, name)) =
+            crate::bao::read_variable("TLS_SERVER_NAME").filter(|_| certificate.is_none())
+        {
+            hosts.insert(0, name);
+        }
         hosts.extend(certificate.into_iter().flat_map(sample_names));
         let named = certificate.and_then(|pem| matching_name(pem, &hosts));
         // Without a match the handshake fails, with an error that names those in the certificate.
@@ -271,6 +281,14 @@ impl KubernetesPlatform {
     /// Reads the text of the server's configuration.
     pub(super) async fn config_text(&self) -> Result<String> {
         let source = &self.config_source;
+        if let Some(text) = self
+            .layout
+            .inline_config
+            .clone()
+            .filter(|_| self.options.is_source)
+        {
+            return Ok(text);
+        }
         String::from_utf8(read_key(&self.cluster, source).await?).map_err(|_| {
             Error::Refused(format!(
                 "{} of {} is not UTF-8 text",
@@ -418,58 +436,6 @@ impl Platform for KubernetesPlatform {
     }
 }
 
-/// Finds the release's StatefulSet by its labels, or by the chart's usual names.
-async fn find_stateful_set(cluster: &Cluster, release: &str) -> Result<StatefulSet> {
-    let sets = cluster.api::<StatefulSet>();
-    let all = call("listing StatefulSets", sets.list(&ListParams::default())).await?;
-    choose_stateful_set(all.items, release, cluster.namespace())
-}
-
-fn choose_stateful_set(
-    all: Vec<StatefulSet>,
-    release: &str,
-    namespace: &str,
-) -> Result<StatefulSet> {
-    let name = |set: &StatefulSet| set.metadata.name.clone().unwrap_or_default();
-    let names = |sets: &[StatefulSet]| sets.iter().map(name).collect::<Vec<_>>().join(", ");
-    let existing = names(&all);
-    let (labelled, others): (Vec<_>, Vec<_>) =
-        all.into_iter().partition(|set| is_server_set(set, release));
-    if labelled.len() > 1 {
-        return Err(Error::Refused(format!(
-            "release {release} has more than one StatefulSet of servers in namespace {namespace}: {}",
-            names(&labelled)
-        )));
-    }
-    let usual = [release.to_owned(), format!("{release}-openbao")];
-    let others = others.into_iter().filter(|set| usual.contains(&name(set)));
-    labelled.into_iter().chain(others).next().ok_or_else(|| {
-        let found = if existing.is_empty() {
-            "it has none".to_owned()
-        } else {
-            format!("it has: {existing}")
-        };
-        Error::NoRelease(format!(
-            "no StatefulSet of release {release} in namespace {namespace} ({found}); name them with --namespace and --release"
-        ))
-    })
-}
-
-fn is_server_set(set: &StatefulSet, release: &str) -> bool {
-    let spec = set.spec.as_ref();
-    let labels = spec
-        .and_then(|spec| spec.selector.match_labels.as_ref())
-        .into_iter()
-        .chain(spec.and_then(|spec| spec.template.metadata.as_ref()?.labels.as_ref()))
-        .chain(set.metadata.labels.as_ref());
-    let (mut of_release, mut server) = (false, false);
-    for (key, value) in labels.flatten() {
-        of_release |= key == "app.kubernetes.io/instance" && value == release;
-        server |= (key == "component" || key == "app.kubernetes.io/component") && value == "server";
-    }
-    of_release && server
-}
-
 /// Finds the server's configuration: the file that the command names, or else the only `.hcl` or
 /// `.json`.
 async fn find_config(cluster: &Cluster, layout: &ServerLayout) -> Result<(ConfigKey, String)> {
@@ -542,32 +508,4 @@ async fn read_key(cluster: &Cluster, source: &ConfigKey) -> Result<Vec<u8>> {
             .map(String::into_bytes)
     };
     value.ok_or_else(|| Error::Refused(format!("{name} has no key {}", source.key)))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn set(name: &str, instance: &str) -> StatefulSet {
-        serde_json::from_value(serde_json::json!({
-            "metadata": {"name": name},
-            "spec": {"serviceName": "x", "template": {}, "selector": {"matchLabels": {
-                "app.kubernetes.io/instance": instance, "component": "server"}}}
-        }))
-        .unwrap()
-    }
-
-    #[test]
-    fn finds_release_by_labels_or_name() {
-        let chosen =
-            choose_stateful_set(vec![set("a", "one"), set("b", "two")], "two", "ns").unwrap();
-        assert_eq!(chosen.metadata.name.as_deref(), Some("b"));
-        let chosen = choose_stateful_set(vec![set("x-openbao", "")], "x", "ns").unwrap();
-        assert_eq!(chosen.metadata.name.as_deref(), Some("x-openbao"));
-        let error = choose_stateful_set(vec![set("a", "one")], "two", "ns")
-            .unwrap_err()
-            .to_string();
-        assert!(error.contains("it has: a"), "{error}");
-        assert!(choose_stateful_set(vec![set("a", "one"), set("b", "one")], "one", "ns").is_err());
-    }
 }

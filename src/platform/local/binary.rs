@@ -32,7 +32,7 @@ pub fn find_bao(explicit: Option<&Path>, storage: StorageKind) -> Result<PathBuf
         .or_else(find_on_path)
         .and_then(|path| std::path::absolute(path).ok())
         .ok_or_else(|| {
-            let searched = "it is not in --bao, BAOCTL_BAO, .cache/bao/*/bao or PATH";
+            let searched = "it is not in --bao, BAOCTL_BAO or PATH";
             missing(Path::new("bao"), searched)
         })
 }
@@ -40,7 +40,7 @@ pub fn find_bao(explicit: Option<&Path>, storage: StorageKind) -> Result<PathBuf
 fn missing(program: &Path, why: &str) -> Error {
     Error::MissingProgram {
         program: program.display().to_string(),
-        why: format!("{why}; run `make bao` or pass `--bao PATH`"),
+        why: format!("{why}; install OpenBao, or name its program with `--bao PATH`"),
     }
 }
 
@@ -158,7 +158,7 @@ mod tests {
         let error = find_bao(Some(Path::new("/nonexistent/bao")), StorageKind::File).unwrap_err();
         let text = error.to_string();
         assert!(
-            text.contains("make bao") && text.contains("--bao PATH"),
+            text.contains("install OpenBao") && text.contains("--bao PATH"),
             "{text}"
         );
     }

@@ -31,5 +31,6 @@ pub(crate) use protection::Protection;
 pub use sample::{
     Sample, SampleData, SampleOptions, copy_source, keep_keys_of, make_source, verify,
 };
+pub(crate) use sample::{keep_keys, start_on_copy};
 pub(super) use topology::Member;
 pub(super) use volume::NODE_ID;

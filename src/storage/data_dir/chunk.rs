@@ -4,10 +4,13 @@ use super::entry::decode;
 use super::types::{Entry, ReadOptions, SkipReason, SourceState};
 use crate::storage::digests::Digest;
 use crate::storage::error::{DataFileProblem, StorageError};
-use crate::storage::key::{TEMP_SUFFIX, key_to_path};
+use crate::storage::key::{MAX_VALUE_BYTES, TEMP_SUFFIX, key_to_path};
 
 /// The size of a full chunk in bytes. It limits the memory for large values.
 const FULL: usize = 1 << 20;
+
+/// The files of a full chunk. It limits the memory for small and skipped ones.
+const FULL_FILES: usize = 4096;
 
 const LOCK: &str = "core/lock";
 const MIGRATION: &str = "core/migration";
@@ -46,9 +49,17 @@ pub(super) fn is_unfinished(key: &str, phase: SourceState) -> bool {
     phase == SourceState::Live && key.ends_with(TEMP_SUFFIX)
 }
 
+/// Refuses a file that is too large for an entry.
+pub(super) const fn check_size(bytes: u64) -> Result<(), DataFileProblem> {
+    if bytes > MAX_VALUE_BYTES {
+        return Err(DataFileProblem::TooLarge(bytes));
+    }
+    Ok(())
+}
+
 impl Chunk {
     pub(super) fn is_full(&self) -> bool {
-        self.data.len() >= FULL
+        self.data.len() >= FULL || self.files.len() >= FULL_FILES
     }
 
     pub(super) fn len(&self) -> usize {

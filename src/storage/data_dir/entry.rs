@@ -159,6 +159,20 @@ mod tests {
         }
     }
 
+    proptest::proptest! {
+        #[test]
+        fn any_data_file_has_its_value_or_is_refused(bytes: Vec<u8>, at: proptest::sample::Index, byte: u8) {
+            let (mut file, mut value) = (encode(&bytes), Vec::new());
+            decode(&file, &mut value).unwrap();
+            assert_eq!(value, bytes);
+            let at = at.index(file.len());
+            file[at] = byte;
+            if let Err(DataFileProblem::NotAnEntry { offset, .. }) = decode(&file, &mut value) {
+                assert!(offset <= file.len());
+            }
+        }
+    }
+
     #[test]
     fn data_files_are_encoded_like_the_server_does() {
         assert_eq!(encode(b"hi"), b"{\"Value\":\"aGk=\"}\n");

@@ -1,8 +1,12 @@
-//! The data directory of file storage: one JSON file per entry, read from a directory or a tar
+//! The data directory of file storage: one JSON file per entry, read from a directory or an
 //! archive.
 
+mod archive;
 mod chunk;
+mod copy;
 mod entry;
+mod layout;
+mod members;
 mod read;
 mod tarball;
 #[cfg(test)]
@@ -11,8 +15,11 @@ mod types;
 mod update;
 mod walk;
 
+#[doc(hidden)]
+pub use copy::DataCopy;
 pub(crate) use entry::decode;
 pub use entry::encode;
+pub(crate) use layout::find_stray_directory;
 pub(crate) use read::add_child_namespace;
 pub use read::{create_manifest, entries, read};
 pub use types::{DataSource, DataSummary, Entry, ReadOptions, SkipReason, Skipped, SourceState};

@@ -40,7 +40,10 @@ pub fn read(
         Ok(())
     };
     match source {
-        DataSource::Directory(root) => read_directory(root, options, hash, &mut take)?,
+        DataSource::Directory(root) => {
+            read_directory(root, options, hash, &|_, _| false, &mut take)?;
+        }
+        DataSource::Copy(copy) => copy.read(options, hash, &mut take)?,
         DataSource::Tar(stream) => read_archive(stream, options, hash, &mut take)?,
     }
     Ok(summary)

@@ -1,28 +1,81 @@
 //! Reads an archive of a data directory, which may be truncated anywhere.
 
-use std::io::{self, Read};
+use std::cell::Cell;
+use std::fs::File;
+use std::io::{self, BufReader, Read, Seek, SeekFrom};
 
-use super::chunk::{Chunk, is_foreign, is_ignored, is_unfinished};
-use super::types::{ReadOptions, SkipReason};
-use crate::storage::error::{DataFileProblem, StorageError};
-use crate::storage::key::path_to_key;
+use super::chunk::Chunk;
+use super::members::{Member, MemberReader, MemberVisitor, strip_start};
+use super::types::ReadOptions;
+use crate::storage::error::StorageError;
 
 const BLOCK: usize = 512;
+/// Bytes of the headers of one member. The `tar` crate keeps them in memory.
+const MAX_HEADERS: u64 = 1 << 20;
+
+/// The bytes of an archive.
+pub(super) enum TarInput<'a> {
+    /// Members that are left out are not even read.
+    File(BufReader<File>),
+    Stream(BufReader<Box<dyn Read + 'a>>),
+}
+
+impl<'a> TarInput<'a> {
+    pub(super) fn stream(stream: impl Read + 'a) -> Self {
+        Self::Stream(BufReader::with_capacity(1 << 18, Box::new(stream)))
+    }
+}
+
+impl Read for TarInput<'_> {
+    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+        match self {
+            Self::File(file) => file.read(into),
+            Self::Stream(stream) => stream.read(into),
+        }
+    }
+}
 
 /// Counts bytes and remembers whether the end was reached: the `tar` crate accepts a truncated
 /// stream.
-struct Counted<R> {
-    inner: R,
+struct Counted<'a> {
+    inner: TarInput<'a>,
     offset: u64,
     ended: bool,
+    /// The offset before which the next member's contents must begin.
+    limit: &'a Cell<u64>,
 }
 
-impl<R: Read> Read for Counted<R> {
+impl Read for Counted<'_> {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+        if self.offset > self.limit.get() {
+            return Err(io::Error::other(
+                "the header of a file is larger than the limit of 1 MiB",
+            ));
+        }
         let read = self.inner.read(into)?;
         self.offset += read as u64;
         self.ended |= read == 0 && !into.is_empty();
         Ok(read)
+    }
+}
+
+impl Seek for Counted<'_> {
+    /// Skips forwards, which is all that the `tar` crate does.
+    fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
+        let SeekFrom::Current(bytes @ 0..) = to else {
+            return Err(io::ErrorKind::Unsupported.into());
+        };
+        let length = bytes.unsigned_abs();
+        match &mut self.inner {
+            TarInput::File(file) => file.seek_relative(bytes)?,
+            TarInput::Stream(stream) => {
+                if io::copy(&mut stream.take(length), &mut io::sink())? < length {
+                    return Err(io::Error::other("it ends within a file"));
+                }
+            }
+        }
+        self.offset += length;
+        Ok(self.offset)
     }
 }
 
@@ -33,93 +86,73 @@ pub(super) fn read_archive(
     hash: bool,
     each: &mut dyn FnMut(Chunk) -> Result<(), StorageError>,
 ) -> Result<(), StorageError> {
-    let mut files = 0;
-    let mut archive = tar::Archive::new(Counted {
-        inner: io::BufReader::with_capacity(1 << 18, stream),
-        offset: 0,
-        ended: false,
-    });
-    let mut last = 0;
-    let broken = |error: &io::Error, offset, files| StorageError::TarStream {
-        problem: error.to_string(),
-        offset,
-        files,
-    };
-    let mut chunk = Chunk::default();
-    let mut buffer = Vec::new();
-    let members = archive.entries().map_err(|error| broken(&error, 0, 0))?;
-    for member in members {
-        let mut member = member.map_err(|error| broken(&error, last, files))?;
-        last = member.raw_file_position();
-        let Some(path) = path_of(&member)? else {
-            continue;
-        };
-        files += 1;
-        let Some(key) = path_to_key(&path)? else {
-            chunk.skip(path, SkipReason::Unknown);
-            continue;
-        };
-        if is_ignored(&key) {
-            continue;
-        }
-        if is_unfinished(&key, options.phase) {
-            chunk.skip(key, SkipReason::Temporary);
-        } else {
-            let size = member.size();
-            buffer.clear();
-            member
-                .read_to_end(&mut buffer)
-                .map_err(|error| broken(&error, last, files))?;
-            if buffer.len() as u64 != size {
-                let error = io::Error::other(format!("{key} has {} of {size} bytes", buffer.len()));
-                return Err(broken(&error, last, files));
-            }
-            chunk.add(key, &buffer, options, hash)?;
-        }
-        if chunk.is_full() {
-            each(std::mem::take(&mut chunk))?;
-        }
-    }
-    check_end(archive.into_inner(), files)?;
-    each(chunk)
+    let mut reader = MemberReader::new(options, hash, each);
+    for_each(TarInput::stream(stream), &mut |member| {
+        reader.add(member.path, member)
+    })?;
+    reader.finish()
 }
 
-/// Returns the path of a member; `None` for directories and files of Raft.
-fn path_of<R: Read>(member: &tar::Entry<'_, R>) -> Result<Option<String>, StorageError> {
-    let path = member.path_bytes();
-    let lossy = || String::from_utf8_lossy(&path).into_owned();
-    let path = std::str::from_utf8(&path)
-        .map_err(|_| StorageError::data_file(lossy(), DataFileProblem::NotUtf8))?;
-    let path = path.strip_prefix("./").unwrap_or(path);
-    let top = path.split('/').next().unwrap_or_default();
-    if is_foreign(top) {
-        return Ok(None);
+/// Calls `each` with every member that is no directory, and checks the end of the archive.
+pub(super) fn for_each(input: TarInput<'_>, each: MemberVisitor<'_>) -> Result<(), StorageError> {
+    let limit = Cell::new(MAX_HEADERS);
+    let mut archive = tar::Archive::new(Counted {
+        inner: input,
+        offset: 0,
+        ended: false,
+        limit: &limit,
+    });
+    let (mut offset, mut files) = (0, 0);
+    let broken = |error: &io::Error, offset, files| {
+        let problem = error.to_string();
+        // Such an error quotes the header, which may be any bytes.
+        let is_header = problem.starts_with("numeric field");
+        StorageError::TarStream {
+            problem: if is_header {
+                "a header is damaged".to_owned()
+            } else {
+                problem
+            },
+            offset,
+            files,
+        }
+    };
+    for member in archive
+        .entries_with_seek()
+        .map_err(|it| broken(&it, 0, 0))?
+    {
+        let mut member = member.map_err(|it| broken(&it, offset, files))?;
+        let (kind, size) = (member.header().entry_type(), member.size());
+        offset = member.raw_file_position();
+        limit.set(offset.saturating_add(size).saturating_add(MAX_HEADERS));
+        // `git archive` begins with a header for all members.
+        if kind.is_dir() || kind.is_pax_global_extensions() {
+            continue;
+        }
+        files += 1;
+        let path = member.path_bytes().into_owned();
+        each(Member {
+            path: strip_start(&path),
+            special: match kind {
+                _ if kind.is_file() || kind.is_contiguous() || kind.is_gnu_sparse() => None,
+                _ if kind.is_symlink() => Some("symbolic link"),
+                _ if kind.is_hard_link() => Some("hard link"),
+                _ => Some("special file"),
+            },
+            size,
+            position: (offset, files),
+            read: &mut |into| member.read_to_end(into),
+        })?;
     }
-    let kind = member.header().entry_type();
-    if kind.is_dir() {
-        return Ok(None);
-    }
-    if !(kind.is_file() || kind.is_contiguous()) {
-        let what = if kind.is_symlink() {
-            "symbolic link"
-        } else if kind.is_hard_link() {
-            "hard link"
-        } else {
-            "special file"
-        };
-        return Err(StorageError::data_file(
-            path,
-            DataFileProblem::NotAFile(what),
-        ));
-    }
-    Ok(Some(path.to_owned()))
+    limit.set(u64::MAX);
+    check_end(archive.into_inner(), files)
 }
 
 /// Checks the end marker and that only zeros follow.
 ///
 /// The archive stopped at its end or at a first zero block, so a second
 /// one must follow.
-fn check_end<R: Read>(mut stream: Counted<R>, files: u64) -> Result<(), StorageError> {
+fn check_end(mut stream: Counted<'_>, files: u64) -> Result<(), StorageError> {
     let error = |problem: &str, offset| StorageError::TarStream {
         problem: problem.to_owned(),
         offset,

@@ -13,6 +13,9 @@ pub enum DataSource<'a> {
     Directory(&'a Path),
     /// An uncompressed tar archive of its contents; a leading `./` is ignored.
     Tar(Box<dyn Read + Send + 'a>),
+    /// A copy as people keep it.
+    #[doc(hidden)]
+    Copy(&'a super::DataCopy),
 }
 
 /// The state of the server that owns a data directory.
@@ -106,4 +109,20 @@ pub struct DataSummary {
     /// Entries above the default `max_entry_size` of Raft
     /// ([`MAX_ENTRY_BYTES`](crate::storage::key::MAX_ENTRY_BYTES)).
     pub oversized: TruncatedList<KeySize>,
+}
+
+impl DataSummary {
+    /// Names the files that no server wrote; `None` if there are none.
+    pub(crate) fn describe_left_out(&self) -> Option<String> {
+        let skipped = self.skipped.first.iter();
+        let unknown = skipped.filter(|it| it.reason == SkipReason::Unknown);
+        let names: Vec<&str> = unknown.take(10).map(|it| it.key.as_str()).collect();
+        let more = match self.skipped.total - names.len() as u64 {
+            more if names.len() == 10 && more > 0 => format!(", and {more} more"),
+            _ => String::new(),
+        };
+        let listed = names.join(", ");
+        (!names.is_empty())
+            .then(|| format!("left out what the server did not write: {listed}{more}"))
+    }
 }

@@ -8,7 +8,7 @@ use std::sync::Mutex;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread;
 
-use super::chunk::{Chunk, is_foreign, is_ignored, is_unfinished};
+use super::chunk::{Chunk, check_size, is_foreign, is_ignored, is_unfinished};
 use super::types::{ReadOptions, SkipReason, SourceState};
 use crate::files::file_error;
 use crate::storage::error::{DataFileProblem, StorageError};
@@ -23,6 +23,9 @@ const QUEUE: usize = 4;
 /// The contents of one job in parts, or the error that ended the listing.
 type Turn = Result<Receiver<Result<Chunk, StorageError>>, StorageError>;
 
+/// True for a name at the top that is not read. The second parameter is true for a directory.
+type LeavesOut<'a> = &'a (dyn Fn(&str, bool) -> bool + Sync);
+
 /// Keys of neighbouring files, and the channel for their contents.
 struct Job {
     keys: Vec<String>,
@@ -34,6 +37,7 @@ pub(super) fn read_directory(
     root: &Path,
     options: &ReadOptions,
     hash: bool,
+    leaves_out: LeavesOut<'_>,
     each: &mut dyn FnMut(Chunk) -> Result<(), StorageError>,
 ) -> Result<(), StorageError> {
     thread::scope(|scope| {
@@ -46,7 +50,7 @@ pub(super) fn read_directory(
         }
         drop(queue);
         scope.spawn(move || {
-            if let Err(error) = plan_jobs(root, options, &jobs, &turns) {
+            if let Err(error) = plan_jobs(root, options, leaves_out, &jobs, &turns) {
                 // Fails only if the receiver is gone.
                 let _ = turns.send(Err(error));
             }
@@ -65,6 +69,7 @@ pub(super) fn read_directory(
 fn plan_jobs(
     root: &Path,
     options: &ReadOptions,
+    leaves_out: LeavesOut<'_>,
     jobs: &SyncSender<Job>,
     turns: &SyncSender<Turn>,
 ) -> Result<(), StorageError> {
@@ -72,11 +77,11 @@ fn plan_jobs(
     // keys sorts those below them.
     let mut pending = Vec::new();
     let mut unknown = Chunk::default();
-    list(root, "", options, &mut pending, &mut unknown)?;
+    list(root, "", options, leaves_out, &mut pending, &mut unknown)?;
     let mut keys = Vec::new();
     while let Some(key) = pending.pop() {
         if key.ends_with('/') {
-            list(root, &key, options, &mut pending, &mut unknown)?;
+            list(root, &key, options, leaves_out, &mut pending, &mut unknown)?;
         } else if !is_ignored(&key) {
             keys.push(key);
         }
@@ -102,6 +107,7 @@ fn list(
     root: &Path,
     prefix: &str,
     options: &ReadOptions,
+    leaves_out: LeavesOut<'_>,
     pending: &mut Vec<String>,
     unknown: &mut Chunk,
 ) -> Result<(), StorageError> {
@@ -123,15 +129,20 @@ fn list(
         let child = child.map_err(file_error("list", &directory))?;
         let name = child.file_name();
         let path = format!("{prefix}{}", name.to_string_lossy());
-        if name.to_str().is_none() {
-            return Err(StorageError::data_file(path, DataFileProblem::NotUtf8));
-        }
         if prefix.is_empty() && is_foreign(&path) {
             continue;
         }
         let kind = child
             .file_type()
             .map_err(file_error("examine", &child.path()))?;
+        if prefix.is_empty() && leaves_out(&path, kind.is_dir()) {
+            let end = if kind.is_dir() { "/" } else { "" };
+            unknown.skip(path + end, SkipReason::Unknown);
+            continue;
+        }
+        if name.to_str().is_none() {
+            return Err(StorageError::data_file(path, DataFileProblem::NotUtf8));
+        }
         pending.push(if kind.is_dir() {
             path + "/"
         } else if kind.is_file() {
@@ -195,7 +206,8 @@ fn read_file(
     let relative = key_to_path(&key)?;
     let path = root.join(&relative);
     let length = match open(&path).and_then(|mut file| read_whole(&mut file, buffer)) {
-        Ok(length) => length,
+        Ok(Ok(length)) => length,
+        Ok(Err(problem)) => return Err(StorageError::data_file(relative, problem)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             if options.phase == SourceState::Sealed {
                 return Err(StorageError::data_file(relative, DataFileProblem::Vanished));
@@ -217,14 +229,20 @@ fn open(path: &Path) -> io::Result<File> {
 /// Reads a whole file into `buffer` and returns its length.
 ///
 /// `read_to_end` would add an `fstat` and an `lseek` for each of a million small files.
-fn read_whole(file: &mut File, buffer: &mut Vec<u8>) -> io::Result<usize> {
-    let mut length = 0;
+fn read_whole(file: &mut File, buffer: &mut Vec<u8>) -> io::Result<Result<usize, DataFileProblem>> {
+    let (mut length, mut is_checked) = (0, false);
     loop {
+        if length >= 1 << 16
+            && !std::mem::replace(&mut is_checked, true)
+            && let Err(problem) = check_size(file.metadata()?.len())
+        {
+            return Ok(Err(problem));
+        }
         if length == buffer.len() {
             buffer.resize((length * 2).max(1 << 16), 0);
         }
         match file.read(&mut buffer[length..]) {
-            Ok(0) => return Ok(length),
+            Ok(0) => return Ok(Ok(length)),
             Ok(more) => length += more,
             Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
             Err(error) => return Err(error),

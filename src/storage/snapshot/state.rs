@@ -6,7 +6,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::members::TarReader;
 use crate::storage::error::StorageError;
-use crate::storage::key::MAX_KEY_BYTES;
+use crate::storage::key::{MAX_KEY_BYTES, MAX_VALUE_BYTES};
 
 /// Tag of the key: field 1, length-delimited.
 const KEY: u8 = 0x0a;
@@ -210,7 +210,12 @@ impl StateReader {
         end: u64,
         into: &mut Vec<u8>,
     ) -> Result<(), StorageError> {
+        let start = self.offset;
         while self.offset < end {
+            // A size that is only claimed shows as a truncation first.
+            if end - start > MAX_VALUE_BYTES && self.offset - start > 1 << 20 {
+                return Err(self.error("its value is larger than the limit of 256 MiB"));
+            }
             let most = usize::try_from(end - self.offset).unwrap_or(usize::MAX);
             let chunk = from.chunk()?;
             let chunk = &chunk[..chunk.len().min(most)];

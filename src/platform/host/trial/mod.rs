@@ -123,7 +123,9 @@ impl HostPlatform {
         let directory = self.files(SCRATCH)?.directory().to_owned();
         files::create_private_directory(&directory)?;
         let trial = match &self.installation.runner {
-            Runner::Unit(real) => unit::create(real, &self.trial_name(), config)?,
+            Runner::Unit(real) => {
+                unit::create(real, &self.installation.process, &self.trial_name(), config)?
+            }
             Runner::Container(real) => self.create_container(real, config, &directory)?,
         };
         let link = self.socket_link();
@@ -183,7 +185,10 @@ impl HostPlatform {
         directory: &Path,
     ) -> Result<TrialServer> {
         let resolve = |path: &Path| path.canonicalize().map_err(file_error("resolve", path));
-        let data = Path::new(&config.parsed.path);
+        let data = &self
+            .installation
+            .process
+            .resolve(Path::new(&config.parsed.path));
         let mut texts = ConfigFiles::new();
         for (path, text) in
             redirect_all(config.texts(), data, &Path::new(OWN_DIRECTORY).join(SOCKET))?

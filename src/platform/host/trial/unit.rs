@@ -11,6 +11,7 @@ use crate::files;
 use crate::platform::Result;
 use crate::platform::config::quote;
 use crate::platform::host::configuration::Configuration;
+use crate::platform::host::process::ServerProcess;
 use crate::platform::host::unit::{Unit, systemctl};
 
 /// The parents of a `StateDirectory`: the usual one, and that with `DynamicUser`.
@@ -43,12 +44,17 @@ fn unit_file(name: &str) -> PathBuf {
 }
 
 /// Writes the trial's unit and its configuration. systemd gives the files to the unit's user.
-pub(super) fn create(real: &Unit, name: &str, config: &Configuration) -> Result<TrialServer> {
+pub(super) fn create(
+    real: &Unit,
+    process: &ServerProcess,
+    name: &str,
+    config: &Configuration,
+) -> Result<TrialServer> {
     let home = Path::new(STATE[0]).join(name);
     let (data, socket) = (home.join("data"), home.join(SOCKET));
     files::create_private_directory(&data)?;
-    let mut command = vec![real.program.clone()];
-    command.extend(drop_file_flags(&real.arguments));
+    let mut command = vec![process.program.clone()];
+    command.extend(drop_file_flags(&process.arguments));
     let mut copy_of_file = PathBuf::new();
     let credentials = [real.name(), name].map(|it| format!("/run/credentials/{it}.service/"));
     for (number, (path, text)) in redirect_all(config.texts(), &data, &socket)?
@@ -66,7 +72,21 @@ pub(super) fn create(real: &Unit, name: &str, config: &Configuration) -> Result<
     }
     let word = |text: &str| quote(text).replace('%', "%%");
     let command: Vec<String> = command.iter().map(|it| word(it)).collect();
-    let source = |rest: &str| word(&format!("-{}{rest}", config.parsed.path));
+    let real_data = process.resolve(Path::new(&config.parsed.path));
+    let source = |rest: &str| word(&format!("-{}{rest}", real_data.display()));
+    // A dynamic user has the name of its unit.
+    let mut identity = real.show("User")?;
+    // A start script may have changed user and directory.
+    if let Some((user, group)) = process
+        .owner
+        .filter(|it| it.0 != 0 && identity.trim() == "User=")
+    {
+        identity = format!("User={user}\nGroup={group}\n");
+    }
+    if process.owner.is_some() {
+        let directory = process.directory.display().to_string().replace('%', "%%");
+        let _ = writeln!(identity, "WorkingDirectory=-{directory}");
+    }
     let text = format!(
         "[Unit]\nDescription=Trial restore of baoctl\n\n[Service]\n{}{}ExecStart={}\n\
          StateDirectory={name}\nStateDirectoryMode=0700\nPrivateNetwork=yes\nReadOnlyPaths={}\n\
@@ -74,8 +94,7 @@ pub(super) fn create(real: &Unit, name: &str, config: &Configuration) -> Result<
          Environment=TMPDIR=%S/{name}\n\
          KillMode=control-group\nKillSignal=SIGKILL\nSuccessExitStatus=SIGKILL\n",
         keep_settings(&systemctl(&["cat", "--", &real.id])?, real.name()),
-        // A dynamic user has the name of its unit.
-        real.show("User")?,
+        identity,
         command.join(" "),
         source(""),
         ["/auth", "/core", "/logical", "/sys"].map(source).join(" "),

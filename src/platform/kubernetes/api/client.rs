@@ -32,6 +32,8 @@ pub struct Cluster {
     namespace: Arc<str>,
     /// The time at which the kubeconfig's token expires, if it has one.
     expires: Option<Timestamp>,
+    /// The pod of the server, if a Deployment runs that.
+    pub(super) deployment: Option<Arc<super::workload::DeploymentPod>>,
 }
 
 impl fmt::Debug for Cluster {
@@ -42,6 +44,18 @@ impl fmt::Debug for Cluster {
             .field("namespace", &self.namespace)
             .finish_non_exhaustive()
     }
+}
+
+fn read_kubeconfig(
+    path: Option<&Path>,
+) -> std::result::Result<Kubeconfig, kube::config::KubeconfigError> {
+    path.map_or_else(Kubeconfig::read, Kubeconfig::read_from)
+}
+
+/// Lists the contexts of a kubeconfig; none if it cannot be read.
+pub(crate) fn list_contexts(kubeconfig: Option<&Path>) -> Vec<String> {
+    let contexts = read_kubeconfig(kubeconfig).unwrap_or_default().contexts;
+    contexts.into_iter().map(|it| it.name).collect()
 }
 
 impl Cluster {
@@ -55,11 +69,7 @@ impl Cluster {
         namespace: &str,
     ) -> Result<Self> {
         install_crypto();
-        let file = match kubeconfig {
-            Some(path) => Kubeconfig::read_from(path),
-            None => Kubeconfig::read(),
-        }
-        .map_err(|error| {
+        let file = read_kubeconfig(kubeconfig).map_err(|error| {
             Error::Refused(format!(
                 "cannot read the kubeconfig: {}; name another with --kubeconfig",
                 error_chain(&error)
@@ -110,6 +120,7 @@ impl Cluster {
             context: context.into(),
             namespace: namespace.into(),
             expires: None,
+            deployment: None,
         }
     }
 

@@ -180,7 +180,12 @@ impl Shell {
             .max_stderr_buf_size(BUFFER);
         let pods = self.cluster.api::<Pod>();
         let doing = format!("running a script in pod {} (pods/exec)", self.pod);
-        call_within(&doing, OPEN, pods.exec(&self.pod, command, &params)).await
+        call_within(
+            &doing,
+            OPEN,
+            pods.exec(&self.cluster.pod_name(&self.pod).await?, command, &params),
+        )
+        .await
     }
 
     /// Runs a script and writes its output to `sink`; `on_bytes` sees each piece.

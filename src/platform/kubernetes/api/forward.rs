@@ -149,8 +149,11 @@ impl PodPort {
         let pods = self.cluster.api::<Pod>();
         let doing = format!("opening a port-forward to {}:{}", self.pod, self.port);
         let ports = [self.port];
-        let opened = call_within(&doing, OPEN, pods.portforward(&self.pod, &ports)).await;
-        let mut forward = match opened {
+        let opened = async {
+            let pod = self.cluster.pod_name(&self.pod).await?;
+            call_within(&doing, OPEN, pods.portforward(&pod, &ports)).await
+        };
+        let mut forward = match opened.await {
             Ok(forward) => forward,
             Err(error) => {
                 let failure = Failure {

@@ -9,3 +9,4 @@ pub mod forward;
 pub mod labels;
 pub mod objects;
 mod proxy;
+mod workload;

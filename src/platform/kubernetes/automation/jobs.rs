@@ -143,7 +143,7 @@ impl Jobs for KubernetesPlatform {
         let missing = missing_permissions(self, &self.options.namespace, &RESEED).await?;
         Ok((!missing.is_empty()).then(|| {
             format!(
-                "missing permissions to run Jobs again: {}; grant them, see docs/rbac.yaml",
+                "missing permissions to run Jobs again: {}; grant them, see `baoctl docs rbac`",
                 missing.join(", ")
             )
         }))

@@ -125,7 +125,10 @@ impl KubernetesPlatform {
 
     async fn set_id(&self) -> Result<(ObjectId, ObjectMeta)> {
         let metadata = self.stateful_set().await?.metadata;
-        Ok((ObjectId::new("apps", "StatefulSet", &metadata), metadata))
+        Ok((
+            ObjectId::new("apps", self.cluster.workload_kind(), &metadata),
+            metadata,
+        ))
     }
 
     /// Returns what makes the StatefulSet: a `HelmRelease`, or an Application that lists it.

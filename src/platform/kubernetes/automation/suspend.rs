@@ -143,7 +143,7 @@ impl AutomationControl for KubernetesPlatform {
         let namespace = &self.options.namespace;
         let target = (self.cluster.context(), &*self.options.release);
         let set = self.stateful_set().await?;
-        let id = ObjectId::new("apps", "StatefulSet", &set.metadata);
+        let id = ObjectId::new("apps", self.cluster.workload_kind(), &set.metadata);
         let mut objects = vec![(id, set.metadata)];
         let name = self.secrets.name(SecretName::Unseal);
         let secrets = self.cluster.api::<Secret>();
@@ -214,7 +214,7 @@ impl AutomationControl for KubernetesPlatform {
             Err(Error::Cluster {
                 status: Some(403), ..
             }) => Err(Error::Refused(format!(
-                "no permission to change {automation}: grant it (see docs/rbac.yaml), or have an administrator run `{command}`; then resume"
+                "no permission to change {automation}: grant it (see `baoctl docs rbac`), or have an administrator run `{command}`; then resume"
             ))),
             Ok(_) if has_marks && resumes => self.remove_marks(automation, armed).await,
             patched => patched.map(drop),

@@ -158,7 +158,7 @@ impl KubernetesPlatform {
         for kind in ["PodVolumeBackup", "DataUpload"] {
             match unless_forbidden(self.cluster.list_everywhere(GROUP, kind).await)? {
                 Some(listed) => copies.extend(listed.into_iter().flatten()),
-                None => why = format!("no permission to list {kind}s: see docs/rbac.yaml"),
+                None => why = format!("no permission to list {kind}s: see `baoctl docs rbac`"),
             }
         }
         let (source, pvcs) = (self.source_pvc(), self.cluster.list().await?);

@@ -64,7 +64,7 @@ fn check_addresses(found: &FoundClients, set: &str) -> Finding {
     if !found.forbidden.is_empty() {
         return warn(
             format!("no permission to list: {}", found.forbidden.join(", ")),
-            "grant it (see docs/rbac.yaml), or check the clients of the server by hand",
+            "grant it (see `baoctl docs rbac`), or check the clients of the server by hand",
         );
     }
     let mut message =

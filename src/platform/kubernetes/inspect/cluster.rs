@@ -126,7 +126,7 @@ pub(crate) async fn check_network(platform: &KubernetesPlatform) -> Result<Findi
     Ok(if closed.is_empty() && !is_complete {
         warn(
             "no permission to list Cilium's network policies",
-            "grant it (see docs/rbac.yaml), or make sure that they let the members reach each other",
+            "grant it (see `baoctl docs rbac`), or make sure that they let the members reach each other",
         )
     } else if closed.is_empty() {
         pass("network policies let the members reach each other")

@@ -64,6 +64,10 @@ pub(crate) async fn inspect_release(
         ];
     }
     let optional = [
+        (
+            "cluster-data-volume",
+            check_data_volume(platform, platform.members().len()),
+        ),
         ("cluster-credentials", check_credentials(&platform.cluster)),
         (
             "cluster-reclaim-policy",
@@ -100,6 +104,11 @@ pub(crate) async fn inspect_source(platform: &KubernetesPlatform) -> Result<Vec<
     let set = platform.stateful_set().await?;
     let volume = check_reclaim_policy(platform).await;
     let volume = volume.map(|found| with_id("cluster-reclaim-policy", found));
+    let pods = set.status.as_ref().map_or(0, |it| it.replicas);
+    let shared = check_data_volume(platform, usize::try_from(pods).unwrap_or_default());
+    let volume = volume
+        .into_iter()
+        .chain(shared.map(|it| with_id("cluster-data-volume", it)));
     let of_template = [
         ("cluster-pvc-retention", check_retention(&set)),
         ("cluster-liveness-probe", check_liveness(&set, false)),
@@ -119,10 +128,34 @@ pub(crate) async fn inspect_source(platform: &KubernetesPlatform) -> Result<Vec<
         .collect())
 }
 
+/// Refuses several pods on a PVC that the template names.
+fn check_data_volume(platform: &KubernetesPlatform, pods: usize) -> Option<Finding> {
+    let pvc = platform.volumes.existing_pvc()?;
+    let hint = if platform.options.is_source {
+        "scale it to one pod, and let its rollout end".to_owned()
+    } else {
+        let release = &platform.options.release;
+        format!(
+            "keep one member with --voters 1. For more, install the chart beside it with server.dataStorage, and move the data \
+             there: `baoctl migrate-vault --vault {release} --release NEW`"
+        )
+    };
+    Some(if pods > 1 {
+        fail(
+            format!("the data is on the PVC {pvc}, which {pods} servers would share"),
+            hint,
+        )
+    } else {
+        pass(format!(
+            "the data is on the PVC {pvc}, which one server has"
+        ))
+    })
+}
+
 /// Turns a check that could not be made into a warning.
 fn failed_check(error: &Error) -> Finding {
     let hint = if error.status() == Some(403) {
-        "grant the permission (see docs/rbac.yaml), or check it by hand"
+        "grant the permission (see `baoctl docs rbac`), or check it by hand"
     } else {
         "repeat the checks, or check it by hand"
     };

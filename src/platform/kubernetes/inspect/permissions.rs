@@ -146,7 +146,7 @@ pub(crate) async fn check_permissions(platform: &KubernetesPlatform) -> Result<F
     } else {
         fail(
             format!("missing permissions: {}", missing.join(", ")),
-            "grant them; docs/rbac.yaml has the smallest Role",
+            "grant them; `baoctl docs rbac` has the smallest Role",
         )
     })
 }

@@ -4,12 +4,9 @@ use futures_util::future::{try_join, try_join_all};
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
-use kube::api::{Patch, PatchParams};
 
 use crate::journal::Armed;
 use crate::platform::kubernetes::KubernetesPlatform;
-use crate::platform::kubernetes::api::apply::{MANAGER, merge_patch};
-use crate::platform::kubernetes::api::client::{call, change};
 use crate::platform::{Error, Result};
 
 /// The annotation with the wanted replicas while members are scaled away.
@@ -18,14 +15,12 @@ pub(crate) const REPLICAS: &str = "baoctl/replicas";
 impl KubernetesPlatform {
     /// Reads a pod; `None` if it does not exist.
     pub(crate) async fn pod(&self, name: &str) -> Result<Option<Pod>> {
-        self.cluster.find(name).await
+        self.cluster.find_pod(name).await
     }
 
     /// Reads the release's StatefulSet.
     pub(crate) async fn stateful_set(&self) -> Result<StatefulSet> {
-        let name = &self.layout.set;
-        let sets = self.cluster.api::<StatefulSet>();
-        call(format!("reading StatefulSet {name}"), sets.get(name)).await
+        self.cluster.workload(&self.layout.set).await
     }
 
     /// Scales down to below the lowest of these members, and waits for the end of their pods.
@@ -108,24 +103,22 @@ impl KubernetesPlatform {
     async fn note_replicas(&self, replicas: Option<u32>, armed: &Armed) -> Result<()> {
         let value = replicas.map(|it| it.to_string());
         let patch = serde_json::json!({"metadata": {"annotations": {REPLICAS: value}}});
-        let name = &self.layout.set;
-        let sets = self.cluster.api::<StatefulSet>();
-        let doing = format!("noting the replicas on StatefulSet {name}");
-        merge_patch(&sets, name, &patch, doing, armed).await
+        self.cluster
+            .patch_workload(
+                &self.layout.set,
+                &patch,
+                "noting the replicas on",
+                Some(armed),
+            )
+            .await
     }
 
     /// Scales the StatefulSet.
     pub(crate) async fn scale(&self, replicas: u32, armed: &Armed) -> Result<()> {
         let patch = serde_json::json!({"spec": {"replicas": replicas}});
-        let name = &self.layout.set;
-        let sets = self.cluster.api::<StatefulSet>();
-        change(
-            armed,
-            format!("scaling StatefulSet {name} to {replicas}"),
-            sets.patch_scale(name, &PatchParams::apply(MANAGER), &Patch::Merge(&patch)),
-        )
-        .await
-        .map(drop)
+        self.cluster
+            .patch_workload(&self.layout.set, &patch, "scaling", Some(armed))
+            .await
     }
 }
 

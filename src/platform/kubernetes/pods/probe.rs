@@ -168,6 +168,10 @@ impl KubernetesPlatform {
     ) -> Result<Vec<String>> {
         let pods = self.cluster.api::<Pod>();
         let found = self.pod(pod).await?;
+        let pod = found
+            .as_ref()
+            .and_then(|it| it.metadata.name.as_deref())
+            .unwrap_or(pod);
         let started = found
             .as_ref()
             .and_then(|it| container_status(it, container))

@@ -215,7 +215,8 @@ impl KubernetesPlatform {
                 resource_version: None,
             });
         let pods = self.cluster.api::<Pod>();
-        let deleted = pods.delete(name, &params);
+        let own = self.cluster.pod_name(name).await?;
+        let deleted = pods.delete(&own, &params);
         match change(armed, format!("deleting pod {name}"), deleted).await {
             // A new pod has the name: the old one is gone.
             Err(Error::Cluster {
@@ -258,7 +259,8 @@ impl KubernetesPlatform {
         let wanted = set.status.and_then(|status| status.update_revision);
         let labels = pod.metadata.labels.as_ref();
         let label = labels.and_then(|labels| labels.get("controller-revision-hash"));
-        Ok(wanted.is_some() && wanted.as_ref() == label)
+        // A run does not change the template of a Deployment.
+        Ok(self.cluster.has_deployment() || wanted.is_some() && wanted.as_ref() == label)
     }
 
     /// Waits until the controller has observed the current StatefulSet.

@@ -125,7 +125,7 @@ fn explain(reason: Option<String>, message: Option<String>) -> String {
 ///
 /// It never fails, because it explains another error.
 pub(crate) async fn explain_pod(cluster: &Cluster, pod: &str, container: &str) -> Vec<String> {
-    let mut lines = vec![match cluster.find::<Pod>(pod).await {
+    let mut lines = vec![match cluster.find_pod(pod).await {
         Ok(Some(found)) => container_state(&found, container),
         Ok(None) => "the pod does not exist".to_owned(),
         Err(error) => error.to_string(),

@@ -2,16 +2,14 @@
 //!
 //! Each has the verb, the field manager and the result of the real write.
 
-use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::Pod;
-use kube::api::{Api, DeleteParams, Patch, PatchParams};
+use kube::api::{Api, DeleteParams};
 use kube::core::Request;
 use serde_json::{Value, json};
 
 use super::chart_object::{ChartObject, is_same_object};
 use super::helm::Rendered;
 use crate::platform::kubernetes::KubernetesPlatform;
-use crate::platform::kubernetes::api::apply::MANAGER;
 use crate::platform::kubernetes::api::client::{call, ignore_existing, ignore_missing};
 use crate::platform::kubernetes::pods::members::{REPLICAS, wanted_replicas};
 use crate::platform::{Error, Result};
@@ -60,27 +58,22 @@ impl KubernetesPlatform {
 
     /// Tries what stops the members from this ordinal on, and what starts them again.
     pub(crate) async fn try_stopping(&self, from: u32) -> Result<()> {
-        let (name, sets) = (&self.layout.set, self.cluster.api::<StatefulSet>());
+        let (name, cluster) = (&self.layout.set, &self.cluster);
         let wanted = wanted_replicas(&self.stateful_set().await?);
-        let params = PatchParams::apply(MANAGER).dry_run();
-        let note =
-            Patch::Merge(json!({"metadata": {"annotations": {REPLICAS: wanted.to_string()}}}));
-        let doing = format!("noting the replicas on StatefulSet {name}");
+        let note = json!({"metadata": {"annotations": {REPLICAS: wanted.to_string()}}});
         let mut answers = vec![
-            call(doing, sets.patch(name, &params, &note))
-                .await
-                .map(drop),
+            cluster
+                .patch_workload(name, &note, "noting the replicas on", None)
+                .await,
         ];
         for replicas in [from, wanted] {
-            let patch = Patch::Merge(json!({"spec": {"replicas": replicas}}));
-            let doing = format!("scaling StatefulSet {name} to {replicas}");
-            answers.push(
-                call(doing, sets.patch_scale(name, &params, &patch))
-                    .await
-                    .map(drop),
-            );
+            let patch = json!({"spec": {"replicas": replicas}});
+            answers.push(cluster.patch_workload(name, &patch, "scaling", None).await);
         }
-        let (pods, pod) = (self.cluster.api::<Pod>(), self.layout.member(from));
+        let (pods, pod) = (
+            self.cluster.api::<Pod>(),
+            cluster.pod_name(&self.layout.member(from)).await?,
+        );
         answers.push(try_delete(&pods, &pod, &format!("Pod {pod}")).await);
         check_answers(
             "the run or its rollback could not stop the servers",
@@ -118,7 +111,7 @@ pub(super) fn check_answers(consequence: &str, answers: Vec<Result<()>>) -> Resu
         return Ok(());
     }
     Err(Error::Refused(format!(
-        "{consequence}: {}. Nothing was changed. Grant the missing permissions (see docs/rbac.yaml), exempt the \
+        "{consequence}: {}. Nothing was changed. Grant the missing permissions (see `baoctl docs rbac`), exempt the \
          release from the policy or correct the values, then try again",
         refused.join("; ")
     )))

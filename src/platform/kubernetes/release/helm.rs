@@ -95,7 +95,7 @@ impl History {
         }
         Err(Error::Refused(format!(
             "helm no longer has revision {revision}, the release before the migration: `helm` keeps the last 10, and Flux \
-             the last 5 (`maxHistory`). docs/guide/roll-back-by-hand.md says how to return without it"
+             the last 5 (`maxHistory`). `baoctl docs roll-back-by-hand` says how to return without it"
         )))
     }
 
@@ -486,7 +486,7 @@ impl Helm {
         let why = last_lines(&String::from_utf8_lossy(&output.stderr));
         let hint = if why.contains("release: not found") {
             "; its record is not in this namespace. If Flux keeps it in another one, baoctl needs the permission to list \
-             HelmReleases in all namespaces (see docs/rbac.yaml). If it is in ConfigMaps or a database, set HELM_DRIVER; \
+             HelmReleases in all namespaces (see `baoctl docs rbac`). If it is in ConfigMaps or a database, set HELM_DRIVER; \
              else use --driver manual"
         } else {
             ""

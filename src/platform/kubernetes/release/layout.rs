@@ -1,9 +1,12 @@
 //! The servers' container, data, configuration, addresses and TLS, as the StatefulSet describes
 //! them.
 
+use std::collections::BTreeMap;
+
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{Container, EnvVar, PodSpec, PodTemplateSpec, Volume};
 
+use crate::platform::config::ServerConfig;
 use crate::platform::{Error, Result};
 
 /// Variables with the CA of the server's certificate.
@@ -21,7 +24,7 @@ pub(crate) const CLUSTER_ADDRESS: [&str; 2] = ["BAO_CLUSTER_ADDR", "VAULT_CLUSTE
 pub(crate) const POD_NAME: &str = "{pod}";
 
 /// A key of a `ConfigMap` or Secret.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct ConfigKey {
     /// The `ConfigMap` or Secret.
     pub(crate) object: String,
@@ -44,8 +47,12 @@ pub(crate) struct ServerLayout {
     pub(crate) image: String,
     /// Mounted `ConfigMap`s, with their paths.
     pub(crate) config_maps: Vec<(String, String)>,
-    /// Volume claim templates, with their mount paths.
+    /// Volume claim templates and the volumes of `existing_pvcs`, with their mount paths.
     pub(crate) pvc_templates: Vec<(String, String)>,
+    /// The PVCs that the template names, by their volumes. All members would share them.
+    pub(crate) existing_pvcs: BTreeMap<String, String>,
+    /// The text of `BAO_LOCAL_CONFIG`, if it has the storage stanza.
+    pub(crate) inline_config: Option<String>,
     /// Command and arguments in one text, which names the configuration file.
     pub(crate) command: String,
     /// The CA's file in the container.
@@ -75,6 +82,19 @@ impl ServerLayout {
             .flatten()
             .filter_map(|template| template.metadata.name.as_deref())
             .collect();
+        let volumes = pod
+            .volumes
+            .iter()
+            .flatten()
+            .filter(|it| !templates.contains(&it.name.as_str()));
+        let existing = volumes.filter_map(|it| {
+            Some((
+                it.name.clone(),
+                it.persistent_volume_claim.clone()?.claim_name,
+            ))
+        });
+        let existing_pvcs: BTreeMap<String, String> = existing.collect();
+        let inline_config = first_env(container, &["BAO_LOCAL_CONFIG", "VAULT_LOCAL_CONFIG"]);
         let mounts = container.volume_mounts.as_deref().unwrap_or_default();
         let own_address = first_env(container, &OWN_ADDRESS);
         let own_address = own_address.map(|it| with_pod_name(container, &it));
@@ -92,9 +112,13 @@ impl ServerLayout {
                 .collect(),
             pvc_templates: mounts
                 .iter()
-                .filter(|mount| templates.contains(&mount.name.as_str()))
+                .filter(|it| {
+                    templates.contains(&it.name.as_str()) || existing_pvcs.contains_key(&it.name)
+                })
                 .map(|mount| (mount.name.clone(), mount.mount_path.clone()))
                 .collect(),
+            existing_pvcs,
+            inline_config: inline_config.filter(|it| ServerConfig::parse(it).is_ok()),
             command: command.flatten().cloned().collect::<Vec<_>>().join(" "),
             ca_file: first_env(container, &CA_FILE),
             host: own_address.as_deref().and_then(named_host),

@@ -5,6 +5,7 @@ pub mod change;
 pub mod chart_object;
 pub mod driver;
 pub mod dry_run;
+pub mod find;
 pub mod helm;
 pub mod helm_driver;
 pub mod helm_release;

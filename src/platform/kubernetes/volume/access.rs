@@ -8,7 +8,6 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, PodTemplateSpec};
 use kube::ResourceExt;
 use kube::api::{DeleteParams, PostParams};
@@ -55,6 +54,8 @@ pub(crate) struct Options {
     pub release: String,
     /// The volume claim template with the data.
     pub pvc_template: String,
+    /// The PVC of the first member, if that volume is no template.
+    pub existing_pvc: Option<String>,
     /// The data directory in the storage stanza.
     pub data: String,
 }
@@ -135,7 +136,7 @@ impl VolumeAccess {
         if !self.is_bound(&pvc).await? {
             return Ok(None);
         }
-        let pod = self.cluster.find::<Pod>(member).await?;
+        let pod = self.cluster.find_pod(member).await?;
         let server = pod.as_ref();
         let server = server.and_then(|pod| helper_pod::container_with(pod, &pvc));
         if !in_helper
@@ -211,9 +212,22 @@ impl VolumeAccess {
         Ok(Shell::new(&self.cluster, &name, &container.name))
     }
 
+    /// Returns the PVC with the data, if all members would share it.
+    pub(crate) fn existing_pvc(&self) -> Option<&str> {
+        self.options.existing_pvc.as_deref()
+    }
+
     /// Returns the name of a member's PVC.
+    ///
+    /// An existing one is that of the first member alone: the files of others are moved and removed.
     pub(crate) fn pvc(&self, member: &str) -> String {
-        format!("{}-{member}", self.options.pvc_template)
+        let existing = self
+            .existing_pvc()
+            .filter(|_| member == format!("{}-0", self.statefulset));
+        existing.map_or_else(
+            || format!("{}-{member}", self.options.pvc_template),
+            str::to_owned,
+        )
     }
 
     /// Returns the UID of a member's PVC.
@@ -337,7 +351,7 @@ impl VolumeAccess {
 
     /// Describes what a running member's image lacks, if helper pods would have that image too.
     pub(crate) async fn find_missing_programs(&self, member: &str) -> Result<Option<String>> {
-        let pod = self.cluster.find::<Pod>(member).await?;
+        let pod = self.cluster.find_pod(member).await?;
         let server = pod.and_then(|pod| helper_pod::container_with(&pod, &self.pvc(member)));
         let Some(server) = server.filter(|_| self.options.helper_image.is_none()) else {
             return Ok(None);
@@ -391,10 +405,8 @@ impl VolumeAccess {
     }
 
     async fn template(&self) -> Result<PodTemplateSpec> {
-        let name = &self.statefulset;
-        let found: Option<StatefulSet> = self.cluster.find(name).await?;
-        let template = found.and_then(|set| set.spec).map(|spec| spec.template);
-        template.ok_or_else(|| Error::Refused(format!("StatefulSet {name} does not exist")))
+        let set = self.cluster.workload(&self.statefulset).await?;
+        Ok(set.spec.unwrap_or_default().template)
     }
 
     /// Waits for the pod's container to run; the inner error says why it does not.

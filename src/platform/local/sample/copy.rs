@@ -1,52 +1,73 @@
 //! Creates a source from a copy of the operator's data.
 
-use std::fs;
-use std::io::{self, Read, Write};
-use std::path::{Component, Path, PathBuf};
+use std::fs::File;
+use std::io::Write;
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::Path;
 
-use zeroize::Zeroizing;
+use serde_json::Value;
+use sha2::{Digest, Sha256};
 
 use super::server::unseal;
 use super::source::require_empty_source;
 use crate::bao::Keys;
 use crate::files::{self, file_error};
 use crate::journal::Armed;
-use crate::model::{Meter, SilentMeter, StorageKind, Unit};
+use crate::model::{Meter, SilentMeter, StorageKind};
 use crate::platform::local::machine::Machine;
 use crate::platform::local::relay::{Relay, blocking};
-use crate::platform::local::{LocalPlatform, Protection, data_dir, pebbledb, volume};
+use crate::platform::local::{LocalPlatform, Protection, pebbledb};
 use crate::platform::prelude::*;
 use crate::platform::{Error, Result, SecretName};
+use crate::storage::barrier::KEYRING;
 use crate::storage::barrier::offline::StoredCopy;
+use crate::storage::key::key_to_path;
 use crate::storage::{
-    self, AUDIT_TABLES, DataSource, DigestList, ReadOptions, SourceState, StorageError,
+    AUDIT_TABLES, DataCopy, DataSummary, ReadOptions, SourceState, StorageError, data_dir,
 };
 
 /// Starts and unseals the first member with a copy of `data`.
 ///
-/// `data` is a data directory or a tar of it; for a source on `pebbledb` the directory of a store.
-/// The keys in the JSON file `keys` are kept in the release's unseal Secret.
+/// `data` is a data directory or an archive of it; for a source on `pebbledb` the directory of a
+/// store. The keys in the file `keys` are kept in the release's unseal Secret.
 pub async fn copy_source(
     platform: &LocalPlatform,
     data: &Path,
     keys: &Path,
     meter: &dyn Meter,
 ) -> Result<()> {
+    start_on_copy(platform, data, (&read_keys(keys)?, Some(keys)), meter)
+        .await
+        .map(drop)
+}
+
+/// Does as [`copy_source`] with keys that are read, and their file. Returns what the copy has.
+pub(crate) async fn start_on_copy(
+    platform: &LocalPlatform,
+    data: &Path,
+    (keys, file): (&Keys, Option<&Path>),
+    meter: &dyn Meter,
+) -> Result<DataSummary> {
     // No journal: the copy belongs to this run, and the operator's data is only read.
     let armed = Armed::for_own_server();
     let first = require_empty_source(platform).await?;
-    let (path, keys) = (keys, read_keys(keys)?);
     let (from, node) = (data.to_owned(), platform.files(&first)?);
     let storage = platform.topology().source();
     Protection::establish(platform)?;
     meter.waiting("the copy of the data");
-    blocking(meter, move |relay| match storage {
-        StorageKind::Pebbledb => pebbledb::copy(&from, &node.store(), relay).map(drop),
+    let summary = blocking(meter, move |relay| match storage {
+        StorageKind::Pebbledb => {
+            pebbledb::copy(&from, &node.store(), relay).map(|_| DataSummary::default())
+        }
         StorageKind::File | StorageKind::Raft => copy(&from, &node.data(), relay),
     })
     .await?;
-    let copied = StoredCopy::Directory(platform.data_dir(&first, meter).await?);
-    let mut edits = platform.prepare_copy(copied, &keys, meter).await?;
+    let directory = platform.data_dir(&first, meter).await?;
+    if let Some(why) = keys.find_bad_share(read_threshold(&directory).unwrap_or_default()) {
+        return Err(Error::Refused(why));
+    }
+    let copied = StoredCopy::Directory(directory);
+    let mut edits = platform.prepare_copy(copied, keys, meter).await?;
     // A server accepts only the audit devices of its configuration, and their paths may not exist
     // on this machine.
     edits.extend(AUDIT_TABLES.map(|table| (table.to_owned(), None)));
@@ -59,119 +80,106 @@ pub async fn copy_source(
     let node = platform.http_node(&first)?;
     let unsealed = unseal(platform, &node, &keys.shares, &armed).await;
     unsealed.map_err(|error| match error.status() {
-        Some(400) => Error::Refused(format!(
-            "the shares in {} do not unseal this data",
-            path.display()
-        )),
+        Some(400) => {
+            let file = file.map_or_else(String::new, |it| format!(" in {}", it.display()));
+            Error::Refused(format!("the shares{file} do not unseal this data"))
+        }
         _ => error,
-    })
+    })?;
+    Ok(summary)
 }
 
-/// Keeps the keys in the JSON file `keys` in the release's unseal Secret.
+/// Keeps the keys in the file `keys` in the release's unseal Secret.
 ///
 /// The servers that open the data of these keys reach nothing outside.
 pub async fn keep_keys_of(platform: &LocalPlatform, keys: &Path) -> Result<()> {
+    keep_keys(platform, &read_keys(keys)?).await
+}
+
+/// Does as [`keep_keys_of`] with keys that are read.
+pub(crate) async fn keep_keys(platform: &LocalPlatform, keys: &Keys) -> Result<()> {
     // No journal: a new release has no Secret to lose.
     let armed = Armed::for_own_server();
-    let keys = read_keys(keys)?.to_secret();
     Protection::establish(platform)?;
     platform
-        .write_secret(SecretName::Unseal, &keys, &armed)
+        .write_secret(SecretName::Unseal, &keys.to_secret(), &armed)
         .await
 }
 
 fn read_keys(path: &Path) -> Result<Keys> {
-    let text = fs::read_to_string(path).map(Zeroizing::new);
-    let text = text.map_err(file_error("read", path))?;
-    Keys::parse(&text).map_err(|why| Error::Refused(format!("{}: {why}", path.display())))
+    let file = File::open(path).map_err(file_error("read", path))?;
+    Keys::read(file).map_err(|why| Error::Refused(format!("{}: {why}", path.display())))
 }
 
-/// Copies a data directory or a tar of it, and compares the copy with the original.
-fn copy(from: &Path, data: &Path, relay: &Relay) -> Result<()> {
+/// Reads the number of shares that unseal a data directory.
+fn read_threshold(data: &Path) -> Option<u32> {
+    let (file, mut value) = (
+        files::read_text(&data.join("core/_seal-config")),
+        Vec::new(),
+    );
+    data_dir::decode(file.ok()?.as_bytes(), &mut value).ok()?;
+    let seal: Value = serde_json::from_slice(&value).ok()?;
+    seal["secret_threshold"].as_u64()?.try_into().ok()
+}
+
+/// Writes the entries of a copy to `data`, and refuses a directory that changes meanwhile.
+fn copy(from: &Path, data: &Path, relay: &Relay) -> Result<DataSummary> {
     files::create_private_directory(data)?;
-    let is_directory = from
-        .metadata()
-        .map_err(file_error("examine", from))?
-        .is_dir();
-    let source = if is_directory {
-        data_dir::read_files(from, relay, &mut |path, bytes| write(data, path, bytes))?;
-        manifest_of(DataSource::Directory(from))?
-    } else {
-        // Read whole first: the tar crate accepts an archive that ends between two members.
-        let listed = manifest_of(DataSource::Tar(Box::new(open(from)?)))?;
-        unpack(from, data, relay)?;
-        listed
-    };
-    if source.is_empty() {
-        return Err(Error::Refused(format!("{} has no entry", from.display())));
+    let copy = DataCopy::open(from, data)?;
+    let (summary, digest) = read_all(&copy, relay, &mut |key, value| {
+        if relay.is_cancelled() {
+            return Err(file_error("copy", from)(std::io::ErrorKind::Interrupted.into()).into());
+        }
+        write(&data.join(key_to_path(key)?), &data_dir::encode(value))
+    })?;
+    if !data.join(key_to_path(KEYRING)?).exists() {
+        let none = if summary.entries == 0 {
+            " has no entry"
+        } else {
+            ""
+        };
+        let why = format!("{}{none}: {}", from.display(), StorageError::NoKeyring);
+        return Err(Error::Refused(why));
     }
-    if manifest_of(DataSource::Directory(data))? != source {
+    if copy.is_directory() && read_all(&copy, &SilentMeter, &mut |_, _| Ok(()))?.1 != digest {
         return Err(Error::Refused(format!(
             "the copy of {} differs from the original; stop the server that writes to it",
             from.display()
         )));
     }
-    Ok(())
+    Ok(summary)
 }
 
-fn manifest_of(source: DataSource<'_>) -> std::result::Result<DigestList, StorageError> {
-    let options = ReadOptions::new(SourceState::Live);
-    storage::create_manifest(source, &options, &SilentMeter).map(|made| made.0)
+type Stored<T> = std::result::Result<T, StorageError>;
+
+/// Calls `each` with every entry. Returns one digest of them all.
+fn read_all(
+    copy: &DataCopy,
+    meter: &dyn Meter,
+    each: &mut dyn FnMut(&str, &[u8]) -> Stored<()>,
+) -> Stored<(DataSummary, Vec<u8>)> {
+    let (options, mut all) = (ReadOptions::new(SourceState::Live), Sha256::new());
+    let summary = data_dir::read(copy.source(), &options, false, meter, &mut |entry| {
+        let Ok((value, digest)) = entry.value else {
+            return Ok(());
+        };
+        all.update(entry.key);
+        all.update(digest.sha256);
+        each(entry.key, value)
+    })?;
+    Ok((summary, all.finalize().to_vec()))
 }
 
-fn open(path: &Path) -> Result<io::BufReader<fs::File>> {
-    let file = fs::File::open(path).map_err(file_error("open", path))?;
-    Ok(io::BufReader::with_capacity(1 << 20, file))
-}
-
-fn unpack(from: &Path, data: &Path, relay: &Relay) -> Result<()> {
-    let mut archive = tar::Archive::new(open(from)?);
-    for entry in archive.entries().map_err(file_error("read", from))? {
-        data_dir::check_cancelled(relay)?;
-        let mut entry = entry.map_err(file_error("read", from))?;
-        if !entry.header().entry_type().is_file() {
-            continue;
-        }
-        let path = relative_path(&entry.path().map_err(file_error("read", from))?)?;
-        let top = path.iter().next().and_then(|top| top.to_str());
-        if top.is_some_and(volume::is_foreign) {
-            continue;
-        }
-        let mut bytes = Vec::new();
-        entry
-            .read_to_end(&mut bytes)
-            .map_err(file_error("read", from))?;
-        write(data, &path, &bytes)?;
-        relay.advance(Unit::Entries, 1);
-        relay.advance(Unit::Bytes, bytes.len() as u64);
-    }
-    Ok(())
-}
-
-/// Returns a tar member's path without a leading `./`, and refuses one outside the directory.
-fn relative_path(path: &Path) -> Result<PathBuf> {
-    let mut relative = PathBuf::new();
-    for component in path.components() {
-        match component {
-            Component::Normal(name) => relative.push(name),
-            Component::CurDir => {}
-            _ => {
-                return Err(Error::Refused(format!(
-                    "the tar file has {}, which is outside its directory",
-                    path.display()
-                )));
-            }
-        }
-    }
-    Ok(relative)
-}
-
-/// Writes one file without syncing it: the copy of a rehearsal can be made again.
-fn write(data: &Path, path: &Path, bytes: &[u8]) -> Result<()> {
-    let to = data.join(path);
+/// Writes a new file without syncing it: the copy of a rehearsal can be made again.
+fn write(to: &Path, bytes: &[u8]) -> Stored<()> {
     if let Some(directory) = to.parent() {
         files::create_private_directory(directory)?;
     }
-    let written = files::open_private(&to)?.write_all(bytes);
-    Ok(written.map_err(file_error("write", &to))?)
+    let file = File::options()
+        .write(true)
+        .create_new(true)
+        .mode(0o600)
+        .open(to);
+    let written = file.and_then(|mut it| it.write_all(bytes));
+    Ok(written.map_err(file_error("write", to))?)
 }

@@ -1,0 +1,59 @@
+//! `baoctl docs`.
+
+use clap::builder::PossibleValuesParser;
+
+use super::args::print_document;
+use crate::session::{Exit, Result};
+
+macro_rules! topics {
+    ($($name:literal $file:literal,)*) => {
+        [$(($name, include_str!(concat!("../../docs/", $file)))),*]
+    };
+}
+
+/// The pages by the names that messages use.
+const TOPICS: [(&str, &str); 20] = topics![
+    "rehearse" "guide/rehearse.md",
+    "kubernetes" "guide/migrate-on-kubernetes.md",
+    "hosts" "guide/migrate-on-a-host.md",
+    "vault" "guide/migrate-from-vault.md",
+    "gitops" "guide/gitops.md",
+    "rescue" "guide/rescue.md",
+    "when-it-stops" "guide/when-it-stops.md",
+    "roll-back" "guide/roll-back.md",
+    "roll-back-by-hand" "guide/roll-back-by-hand.md",
+    "clean-up" "guide/clean-up.md",
+    "scale" "guide/scale.md",
+    "restore" "guide/restore-a-snapshot.md",
+    "reseed" "guide/reseed.md",
+    "runbooks" "guide/write-a-runbook.md",
+    "keys" "reference/keys.md",
+    "checks" "reference/checks.md",
+    "limits" "reference/limits.md",
+    "compatibility" "compatibility.md",
+    "policy" "policy.hcl",
+    "rbac" "rbac.yaml",
+];
+
+/// Print a guide, the token's policy or the Kubernetes Role
+#[derive(Debug, clap::Args)]
+#[command(after_help = "\
+Examples:
+  baoctl docs rescue | less
+  baoctl docs policy | bao policy write baoctl -")]
+pub struct Args {
+    /// The page; without one, the list of pages
+    #[arg(value_parser = PossibleValuesParser::new(TOPICS.map(|it| it.0)))]
+    topic: Option<String>,
+}
+
+pub(super) fn run(args: &Args) -> Result<Exit> {
+    if let Some((_, text)) = TOPICS.iter().find(|it| Some(it.0) == args.topic.as_deref()) {
+        return print_document(text);
+    }
+    let line = |(name, text): (&str, &str)| {
+        let title = text.lines().next().unwrap_or_default();
+        format!("{name:<19}{}\n", title.trim_start_matches(['#', ' ']))
+    };
+    print_document(&TOPICS.map(line).concat())
+}

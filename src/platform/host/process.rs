@@ -1,0 +1,271 @@
+//! The server's process: its arguments, directory, user and variables.
+//!
+//! The process that runs says them best. While none runs, its last record does, or else the command
+//! of the unit or container.
+
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+
+use super::automation::read_short_file;
+use super::configuration::revision;
+use crate::files;
+use crate::platform::Result;
+
+/// The record of the process, in the work directory.
+const RECORD: &str = "process.json";
+/// Programs that only run another one and wait for it.
+const WRAPPERS: [&str; 12] = [
+    "ash",
+    "bash",
+    "busybox",
+    "dash",
+    "dumb-init",
+    "flock",
+    "runuser",
+    "sh",
+    "su",
+    "sudo",
+    "tini",
+    "zsh",
+];
+/// The most processes between a service's main process and the server.
+const MAX_WRAPPERS: usize = 8;
+
+/// A `bao server`, as it runs or would run.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct ServerProcess {
+    /// Its program, as the server's own file system names it.
+    pub program: String,
+    /// Its arguments from `server` on, without those of the development mode.
+    pub arguments: Vec<String>,
+    /// Its working directory.
+    pub directory: PathBuf,
+    /// Its user and group, if it was seen.
+    pub owner: Option<(u32, u32)>,
+    /// The names of its environment variables. Values may be secrets.
+    pub variables: Vec<String>,
+    /// True if it is a child of the service's main process, and not that process.
+    pub is_child: bool,
+}
+
+/// A process with the digest of the command that started it.
+#[derive(PartialEq, Eq, Serialize, Deserialize)]
+struct Record {
+    command: String,
+    process: ServerProcess,
+}
+
+/// A server that runs on this machine.
+pub(super) struct RunningServer {
+    /// Its process id, and those of its parents.
+    line: Vec<u32>,
+}
+
+impl RunningServer {
+    /// Finds every `bao server` of this machine, also in containers.
+    pub fn find_all() -> Vec<Self> {
+        let entries = std::fs::read_dir("/proc").into_iter().flatten().flatten();
+        let ids = entries.filter_map(|it| it.file_name().to_str()?.parse().ok());
+        let is_server = |id: &u32| matches!(&read_words(*id, "cmdline")[..], [program, verb, ..] if is_bao(program) && verb == "server");
+        let with_parents = |id: u32| {
+            let line = std::iter::successors(Some(id), |it| read_parent(*it));
+            let line = line.take(MAX_WRAPPERS + 1).collect();
+            Self { line }
+        };
+        ids.filter(is_server).map(with_parents).collect()
+    }
+
+    /// True if it is this process, or was started by it through shells and the like alone.
+    ///
+    /// A server that was started from a session of `sshd` does not make that unit a server.
+    pub fn is_wrapped_by(&self, main: u32) -> bool {
+        let is_wrapper = |id: &u32| {
+            let program = read_link(*id, "exe").unwrap_or_default();
+            WRAPPERS.iter().any(|it| program.ends_with(it))
+        };
+        let end = self.line.iter().position(|it| *it == main);
+        end.is_some_and(|end| self.line[1..=end].iter().all(is_wrapper))
+    }
+
+    /// Reads it, if it is this process or one below it.
+    pub fn read_below(&self, main: u32) -> Option<ServerProcess> {
+        let id = *self.line.first().filter(|_| self.line.contains(&main))?;
+        // A package upgrade replaces the file of a program that runs.
+        let program = read_link(id, "exe")?.display().to_string();
+        let program = program.trim_end_matches(" (deleted)").to_owned();
+        let mut words = read_words(id, "cmdline").into_iter();
+        // A link may lead to another version at the next start.
+        let called = words.next().filter(|it| it.starts_with('/'));
+        let variables = read_words(id, "environ").into_iter();
+        let variables = variables.filter_map(|it| Some(it.split_once('=')?.0.to_owned()));
+        let owner = Path::new("/proc").join(id.to_string()).metadata().ok()?;
+        Some(ServerProcess {
+            program: called.unwrap_or(program),
+            arguments: words.filter(|it| !it.starts_with("-dev-")).collect(),
+            directory: read_link(id, "cwd")?,
+            owner: Some((owner.uid(), owner.gid())),
+            variables: variables.collect(),
+            is_child: id != main,
+        })
+    }
+}
+
+fn read_words(id: u32, file: &str) -> Vec<String> {
+    let bytes = std::fs::read(format!("/proc/{id}/{file}")).unwrap_or_default();
+    let bytes = zeroize::Zeroizing::new(bytes);
+    let text = String::from_utf8_lossy(&bytes);
+    text.split_terminator('\0').map(str::to_owned).collect()
+}
+
+fn read_link(id: u32, link: &str) -> Option<PathBuf> {
+    std::fs::read_link(format!("/proc/{id}/{link}")).ok()
+}
+
+fn read_parent(id: u32) -> Option<u32> {
+    let status = std::fs::read_to_string(format!("/proc/{id}/status")).ok()?;
+    let parent = status.lines().find_map(|it| it.strip_prefix("PPid:"))?;
+    parent.trim().parse().ok().filter(|it| *it > 1)
+}
+
+impl ServerProcess {
+    /// Returns the process below `main` and records it, or else the record of the same command.
+    ///
+    /// `main` is 0 while the service is stopped, as in the outage.
+    pub fn observe(main: u32, command: &str, work_dir: &Path) -> Result<Option<Self>> {
+        let (file, command) = (work_dir.join(RECORD), revision(command.as_bytes()));
+        let recorded = files::read_if_exists(&file)?;
+        let recorded = recorded.and_then(|it| serde_json::from_slice::<Record>(&it).ok());
+        let running = RunningServer::find_all();
+        let Some(process) = running.iter().find_map(|it| it.read_below(main)) else {
+            return Ok(recorded
+                .filter(|it| it.command == command)
+                .map(|it| it.process));
+        };
+        let record = Record { command, process };
+        if recorded.as_ref() != Some(&record) {
+            // A rollback must work on a full disk.
+            let text = serde_json::to_vec(&record).unwrap_or_default();
+            let _ = files::create_private_directory(work_dir)
+                .and_then(|()| files::write_private(&file, &text));
+        }
+        Ok(Some(record.process))
+    }
+
+    /// Finds the call of `bao server` in a command, its shell code, or a script that it names.
+    ///
+    /// `locate` returns the path on this machine of a file that the command names.
+    pub fn from_command(
+        command: &[String],
+        directory: PathBuf,
+        locate: impl Fn(&Path) -> Option<PathBuf>,
+    ) -> Option<Self> {
+        let scripts = command.iter().take(2).filter(|it| !is_bao(it));
+        let scripts = scripts.filter_map(|it| locate(&directory.join(it)));
+        let mut texts = vec![command.join(" ")];
+        texts.extend(scripts.map(|it| read_short_file(&it)));
+        let call = match command {
+            [program, verb, ..] if is_bao(program) && verb == "server" => Some(command.to_vec()),
+            _ => texts.iter().find_map(|it| find_call(it)),
+        };
+        let mut words = call?.into_iter();
+        Some(Self {
+            program: words.next()?,
+            arguments: words.collect(),
+            directory,
+            ..Self::default()
+        })
+    }
+
+    /// Returns the paths of `-config`.
+    pub fn config(&self) -> Vec<PathBuf> {
+        let (mut found, mut arguments) = (Vec::new(), self.arguments.iter());
+        while let Some(argument) = arguments.next() {
+            match argument.trim_start_matches('-').split_once('=') {
+                Some(("config", path)) if argument.starts_with('-') => found.push(path),
+                None if ["-config", "--config"].contains(&argument.as_str()) => {
+                    found.extend(arguments.next().map(String::as_str));
+                }
+                _ => {}
+            }
+        }
+        found
+            .into_iter()
+            .map(|it| self.resolve(Path::new(it)))
+            .collect()
+    }
+
+    /// Returns the absolute path of a file that the server names.
+    pub fn resolve(&self, path: &Path) -> PathBuf {
+        self.directory.join(path).components().collect()
+    }
+}
+
+/// Returns the words of the last call of `bao server` in shell code. Those in a container are none.
+fn find_call(code: &str) -> Option<Vec<String>> {
+    let code = code.replace("\\\n", " ");
+    let lines = code.lines().filter(|it| !it.trim_start().starts_with('#'));
+    lines
+        .flat_map(|it| it.split([';', '&', '|']))
+        .rev()
+        .find_map(|command| {
+            let words = command
+                .split_whitespace()
+                .map(|it| it.replace(['"', '\''], ""));
+            let words: Vec<String> = words.take_while(|it| !it.contains('>')).collect();
+            let at = words
+                .windows(2)
+                .position(|it| is_bao(&it[0]) && it[1] == "server")?;
+            let is_other = |it: &String| {
+                ["podman", "docker", "echo", "pgrep", "pkill"]
+                    .iter()
+                    .any(|name| it.ends_with(name))
+            };
+            (!words[..at].iter().any(is_other)).then(|| words[at..].to_vec())
+        })
+}
+
+/// True for the program of OpenBao.
+pub(super) fn is_bao(program: &str) -> bool {
+    let name = Path::new(program).file_name();
+    name.is_some_and(|name| name == "bao" || name == "openbao")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn config_of(command: &[&str]) -> Option<Vec<PathBuf>> {
+        let command: Vec<String> = command.iter().map(|it| (*it).to_owned()).collect();
+        let found = ServerProcess::from_command(&command, "/opt".into(), |it| Some(it.to_owned()));
+        found.map(|it| it.config())
+    }
+
+    #[test]
+    fn config_is_found_in_each_form_of_the_flag() {
+        let command = "bao server -config=/a -log-level=info --config /b -config ./c";
+        let expected = ["/a", "/b", "/opt/c"].map(PathBuf::from);
+        assert_eq!(
+            config_of(&command.split(' ').collect::<Vec<_>>()).unwrap(),
+            expected
+        );
+    }
+
+    #[test]
+    fn stopped_server_is_found_in_shell_code_and_in_a_script() {
+        let code = "umask 077 && exec /usr/bin/bao server -config='/a' >>/log 2>&1";
+        assert_eq!(config_of(&["sh", "-c", code]).unwrap(), [Path::new("/a")]);
+        let script = tempfile::NamedTempFile::new().unwrap();
+        let text = "#!/bin/sh\n# bao server -config=/old\nexec bao server \\\n  -config /b\n";
+        std::fs::write(&script, text).unwrap();
+        let script = script.path().to_str().unwrap();
+        assert_eq!(config_of(&[script]).unwrap(), [Path::new("/b")]);
+        for other in [
+            "bao agent -config=/a",
+            "/usr/bin/podman run openbao/openbao server",
+        ] {
+            assert_eq!(config_of(&other.split(' ').collect::<Vec<_>>()), None);
+        }
+    }
+}

@@ -1,0 +1,206 @@
+//! A copy of a data directory as people keep it: a directory or an archive, with the data at any depth.
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+
+use super::archive::{Archive, Format};
+use super::chunk::Chunk;
+use super::layout::{KEYRING_FILE, is_store, is_stray_directory};
+use super::members::MemberReader;
+use super::types::{DataSource, ReadOptions};
+use super::walk::read_directory;
+use crate::files::file_error;
+use crate::storage::error::{DataFileProblem, StorageError};
+
+/// Levels of directories in which the data is searched.
+const MAX_DEPTH: usize = 32;
+/// Keyrings that are remembered. A secrets engine may have any number of entries with that name.
+const MAX_KEYRINGS: usize = 1000;
+
+/// A copy whose data was found.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct DataCopy {
+    container: Container,
+    /// The data directory within it: empty, or a path that ends with a slash.
+    root: String,
+    /// The directories in it that have the data of another time or server.
+    backups: BTreeSet<String>,
+}
+
+#[derive(Debug)]
+enum Container {
+    Directory(PathBuf),
+    Archive(Archive),
+}
+
+impl DataCopy {
+    /// Opens a directory, an archive, a pipe, or `-` for standard input, and finds the data.
+    ///
+    /// A pipe is kept in a file without a name in `scratch`: it is read twice.
+    pub fn open(path: &Path, scratch: &Path) -> Result<Self, StorageError> {
+        let mut keyrings = BTreeSet::new();
+        let container = if path.is_dir() {
+            find_keyrings(path, "", &mut keyrings);
+            Container::Directory(path.to_owned())
+        } else {
+            let archive = open_archive(path, scratch)?;
+            let mut is_snapshot = false;
+            archive.for_each(&mut |member| {
+                let name = String::from_utf8_lossy(member.path);
+                is_snapshot |= name == "state.bin";
+                let root = name.strip_suffix(KEYRING_FILE);
+                let root = root.filter(|it| it.is_empty() || it.ends_with('/'));
+                if let Some(root) = root {
+                    keyrings.insert((root.len(), root.to_owned()));
+                    if keyrings.len() > MAX_KEYRINGS {
+                        keyrings.pop_last();
+                    }
+                }
+                Ok(())
+            })?;
+            if is_snapshot && keyrings.is_empty() {
+                return Err(refuse(
+                    path,
+                    "a Raft snapshot, and no copy of a data directory",
+                ));
+            }
+            Container::Archive(archive)
+        };
+        let mut roots: Vec<String> = Vec::new();
+        let mut backups = BTreeSet::new();
+        // The shortest first, so that a directory precedes those in it.
+        for (_, found) in keyrings {
+            match roots.iter().find_map(|it| found.strip_prefix(it.as_str())) {
+                Some(rest) => drop(backups.insert(top_of(rest).to_owned())),
+                None => roots.push(found),
+            }
+        }
+        if roots.len() > 1 {
+            roots.truncate(10);
+            let why = format!(
+                "it has several data directories: {}. Name one of them, after you unpack an archive",
+                roots.join(", ")
+            );
+            return Err(refuse(path, &why));
+        }
+        Ok(Self {
+            container,
+            root: roots.pop().unwrap_or_default(),
+            backups,
+        })
+    }
+
+    /// True for a directory, and for an archive that is no Raft snapshot.
+    pub fn is_at(path: &Path) -> bool {
+        let is_copy = || Archive::open(File::open(path).ok()?).ok()?.is_no_snapshot();
+        path.is_dir() || path.is_file() && is_copy() == Some(true)
+    }
+
+    /// Returns the data directory within the copy; empty if it is the copy itself.
+    pub fn root(&self) -> &str {
+        &self.root
+    }
+
+    /// Returns it as the source of a conversion.
+    pub const fn source(&self) -> DataSource<'_> {
+        DataSource::Copy(self)
+    }
+
+    /// True if its files can change while they are read.
+    pub const fn is_directory(&self) -> bool {
+        matches!(self.container, Container::Directory(_))
+    }
+
+    /// True for a name in the data directory that no server wrote.
+    fn leaves_out(&self, name: &str, is_directory: bool) -> bool {
+        match is_directory {
+            _ if is_store(name) => false,
+            true => self.backups.contains(name) || is_stray_directory(name),
+            false => !name.starts_with('_'),
+        }
+    }
+
+    pub(super) fn read(
+        &self,
+        options: &ReadOptions,
+        hash: bool,
+        each: &mut dyn FnMut(Chunk) -> Result<(), StorageError>,
+    ) -> Result<(), StorageError> {
+        let leaves_out = |name: &str, is_directory| self.leaves_out(name, is_directory);
+        match &self.container {
+            Container::Directory(path) => {
+                read_directory(&path.join(&self.root), options, hash, &leaves_out, each)
+            }
+            Container::Archive(archive) => {
+                let mut reader = MemberReader::new(options, hash, each);
+                archive.for_each(&mut |member| {
+                    let Some(path) = member.path.strip_prefix(self.root.as_bytes()) else {
+                        return reader.leave_out(member.path);
+                    };
+                    let end = path.iter().position(|it| *it == b'/');
+                    let top = &path[..end.unwrap_or(path.len())];
+                    if leaves_out(&String::from_utf8_lossy(top), end.is_some()) {
+                        return reader.leave_out(&path[..end.map_or(path.len(), |it| it + 1)]);
+                    }
+                    reader.add(path, member)
+                })?;
+                reader.finish()
+            }
+        }
+    }
+}
+
+fn top_of(path: &str) -> &str {
+    path.split('/').next().unwrap_or_default()
+}
+
+fn refuse(path: &Path, why: &str) -> StorageError {
+    let problem = DataFileProblem::NoCopy(why.to_owned());
+    StorageError::data_file(path.display().to_string(), problem)
+}
+
+fn open_archive(path: &Path, scratch: &Path) -> Result<Archive, StorageError> {
+    let keep = |mut pipe: &mut dyn Read| -> io::Result<File> {
+        let mut file = tempfile::tempfile_in(scratch)?;
+        let mut head = Vec::new();
+        (&mut pipe).take(Format::HEAD).read_to_end(&mut head)?;
+        // A device has no end.
+        let rest = if Format::of(&head).is_ok() {
+            u64::MAX
+        } else {
+            0
+        };
+        io::copy(&mut head.as_slice().chain(pipe.take(rest)), &mut file)?;
+        Ok(file)
+    };
+    let file = match path {
+        _ if path == Path::new("-") => keep(&mut io::stdin()),
+        _ if path.is_file() => File::open(path),
+        _ => File::open(path).and_then(|mut pipe| keep(&mut pipe)),
+    };
+    let file = file.map_err(file_error("read", path))?;
+    Archive::open(file).map_err(|why| refuse(path, &why))
+}
+
+/// Adds the directories with a keyring, each after the length of its path. Links are not followed.
+fn find_keyrings(top: &Path, below: &str, found: &mut BTreeSet<(usize, String)>) {
+    let directory = top.join(below);
+    let is_data = directory.join(KEYRING_FILE).symlink_metadata().is_ok();
+    if is_data {
+        found.insert((below.len(), below.to_owned()));
+    }
+    if below.matches('/').count() >= MAX_DEPTH || found.len() >= MAX_KEYRINGS {
+        return;
+    }
+    // What cannot be listed here fails later, if it belongs to the data.
+    for entry in std::fs::read_dir(directory).into_iter().flatten().flatten() {
+        let name = entry.file_name();
+        let name = name.to_string_lossy();
+        if entry.file_type().is_ok_and(|it| it.is_dir()) && !(is_data && is_store(&name)) {
+            find_keyrings(top, &format!("{below}{name}/"), found);
+        }
+    }
+}
