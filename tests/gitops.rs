@@ -3,6 +3,9 @@
 //! Each directory in `tests/gitops` has such a repository. The differences are kept as snapshots.
 #![allow(clippy::unwrap_used)]
 
+#[path = "gitops/installers.rs"]
+mod installers;
+
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
@@ -16,6 +19,8 @@ use tempfile::TempDir;
 
 /// The directory of the real `kustomize`, from `make kustomize`.
 const KUSTOMIZE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/.cache/kustomize/5.8.1/bin");
+/// The real `helm`, from `make helm`.
+const HELM: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/.cache/helm/3.19.0/bin/helm");
 const PROVIDER: &str = "providers/cloud/infrastructure";
 
 /// The committer, for machines without one.
@@ -114,7 +119,7 @@ impl Repository {
 
     fn land_with_path(&self, arguments: &[&str], path: &OsStr) -> Output {
         let mut command = Command::new(env!("CARGO_BIN_EXE_baoctl"));
-        command.env("PATH", path);
+        command.env("PATH", path).env("BAOCTL_HELM", HELM);
         command
             .args(["land", "--namespace", self.namespace, "--repo"])
             .arg(self.root());
@@ -223,7 +228,7 @@ fn difference_is_left_out_by_quiet_and_an_object_in_json() {
     let json: serde_json::Value = serde_json::from_str(&json).unwrap();
     let found = &json["repository"];
     assert_eq!(found["changes"][0], "run openbao on Raft");
-    assert!(found["by_hand"][0].as_str().unwrap().contains(by_hand));
+    assert!(found["by_hand"].to_string().contains(by_hand));
     assert!(found["diff"].as_str().unwrap().starts_with("--- a/"));
 }
 

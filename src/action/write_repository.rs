@@ -17,7 +17,7 @@ async fn prepare(ctx: &Context) -> Result<Option<(PathBuf, Change, Branch)>> {
     let (release, run) = (wanted_release(ctx, ctx.find().as_ref()), ctx.run);
     let tried = ctx.find();
     blocking(move || {
-        let change = gitops::prepare_after_trial(&path, &release, false, tried)?;
+        let change = gitops::prepare_after_trial(&path, &release, false, tried, None)?;
         let branch = Branch::new(&release, &change, false, Some(run));
         gitops::Result::Ok((!change.is_empty()).then_some((path, change, branch)))
     })

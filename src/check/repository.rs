@@ -44,10 +44,7 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<()> 
     let (change, helm_release) = prepared.await?;
     match change {
         Ok(change) if change.is_empty() => {
-            findings.pass(
-                "repository-change",
-                "the repository has the release on Raft",
-            );
+            findings.pass("repository-change", change.describe_empty());
         }
         Ok(change) => {
             findings.pass("repository-change", change.titles.join("; "));

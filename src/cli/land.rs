@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use super::args::{absolute, parse_duration, print_document};
+use super::args::{absolute, parse_duration, parse_voters, print_document};
 use super::run::ReopenArgs;
 use super::target::DEFAULT_VOTERS;
 use serde_json::json;
@@ -47,6 +47,13 @@ pub struct Args {
     /// the name of the context]
     #[arg(long, value_name = "DIR")]
     cluster_dir: Option<PathBuf>,
+    /// Members of the cluster: 1, 3 or 5 [default: those of the run, or else 3]
+    #[arg(long, value_name = "N", value_parser = parse_voters)]
+    voters: Option<u32>,
+    /// Chart of the server, to verify the changed values with `helm template`: REPO/NAME, oci://…, or a path [default: the one
+    /// in the repository, if there is one]
+    #[arg(long, value_name = "CHART")]
+    render_chart: Option<String>,
     /// Change only network policies and node firewalls, which is harmless before the migration
     #[arg(long)]
     network_only: bool,
@@ -103,13 +110,18 @@ async fn land_in_git(args: &Args) -> Result<bool> {
     }
     let (name, namespace) = args.run.target().release_and_namespace()?;
     let source: Source = state.as_ref().and_then(fact).unwrap_or_default();
+    let recorded = state.as_ref().and_then(recorded_voters);
+    if let Some(own) =
+        recorded.filter(|own| !is_harmless && args.voters.is_some_and(|it| it != *own))
+    {
+        let why =
+            format!("the run has left the release with {own} voters, and Git must have the same");
+        return Err(why).or_exit(Exit::Usage, &["the same command without --voters"]);
+    }
     let release = Release {
         name,
         namespace,
-        replicas: state
-            .as_ref()
-            .and_then(recorded_voters)
-            .unwrap_or(DEFAULT_VOTERS),
+        replicas: args.voters.or(recorded).unwrap_or(DEFAULT_VOTERS),
         max_entry_size: source.max_entry_size,
         version: find_version(args, source.downgrade).await?,
         cluster: args.cluster_dir.clone(),
@@ -120,14 +132,20 @@ async fn land_in_git(args: &Args) -> Result<bool> {
     }
     let shown = ui::Progress::new("render the repository as Flux does, and compare");
     let tried = state.as_ref().and_then(fact);
-    let change = gitops::prepare_after_trial(&args.repo, &release, args.network_only, tried);
+    let change = gitops::prepare_after_trial(
+        &args.repo,
+        &release,
+        args.network_only,
+        tried,
+        args.render_chart.as_deref(),
+    );
     drop(shown);
     let change = change.or_exit(Exit::Usage, &[])?;
     if change.is_empty() {
         let result = if args.network_only {
             "found nothing to change for the network of the release"
         } else {
-            "Git already has the release on Raft"
+            change.describe_empty()
         };
         print_change(args, &change, result)?;
         return Ok(is_harmless || args.run.target().context.is_none());
@@ -184,7 +202,7 @@ fn print_change(args: &Args, change: &Change, result: &str) -> Result<()> {
             "by_hand": change.notes,
             "result": result,
         });
-        ui::print_line(&json!({"version": 1, "repository": repository}).to_string());
+        ui::print_json(&json!({"version": 1, "repository": repository}));
         return Ok(());
     }
     if !output.is_quiet() {

@@ -18,19 +18,20 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 
 use self::edit::{
-    budget, certificate, clients, firewall, first_member, jobs, monitoring, network, outdated,
+    budget, certificate, clients, firewall, first_member, jobs, monitoring, network, obstacles,
     raft, replicas, scripts,
 };
 use self::find::checkout::Checkout;
 use self::find::document::{Document, Edit};
-use self::find::values;
+use self::find::installer::Rank;
+use self::find::values::{self, Values};
 pub use self::publish::branch::{
     Branch, check_branch, check_is_current, current_branch, has_branch, remove_branch,
 };
 pub use self::publish::commit::commit;
-use self::render::compare;
 pub use self::render::compare::compare_maker;
 pub use self::render::secrets::compare_secret;
+use self::render::{compare, helm};
 use crate::files;
 use crate::platform::TriedTarget;
 
@@ -111,6 +112,8 @@ pub struct Change {
     pub diff: String,
     /// What Flux or Argo CD makes the release of, before the change. `None` if that is not known.
     maker: Option<Document>,
+    /// True if rendering has shown the release on Raft.
+    is_verified: bool,
     /// The `spec` of the `HelmRelease` after the change, as Flux gets it.
     ///
     /// `None` if the changed values are elsewhere, or if only the cluster knows one of its variables.
@@ -123,6 +126,15 @@ impl Change {
         self.maker.as_ref().map(|it| &it.value["spec"])
     }
 
+    /// Says what an empty change means.
+    pub(crate) const fn describe_empty(&self) -> &'static str {
+        if self.is_verified {
+            "Git already has the release on Raft"
+        } else {
+            "found nothing to change in the values of the release; not verified"
+        }
+    }
+
     /// True if there is nothing to change.
     pub const fn is_empty(&self) -> bool {
         self.titles.is_empty()
@@ -133,15 +145,18 @@ impl Change {
 ///
 /// With `network_only` it is the part that is harmless before the move.
 pub fn prepare(root: &Path, release: &Release, network_only: bool) -> Result<Change> {
-    prepare_after_trial(root, release, network_only, None)
+    prepare_after_trial(root, release, network_only, None, None)
 }
 
 /// Prepares the change of a checkout, with what the run has repaired for its members.
+///
+/// `chart` is the server's chart, to render the changed values with.
 pub(crate) fn prepare_after_trial(
     root: &Path,
     release: &Release,
     network_only: bool,
     tried: Option<TriedTarget>,
+    chart: Option<&str>,
 ) -> Result<Change> {
     let checkout = Checkout::open(root, release)?;
     let mut found = values::find(&checkout, release)?;
@@ -149,6 +164,7 @@ pub(crate) fn prepare_after_trial(
     let has_followers = release.replicas > 1;
     let mut parts = Vec::new();
     if !network_only {
+        parts.push(obstacles::check(&found, release)?);
         parts.push(raft::change(&checkout, &found, release)?);
         parts.push(scripts::retry_unseal(&checkout, release, &found)?);
         parts.push(replicas::set_variable(&checkout, release, &found)?);
@@ -181,23 +197,68 @@ pub(crate) fn prepare_after_trial(
             notes.push(note.clone());
         }
     }
-    if !network_only && !found.is_on_raft() {
-        let is_about = |it: &&Document| found.is_in(it) || found.is_near(it, release);
-        for document in checkout.documents.iter().filter(is_about) {
-            let new = files.get(&document.file).unwrap_or(&document.text);
-            let mut remaining = outdated::note_remaining(document, new);
-            remaining.retain(|it| !notes.contains(it));
-            notes.extend(remaining);
-        }
-    }
     notes.extend(compared.notes);
+    let unread = checkout.unread.iter().map(|it| it.display());
+    notes.extend(
+        unread.map(|it| {
+            format!("check {it}: it is larger than the limit of 16 MiB, and was not read")
+        }),
+    );
+    let doubt = if network_only {
+        None
+    } else {
+        verify(
+            &checkout.with_texts(&files),
+            &found,
+            release,
+            chart,
+            compared.shows_raft,
+        )?
+    };
+    let is_verified = doubt.is_none();
+    notes.extend(doubt);
     parts.retain(|it| !it.edits.is_empty());
     Ok(Change {
         diff: checkout.diff(&files),
         maker: compared.maker,
+        is_verified,
         helm_release: compared.helm_release,
         files,
         titles: parts.into_iter().map(|it| it.title).collect(),
         notes,
     })
+}
+
+/// Refuses a changed checkout that is not on Raft. Returns a note if no rendering shows that it is.
+fn verify(
+    changed: &Checkout,
+    before: &Values<'_>,
+    release: &Release,
+    chart: Option<&str>,
+    is_rendered: bool,
+) -> Result<Option<String>> {
+    let place = &before.installer.place;
+    let after = values::find(changed, release)?;
+    if !after.is_on_raft() {
+        return Err(Error::Refused(format!(
+            "after the change of {}, {place} would still give the release its old storage: set its values by hand",
+            before.location.place()
+        )));
+    }
+    let doubt = match (before.installer.rank, before.installer.unread.join(", ")) {
+        (_, unread) if !unread.is_empty() => {
+            format!("it also has values that baoctl cannot read: {unread}")
+        }
+        _ if is_rendered && chart.is_none() => return Ok(None),
+        (Rank::Guessed | Rank::Chart, _) if !is_rendered => {
+            "baoctl found nothing that installs these values".to_owned()
+        }
+        _ => match helm::check_chart(changed, &after, release, chart)? {
+            None => return Ok(None),
+            Some(why) => format!("{why}. `baoctl land --render-chart CHART` renders it"),
+        },
+    };
+    Ok(Some(format!(
+        "not verified: render {place} before you merge, and check that it has Raft storage. baoctl could not, because {doubt}"
+    )))
 }

@@ -14,8 +14,7 @@ pub fn find<'a>(
     release: &Release,
     found: &Values<'_>,
 ) -> Option<&'a Document> {
-    let api = found.config.port;
-    let members = members_of(checkout, release, [api, api + 1]);
+    let members = members_of(checkout, release, found);
     let is_own = |it: &&Document| {
         let selector = &it.value["spec"]["selector"];
         it.kind() == "PodDisruptionBudget"

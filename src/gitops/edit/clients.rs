@@ -133,16 +133,20 @@ pub fn clients<'a>(
 
 /// Finds out what an object does, also by a script from a `ConfigMap`.
 pub fn use_of(checkout: &Checkout, document: &Document) -> Use {
-    let mut text = document.text.clone();
-    if matches!(document.kind(), "Job" | "CronJob") {
+    use_of_part(checkout, document, &document.text)
+}
+
+/// Finds out what a part of an object does, such as a container.
+pub fn use_of_part(checkout: &Checkout, document: &Document, part: &str) -> Use {
+    let mut text = part.to_owned();
+    let has_files = part.len() == document.text.len() || part.contains("volumeMounts");
+    if has_files && matches!(document.kind(), "Job" | "CronJob") {
         let mounts = |name: &str| names(document, name);
         for other in &checkout.documents {
             if other.kind() == "ConfigMap" && mounts(other.name()) {
                 // The scripts that the command names, or else all.
                 let data = other.value["data"].as_object().into_iter().flatten();
-                let named = data
-                    .clone()
-                    .filter(|(name, _)| document.text.contains(&**name));
+                let named = data.clone().filter(|(name, _)| part.contains(&**name));
                 let named: Vec<&Value> = named.map(|it| it.1).collect();
                 let all = if named.is_empty() {
                     data.map(|it| it.1).collect()

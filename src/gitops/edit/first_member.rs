@@ -1,11 +1,16 @@
 //! Jobs that initialise the server: each addresses the first member. At another, it would create a second
 //! cluster.
 
-use super::clients::{Use, change_hosts, change_scripts, clients, find_hosts, names, use_of};
+use std::ops::Range;
+
+use super::clients::{
+    Use, change_hosts, change_scripts, clients, find_hosts, leader, names, use_of, use_of_part,
+};
 use crate::gitops::find::checkout::Checkout;
 use crate::gitops::find::document::{Document, Edit};
 use crate::gitops::find::values::Values;
 use crate::gitops::text::dollar;
+use crate::gitops::text::shell::matches;
 use crate::gitops::text::yaml::{Change, Key, apply, get, indent};
 use crate::gitops::{Part, Release, Result};
 
@@ -31,6 +36,12 @@ pub fn use_first_member(
     let name = &found.fullname;
     let jobs = clients(checkout, found).filter(|it| use_of(checkout, it) == Use::Initialises);
     let change = |job: &Document| {
+        let readers = find_readers(checkout, job);
+        let is_read = |edit: &Edit| {
+            readers
+                .iter()
+                .any(|it| it.contains(&edit.change.range.start))
+        };
         let mut edits = change_hosts(checkout, job, release, found, first_member);
         // A variable is for other clients too.
         for variable in dollar::find(&job.text) {
@@ -53,15 +64,82 @@ pub fn use_first_member(
                 edits.push(edit);
             }
         }
+        edits.retain(|it| !is_read(it));
+        let to_leader = change_hosts(checkout, job, release, found, leader);
+        edits.extend(to_leader.into_iter().filter(is_read));
         edits
     };
+    let warn = |job: &Document| {
+        format!(
+            "{}: {} {} initialises a server that is empty. If {name}-0 ever comes up without its data, that makes a second \
+             cluster and overwrites the stored keys: remove this step after the migration",
+            job.place_of(&["kind".into()]),
+            job.kind(),
+            job.name()
+        )
+    };
+    let jobs: Vec<&Document> = jobs.collect();
+    let workloads = jobs
+        .iter()
+        .filter(|it| matches!(it.kind(), "Job" | "CronJob" | "Deployment"));
+    let notes: Vec<String> = workloads
+        .filter(|_| !found.is_on_raft())
+        .map(|it| warn(it))
+        .collect();
     let scripts = change_scripts(checkout, release, found, first_member).into_iter();
     let scripts = scripts.filter(|it| it.1 == Use::Initialises);
-    let edits = jobs.flat_map(change).chain(scripts.flat_map(|it| it.2));
+    let edits = jobs
+        .into_iter()
+        .flat_map(change)
+        .chain(scripts.flat_map(|it| it.2));
     let title = format!("let Jobs initialise {name}-0 alone");
     let mut part = Part::new(title, edits.collect());
+    part.notes = notes;
     set_addresses(checkout, release, found, &mut part)?;
     Ok(part)
+}
+
+/// Iterates over the paths of the containers of a Job or a `CronJob`.
+fn containers(job: &Document) -> impl Iterator<Item = Vec<Key<'static>>> {
+    let pod = match job.kind() {
+        "CronJob" => &["spec", "jobTemplate", "spec", "template", "spec"][..],
+        _ => &["spec", "template", "spec"],
+    };
+    ["initContainers", "containers"]
+        .into_iter()
+        .flat_map(move |list| {
+            let list: Vec<Key<'_>> = pod.iter().chain([&list]).map(|it| Key::from(*it)).collect();
+            let count = get(&job.value, &list).as_array().map_or(0, Vec::len);
+            (0..count).map(move |index| [&list[..], &[Key::from(index)]].concat())
+        })
+}
+
+/// Returns the bytes of the file with containers that only use the server, beside one that initialises it.
+fn find_readers(checkout: &Checkout, job: &Document) -> Vec<Range<usize>> {
+    // With an alias, containers share their lines.
+    let Some(yaml) = job
+        .yaml()
+        .ok()
+        .filter(|_| !matches(r"[:-] +\*\w", &job.text))
+    else {
+        return Vec::new();
+    };
+    let texts = containers(job).filter_map(|it| yaml.text_of(&it));
+    let uses: Vec<(Range<usize>, Use)> = texts
+        .map(|(range, text)| (range, use_of_part(checkout, job, text)))
+        .collect();
+    let is_known = uses.iter().any(|it| it.1 == Use::Initialises);
+    let readers = uses.into_iter().filter(|it| is_known && it.1 == Use::Reads);
+    readers
+        .map(|(range, _)| {
+            job.edit(Change {
+                range,
+                text: String::new(),
+            })
+            .change
+            .range
+        })
+        .collect()
 }
 
 /// Gives Jobs that initialise an address of their own, if theirs is in a `ConfigMap` for others too.
@@ -125,33 +203,25 @@ fn addresses_in(document: &Document) -> Vec<SharedAddress<'_>> {
 
 /// Sets a variable in the containers that take it from a `ConfigMap` as a whole.
 fn set_variable(job: &Document, by: &SharedAddress<'_>, value: &str) -> Result<Vec<Edit>> {
-    let pod = match job.kind() {
-        "Job" => &["spec", "template", "spec"][..],
-        _ => &["spec", "jobTemplate", "spec", "template", "spec"],
-    };
     let mut edits = Vec::new();
-    for list in ["initContainers", "containers"] {
-        let list: Vec<Key<'_>> = pod.iter().chain([&list]).map(|it| Key::from(*it)).collect();
-        let containers = get(&job.value, &list).as_array().into_iter().flatten();
-        for (index, container) in containers.enumerate() {
-            let from = container["envFrom"].as_array().into_iter().flatten();
-            if !from
-                .map(|it| &it["configMapRef"]["name"])
-                .any(|it| it == by.map)
-            {
-                continue;
-            }
-            let path = [&list[..], &[Key::from(index)]].concat();
-            let entry = format!("- name: {}\n  value: {value}\n", by.variable);
-            let change = if container["env"].is_null() {
-                let entry = indent(&entry, 2);
-                job.yaml()?.append(&path, &format!("env:\n{entry}"))
-            } else {
-                let path = [&path[..], &[Key::from("env")]].concat();
-                job.yaml()?.append(&path, &entry)
-            };
-            edits.push(job.edit(change.map_err(job.obstacle())?));
+    for path in containers(job) {
+        let container = get(&job.value, &path);
+        let from = container["envFrom"].as_array().into_iter().flatten();
+        if !from
+            .map(|it| &it["configMapRef"]["name"])
+            .any(|it| it == by.map)
+        {
+            continue;
         }
+        let entry = format!("- name: {}\n  value: {value}\n", by.variable);
+        let change = if container["env"].is_null() {
+            let entry = indent(&entry, 2);
+            job.yaml()?.append(&path, &format!("env:\n{entry}"))
+        } else {
+            let path = [&path[..], &[Key::from("env")]].concat();
+            job.yaml()?.append(&path, &entry)
+        };
+        edits.push(job.edit(change.map_err(job.obstacle())?));
     }
     Ok(edits)
 }

@@ -1,7 +1,10 @@
 //! Jobs that the change alters. Kubernetes refuses another pod template in an existing Job.
 
+use std::path::PathBuf;
+
 use serde_json::Value;
 
+use crate::gitops::find::applied::{find_applied, find_directories};
 use crate::gitops::find::checkout::Checkout;
 use crate::gitops::find::document::Document;
 use crate::gitops::text::yaml::{Key, Node};
@@ -19,8 +22,9 @@ const SOON: u64 = 3600;
 /// Flux does not replace it, and Kubernetes does not remove it soon.
 pub fn is_fixed(object: &Value) -> bool {
     let lifetime = object["spec"]["ttlSecondsAfterFinished"].as_u64();
+    let force = object["metadata"]["annotations"][FLUX.0].as_str();
     object["kind"] == "Job"
-        && object["metadata"]["annotations"][FLUX.0].is_null()
+        && !force.is_some_and(|it| it.eq_ignore_ascii_case(FLUX.1))
         && lifetime.is_none_or(|seconds| seconds > SOON)
 }
 
@@ -31,28 +35,41 @@ pub fn replace_changed(checkout: &Checkout, parts: &[Part]) -> Result<Part> {
     let has = |wanted: fn(&Document) -> bool| checkout.documents.iter().any(wanted);
     let (key, value) = if has(|it| it.kind() == "HelmRelease") {
         FLUX
-    } else if has(|it| it.kind() == "Application") {
+    } else if has(|it| it.kind().starts_with("Application")) {
         ARGO_CD
     } else {
         return Ok(part);
     };
     // A Kustomization of Flux may say it for all of its objects.
-    if has(|it| it.kind() == "Kustomization" && it.value["spec"]["force"] == true) {
-        return Ok(part);
-    }
+    let forcing = checkout
+        .documents
+        .iter()
+        .filter(|it| it.kind() == "Kustomization" && it.value["spec"]["force"] == true);
+    let directories = forcing.flat_map(|it| find_directories(checkout, it));
+    let forced: Vec<PathBuf> = directories
+        .flat_map(|it| find_applied(checkout, &it))
+        .collect();
     let is_changed = |it: &&Document| {
         let mut edits = parts.iter().flat_map(|part| &part.edits);
-        is_fixed(&it.value) && edits.any(|edit| it.has(edit))
+        is_fixed(&it.value) && !forced.contains(&it.file) && edits.any(|edit| it.has(edit))
     };
     for job in checkout.documents.iter().filter(is_changed) {
-        if job.value["metadata"]["annotations"][key].is_null() {
-            let annotation = Node::Map(vec![(key, Node::Plain(value.to_owned()))]);
-            let annotations = Node::Map(vec![("annotations", annotation)]);
-            let changes = job.yaml()?.merge(&[Key::from("metadata")], &annotations);
-            let changes = changes.map_err(job.obstacle())?;
-            part.edits
-                .extend(changes.into_iter().map(|it| job.edit(it)));
-        }
+        let now = job.value["metadata"]["annotations"][key]
+            .as_str()
+            .filter(|_| key == ARGO_CD.0);
+        // Argo CD has other options there too.
+        let own = |it: &&str| !it.starts_with("Force=") && !it.starts_with("Replace=");
+        let options = now
+            .into_iter()
+            .flat_map(|it| it.split(','))
+            .map(str::trim)
+            .filter(own);
+        let value = options.chain([value]).collect::<Vec<_>>().join(",");
+        let path = ["metadata", "annotations", key].map(Key::from);
+        let changes = job.yaml()?.merge(&path, &Node::Plain(value));
+        let changes = changes.map_err(job.obstacle())?;
+        part.edits
+            .extend(changes.into_iter().map(|it| job.edit(it)));
     }
     Ok(part)
 }

@@ -3,10 +3,11 @@
 //! | File | Changes |
 //! |---|---|
 //! | `raft` | the release's values: Raft in place of the old storage |
+//! | `obstacles` | nothing: it refuses or names values that suit a single server only |
 //! | `scripts`, `hook`, `background` | unseal hooks, which retry |
 //! | `replicas` | the number of replicas, and a policy that exempts single ones |
 //! | `budget` | a disruption budget of the repository's own |
-//! | `outdated` | comments that the change makes untrue |
+//! | `outdated` | comments on the changed values that become untrue |
 //! | `network`, `firewall` | policies and node firewalls between the members |
 //! | `clients`, `routes` | addresses of clients |
 //! | `certificate` | names in the certificate of the servers |
@@ -24,6 +25,7 @@ pub mod hook;
 pub mod jobs;
 pub mod monitoring;
 pub mod network;
+pub mod obstacles;
 pub mod outdated;
 pub mod raft;
 pub mod replicas;

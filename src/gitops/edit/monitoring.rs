@@ -15,11 +15,7 @@ const SELECTED_BY: [&str; 3] = ["release", "prometheus", "role"];
 /// Adds an alert beside the release, if the repository has others and none on these volumes.
 pub fn watch_audit_volumes(checkout: &Checkout, release: &Release, found: &Values<'_>) -> Part {
     let mut part = Part::new("warn before the audit volumes are full", Vec::new());
-    let others = found.others(checkout).map(|it| it.content);
-    let has_volume = others
-        .map(|it| it["server"]["auditStorage"]["enabled"].clone())
-        .chain([found.server()["auditStorage"]["enabled"].clone()])
-        .any(|it| it == true);
+    let has_volume = found.server()["auditStorage"]["enabled"] == true;
     let documents = &checkout.documents;
     let is_watched = |it: &Document| it.text.contains(METRIC) && it.text.contains("audit");
     if !has_volume || documents.iter().any(is_watched) {

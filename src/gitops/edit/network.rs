@@ -18,6 +18,7 @@ use crate::platform::kubernetes::policy::{
 const API_SERVER: &str = r#"kube-apiserver|443|ipBlock|toCIDR|"(?:all|cluster|kubernetes)""#;
 
 /// A policy, or one of those that an object has in `specs`.
+#[derive(Clone)]
 pub struct Policy<'a> {
     document: &'a Document,
     /// The path of its specification.
@@ -97,7 +98,7 @@ pub fn open_policies(checkout: &Checkout, release: &Release, found: &Values<'_>)
     let account = account["name"].as_str().filter(|it| !it.is_empty());
     let members = Members {
         service_account: Some(account.unwrap_or(unnamed).to_owned()),
-        ..members_of(checkout, release, ports)
+        ..members_of(checkout, release, found)
     };
     let is_near = |it: &&Document| match it.kind() {
         CLUSTERWIDE => true,
@@ -105,9 +106,17 @@ pub fn open_policies(checkout: &Checkout, release: &Release, found: &Values<'_>)
         _ => false,
     };
     let documents = checkout.documents.iter().filter(is_near);
-    let policies: Vec<Policy<'_>> = documents.flat_map(Policy::all).collect();
+    let all: Vec<Policy<'_>> = documents.flat_map(Policy::all).collect();
     for direction in &DIRECTIONS {
         let judge = |it: &&Policy<'_>| ports.map(|port| members.judge(&it.value, direction, port));
+        // A policy allows something only where it is applied. Other tools may apply one that restricts.
+        let is_applied = |it: &Policy<'_>| found.may_apply(&it.document.file);
+        let has_own = all
+            .iter()
+            .any(|it| is_applied(it) && judge(&it) != [Effect::None; 2]);
+        let counts =
+            |it: &&Policy<'_>| is_applied(it) || !has_own && !judge(it).contains(&Effect::Allows);
+        let policies: Vec<Policy<'_>> = all.iter().filter(counts).cloned().collect();
         let effects: Vec<[Effect; 2]> = policies.iter().map(|it| judge(&it)).collect();
         let strongest = [0, 1].map(|port| effects.iter().map(|it| it[port]).max());
         if strongest.contains(&Some(Effect::Denies)) {
@@ -180,7 +189,8 @@ fn note_on_api_server(policies: &[&Policy<'_>]) -> Option<String> {
 }
 
 /// Returns the members as policies see them, with the labels and port names of the chart.
-pub fn members_of(checkout: &Checkout, release: &Release, [api, raft]: [u16; 2]) -> Members {
+pub fn members_of(checkout: &Checkout, release: &Release, found: &Values<'_>) -> Members {
+    let [api, raft] = [found.config.port, found.config.port + 1];
     let own = |all: &[(&str, &str)]| {
         let own = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
         all.iter().map(own).collect::<BTreeMap<_, _>>()
@@ -194,7 +204,7 @@ pub fn members_of(checkout: &Checkout, release: &Release, [api, raft]: [u16; 2])
     }
     Members {
         labels: own(&[
-            ("app.kubernetes.io/name", "openbao"),
+            ("app.kubernetes.io/name", found.label()),
             ("app.kubernetes.io/instance", &release.name),
             ("component", "server"),
         ]),
@@ -208,10 +218,13 @@ pub fn members_of(checkout: &Checkout, release: &Release, [api, raft]: [u16; 2])
 }
 
 /// Returns the labels of the members, as the policy names them.
-fn format_labels(policy: &Policy<'_>, column: usize) -> String {
+fn format_labels(policy: &Policy<'_>, found: &Values<'_>, column: usize) -> String {
     let Some(labels) = policy.labels() else {
         return indent(
-            "app.kubernetes.io/name: openbao\ncomponent: server\n",
+            &format!(
+                "app.kubernetes.io/name: {}\ncomponent: server\n",
+                found.label()
+            ),
             column,
         );
     };
@@ -237,14 +250,14 @@ fn format_rule(
             "{comment}\n- {}Endpoints:\n    - matchLabels:\n{}  toPorts:\n    - ports:\n        - port: \"{api}\"\n          protocol: \
              TCP\n        - port: \"{raft}\"\n          protocol: TCP\n",
             direction.peers,
-            format_labels(policy, 8)
+            format_labels(policy, found, 8)
         );
     }
     format!(
         "{comment}\n- {}:\n    - podSelector:\n        matchLabels:\n{}  ports:\n    - port: {api}\n      protocol: TCP\n    - port: \
          {raft}\n      protocol: TCP\n",
         direction.peers,
-        format_labels(policy, 10)
+        format_labels(policy, found, 10)
     )
 }
 
@@ -274,7 +287,7 @@ fn format_policy(
         found.fullname,
         direction.field,
         release.namespace,
-        format_labels(beside, 6),
+        format_labels(beside, found, 6),
         direction.field,
         indent(rule, 4)
     )

@@ -9,8 +9,6 @@ use crate::gitops::text::yaml::Change;
 
 /// Words on a server that is alone, or on its storage.
 const OLD: &str = r"(?i)\b(?:single|one|1|only)[- ](?:\w+[- ])?(?:server|replica|node|pod|member|instance|writer)\b|\bstandalone\b|\bfile[- ](?:storage|backend)\b|\b(?:no|not|non|without)[- ]HA\b|\b(?:not|don't) (?:be )?scale|\bkeep (?:this |it )?at (?:1|one)\b";
-/// Words of a sentence on more than one server.
-const EACH: &str = r"(?i)\b(?:per|each|every|least)\b";
 /// Words of a comment that may still be true, or leads further.
 const DOUBT: &str = r"(?i)\b(?:per|each|every|least|must|never|raft|todo)\b|://|#\d|\bnot a\b";
 
@@ -40,76 +38,6 @@ fn note(document: &Document, at: usize) -> String {
 /// True for a comment that only describes a single server, or its storage.
 pub fn describes_single_server(comment: &str) -> bool {
     matches(OLD, comment)
-}
-
-/// Returns notes on outdated comments of a document that its file still has after the change.
-pub fn note_remaining(document: &Document, new: &str) -> Vec<String> {
-    let places = find_remaining(&document.text, new).into_iter();
-    places.map(|it| note(document, it)).collect()
-}
-
-fn find_remaining(text: &str, new: &str) -> Vec<usize> {
-    let (mut found, mut block, mut at) = (Vec::new(), Vec::new(), 0);
-    for line in text.split_inclusive('\n').chain([""]) {
-        let content = line.trim();
-        if content.starts_with('#') {
-            block.push(content);
-        } else if !block.is_empty() {
-            let joined = block.iter().map(|it| it.trim_start_matches('#').trim());
-            let joined = joined.collect::<Vec<_>>().join(" ");
-            let is_old = |it: &str| matches(OLD, it) && !matches(EACH, it);
-            if joined.split(". ").any(is_old) && block.iter().all(|it| new.contains(it)) {
-                let lines = text[..at].split_inclusive('\n').rev().take(block.len());
-                let start = at - lines.map(str::len).sum::<usize>();
-                found.push(start + text[start..].find('#').unwrap_or_default());
-            }
-            block.clear();
-        }
-        at += line.len();
-    }
-    found
-}
-
-/// Removes the paragraphs of a document's comments that only describe a single server, or a plan for
-/// Raft. Those within changes are left to [`find`].
-pub fn remove_paragraphs(document: &Document, changes: &mut Vec<Change>) {
-    let text = &document.text;
-    let (mut paragraph, mut at) = (0..0, 0);
-    for line in text.split_inclusive('\n').chain([""]) {
-        let content = line.trim();
-        if content.starts_with('#') && content.len() > 1 {
-            let start = if paragraph.is_empty() {
-                at
-            } else {
-                paragraph.start
-            };
-            paragraph = start..at + line.len();
-        } else if !paragraph.is_empty() {
-            let old = &text[paragraph.clone()];
-            let is_old = matches(OLD, &content_of(old))
-                && comments::remove_sentences(old, is_outdated).is_some_and(|it| it.is_empty());
-            // With the line that separates it from the others.
-            let before = text[..paragraph.start]
-                .lines()
-                .next_back()
-                .unwrap_or_default();
-            if before.trim() == "#" && content != "#" {
-                paragraph.start -= before.len() + 1;
-            } else if content == "#" {
-                paragraph.end += line.len();
-            }
-            let overlaps =
-                |it: &Change| it.range.start < paragraph.end && paragraph.start < it.range.end;
-            if is_old && !changes.iter().any(overlaps) {
-                changes.push(Change {
-                    range: paragraph,
-                    text: String::new(),
-                });
-            }
-            paragraph = 0..0;
-        }
-        at += line.len();
-    }
 }
 
 /// Returns the text of a comment on one line.
@@ -229,18 +157,5 @@ mod tests {
             text: "3".to_owned(),
         };
         assert_eq!(find(text, &[change]), (Vec::new(), vec![0]));
-    }
-
-    #[test]
-    fn comments_far_from_changes_are_found_if_they_remain() {
-        let text = "# The secret store.\n#\n# It has file storage.\na:\n  # One pod per node.\n  b: 1\n  # One writer.\n  c: 1\n";
-        assert_eq!(
-            find_remaining(text, text),
-            [0, text.find("# One w").unwrap()]
-        );
-        assert_eq!(
-            find_remaining(text, &text.replace("# One writer.", "")),
-            [0]
-        );
     }
 }

@@ -6,13 +6,13 @@ use super::budget;
 use super::outdated;
 use super::scripts::retry_hook;
 use crate::gitops::find::checkout::Checkout;
-use crate::gitops::find::values::{CHART_CONFIG, Values};
+use crate::gitops::find::values::Values;
 use crate::gitops::find::variables::without_variables;
 use crate::gitops::text::yaml::{Change, Key, Node, Yaml, apply};
 use crate::gitops::{Error, Part, Release, Result};
 use crate::platform::kubernetes::change::{
     BUDGET, Budget, CONFIG, CurrentRelease, IMAGE_TAG, REPLICAS, ReleaseEdit, WantedRelease,
-    change_release, find_config, is_on,
+    change_release, is_on,
 };
 use crate::platform::kubernetes::named_host;
 use crate::platform::{self, RaftSwitch};
@@ -61,6 +61,13 @@ pub fn change(checkout: &Checkout, found: &Values<'_>, release: &Release) -> Res
             .merge(&server, &Node::nest(values))
             .map_err(document.obstacle()),
     };
+    // Both would add the key `server`.
+    if found.location.content["server"]
+        .as_object()
+        .is_none_or(serde_json::Map::is_empty)
+    {
+        own.append(&mut image);
+    }
     let mut changes = merge(own)?;
     let has_more_members = is_raft && !changes.is_empty();
     if !is_raft {
@@ -78,9 +85,6 @@ pub fn change(checkout: &Checkout, found: &Values<'_>, release: &Release) -> Res
         format!("run {} on Raft", release.name)
     };
     let notes = outdated::remove_comments(document, &mut changes);
-    if !is_raft {
-        outdated::remove_paragraphs(document, &mut changes);
-    }
     let mut part = Part::new(title, found.location.edit(changes)?);
     part.notes = notes;
     let file = found.location.document.file.clone();
@@ -140,8 +144,7 @@ fn compute_change(
         ..RaftSwitch::new(release.replicas, release.max_entry_size)
     };
     let (members, seal, mut values) = (release.replicas, None, Vec::new());
-    let text = find_config(server).unwrap_or_else(|| CHART_CONFIG.to_owned());
-    let config = without_variables(&text, |config| {
+    let config = without_variables(&found.config_text, |config| {
         let edit = change_release(
             &CurrentRelease { config, ..now },
             &WantedRelease {
@@ -169,7 +172,7 @@ fn remove_outdated(text: &str) -> String {
 
 /// Removes the configuration of the standalone server, with its comments.
 fn remove_config(found: &Values<'_>, yaml: &Yaml, config: &[Key<'_>], changes: &mut Vec<Change>) {
-    let standalone = found.server()["standalone"].as_object();
+    let standalone = found.location.content["server"]["standalone"].as_object();
     let Some(standalone) = standalone.filter(|it| it.contains_key("config")) else {
         return;
     };

@@ -73,8 +73,7 @@ fn selects_members(
     found: &Values<'_>,
 ) -> bool {
     let spec = &document.value["spec"];
-    let api = found.config.port;
-    let members = members_of(checkout, release, [api, api + 1]);
+    let members = members_of(checkout, release, found);
     let selector = spec["selector"].as_object().filter(|it| !it.is_empty());
     let is_for_each = spec["clusterIP"] == "None"
         || spec["publishNotReadyAddresses"] == true

@@ -21,9 +21,9 @@ pub fn retry_unseal(checkout: &Checkout, release: &Release, found: &Values<'_>) 
     if retry_hook(&found.location)?.1 {
         unclear.push(found.location.place_of_hook());
     }
-    for other in found.others(checkout) {
-        names.extend(scripts_of(&other));
-        let (changes, is_unclear) = retry_hook(&other)?;
+    for other in found.others() {
+        names.extend(scripts_of(other));
+        let (changes, is_unclear) = retry_hook(other)?;
         part.edits.extend(other.edit(changes)?);
         unclear.extend(is_unclear.then(|| other.place_of_hook()));
     }

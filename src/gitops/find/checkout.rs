@@ -1,8 +1,10 @@
 //! The YAML files of a Git checkout, and changes to them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::Metadata;
 use std::path::{Path, PathBuf};
 
+use regex::Regex;
 use serde_json::Value;
 use similar::TextDiff;
 
@@ -10,16 +12,26 @@ use super::cluster::Clusters;
 use super::document::{Document, Edit, normalize, split};
 use super::namespaces::add_namespaces;
 use super::variables::Variables;
-use crate::files::file_error;
+use crate::files::{self, file_error};
 use crate::gitops::program::git;
 use crate::gitops::text::style;
 use crate::gitops::text::yaml::{Change, apply};
 use crate::gitops::{Error, Release, Result};
 
+/// A template of Go, or a variable.
+const TEMPLATE: &str = r"\{\{.*?\}\}|\$\{.*?\}";
+/// The largest file that is read. Bundles of custom resource definitions have a few MiB.
+const MAX_FILE_BYTES: u64 = 16 << 20;
+
 /// The tracked YAML files of a checkout, without those of other clusters.
+#[derive(Clone)]
 pub struct Checkout {
     root: PathBuf,
     files: BTreeMap<PathBuf, String>,
+    /// The names of all, also of those of other clusters.
+    names: BTreeSet<PathBuf>,
+    /// Files that are too large to be read.
+    pub unread: Vec<PathBuf>,
     /// Their documents. Texts that are no YAML, such as templates of a chart, have none.
     pub documents: Vec<Document>,
     /// Documents that `sops` has encrypted. A change would break their signature.
@@ -49,15 +61,19 @@ impl Checkout {
             let why = format!("{} is no directory", root.display());
             return Err(Error::Refused(why));
         }
-        let listed = git(root, &["ls-files", "-z", "*.yaml", "*.yml"])?;
+        let listed = git(root, &["ls-files", "-z", "*.yaml", "*.yml", "*.gotmpl"])?;
         let names: Vec<&Path> = listed.split_terminator('\0').map(Path::new).collect();
         let clusters = Clusters::find(root, &names, release)?;
-        let mut files = BTreeMap::new();
+        let (mut files, mut unread) = (BTreeMap::new(), Vec::new());
         let mut documents = Vec::new();
-        for name in names.into_iter().filter(|it| !clusters.is_of_other(it)) {
+        for name in names.iter().copied().filter(|it| !clusters.is_of_other(it)) {
             let path = root.join(name);
             // A link or a deleted file is no text to edit.
-            if !path.symlink_metadata().is_ok_and(|it| it.is_file()) {
+            let Some(found) = path.symlink_metadata().ok().filter(Metadata::is_file) else {
+                continue;
+            };
+            if found.len() > MAX_FILE_BYTES {
+                unread.push(name.to_owned());
                 continue;
             }
             let bytes = std::fs::read(&path).map_err(file_error("read", &path))?;
@@ -68,22 +84,107 @@ impl Checkout {
                 files.insert(name.into(), text);
             }
         }
-        let variables = Variables::find(&documents);
-        for document in &mut documents {
-            variables.resolve_all(&mut document.value);
-        }
-        add_namespaces(&mut documents);
-        let (encrypted, documents) = documents
-            .into_iter()
-            .partition(|it| it.value["sops"].is_object());
-        Ok(Self {
+        let mut checkout = Self {
             root: root.to_owned(),
             files,
-            documents,
-            encrypted,
+            names: names.into_iter().map(Path::to_owned).collect(),
+            unread,
+            documents: Vec::new(),
+            encrypted: Vec::new(),
             clusters,
-            variables,
-        })
+            variables: Variables::default(),
+        };
+        checkout.set_documents(documents);
+        Ok(checkout)
+    }
+
+    /// Returns the checkout as it is after a change.
+    pub fn with_texts(&self, texts: &BTreeMap<PathBuf, String>) -> Self {
+        let mut changed = self.clone();
+        let mut documents = std::mem::take(&mut changed.documents);
+        documents.retain(|it| !texts.contains_key(&it.file));
+        for document in &mut documents {
+            document.value = document.written.clone();
+        }
+        for (file, text) in texts.iter().filter(|it| self.files.contains_key(it.0)) {
+            let text = text.replace("\r\n", "\n");
+            documents.extend(split(file, &text));
+            changed.files.insert(file.clone(), text);
+        }
+        documents.append(&mut changed.encrypted);
+        documents.sort_by(|left, right| left.file.as_os_str().cmp(right.file.as_os_str()));
+        changed.set_documents(documents);
+        changed
+    }
+
+    fn set_documents(&mut self, mut documents: Vec<Document>) {
+        self.variables = Variables::find(&documents);
+        for document in &mut documents {
+            self.variables.resolve_all(&mut document.value);
+        }
+        add_namespaces(&mut documents);
+        (self.encrypted, self.documents) = documents
+            .into_iter()
+            .partition(|it| it.value["sops"].is_object());
+    }
+
+    /// Returns the first document of a file.
+    pub fn document(&self, file: &Path) -> Option<&Document> {
+        let mut documents = self.documents.iter();
+        self.files
+            .contains_key(file)
+            .then(|| documents.find(|it| it.file == file))?
+    }
+
+    /// Finds a YAML file that is named from a directory or from one above it.
+    ///
+    /// The name may begin with a variable for a directory, or with the path of the checkout in its
+    /// repository.
+    pub fn find_file(&self, name: &str, from: &Path) -> Option<PathBuf> {
+        let (first, rest) = name.split_once('/').unwrap_or_default();
+        let name = if first.starts_with('$') {
+            rest
+        } else {
+            name.trim_start_matches('/')
+        };
+        let named = from.ancestors().map(|it| normalize(&it.join(name)));
+        let own = self.root.canonicalize().unwrap_or_default();
+        let within = Path::new(name)
+            .ancestors()
+            .skip(1)
+            .filter(|it| own.ends_with(normalize(it)));
+        let within =
+            within.filter_map(|it| Some(Path::new(name).strip_prefix(it).ok()?.to_owned()));
+        named.chain(within).find(|it| self.names.contains(it))
+    }
+
+    /// Finds the files that a name with templates or variables may stand for.
+    pub fn find_templated(&self, name: &str, from: &Path) -> Vec<&Document> {
+        let Some(template) = Regex::new(TEMPLATE).ok().filter(|it| it.is_match(name)) else {
+            return Vec::new();
+        };
+        let patterns = [from, Path::new("")].map(|it| {
+            let name = normalize(&it.join(&*template.replace_all(name, "\0")));
+            regex::escape(&name.to_string_lossy()).replace('\0', ".+")
+        });
+        let pattern = Regex::new(&format!("^(?:{})$", patterns.join("|")));
+        let is_named = |it: &&Document| {
+            // A template may stand for any file: only those of a server count.
+            pattern
+                .as_ref()
+                .is_ok_and(|pattern| pattern.is_match(&it.file.to_string_lossy()))
+                && it.kind().is_empty()
+                && it.text.contains("server:")
+        };
+        self.documents.iter().filter(is_named).collect()
+    }
+
+    /// Returns the tracked texts with a line that matches an extended regular expression.
+    pub fn files_matching(&self, pattern: &str) -> Vec<PathBuf> {
+        // It fails if there is none.
+        let found = git(&self.root, &["grep", "-lIzE", pattern]).unwrap_or_default();
+        let found = found.split_terminator('\0').map(PathBuf::from);
+        found.filter(|it| !self.clusters.is_of_other(it)).collect()
     }
 
     /// Returns the tracked files with this text that are neither YAML nor documentation.
@@ -106,7 +207,7 @@ impl Checkout {
 
     /// Reads a file of the checkout with its own line ends.
     pub fn read_as_is(&self, file: &Path) -> Option<String> {
-        std::fs::read_to_string(self.root.join(file)).ok()
+        String::from_utf8(files::read_limited(&self.root.join(file), MAX_FILE_BYTES).ok()?).ok()
     }
 
     /// Returns the files that kustomize puts into `ConfigMap`s.

@@ -18,7 +18,7 @@ const SHARED: [&str; 8] = [
 ];
 
 /// The directories of a repository with several clusters.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct Clusters {
     /// That of the release, if it is known.
     pub own: Option<PathBuf>,

@@ -1,28 +1,30 @@
 //! Places in a repository that have values of the chart.
 
-use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
-
 use serde_json::Value;
 
-use super::checkout::Checkout;
-use super::document::{Document, Edit, normalize};
+use super::document::{Document, Edit};
 use crate::gitops::text::yaml::{Change, Key, Node, apply, get};
 use crate::gitops::{Release, Result};
 
+/// The values below `server` that the change sets.
+pub const MODES: [&str; 2] = ["standalone", "ha"];
+
 /// Values of the chart in a document.
+#[derive(Clone)]
 pub struct Location<'a> {
     /// The document.
     pub document: &'a Document,
     path: Vec<Key<'a>>,
     /// The values, if they are a text within the document, as in a `ConfigMap` or an Application.
     inner: Option<Document>,
+    /// The key below which they are, for a chart that depends on the server's.
+    key: Option<String>,
     /// What they are, parsed, with the variables of Flux.
     pub content: Value,
 }
 
 /// Returns the specification of an Application, or of those that an `ApplicationSet` makes.
-fn application(document: &Document) -> Option<(&Value, Vec<Key<'static>>)> {
+pub fn application(document: &Document) -> Option<(&Value, Vec<Key<'static>>)> {
     let spec = &document.value["spec"];
     match document.kind() {
         "Application" => Some((spec, vec!["spec".into()])),
@@ -56,21 +58,51 @@ impl<'a> Location<'a> {
                 sources.flat_map(both).collect()
             }),
         };
-        paths.into_iter().filter_map(move |path| {
-            let (inner, content) = match get(&document.written, &path) {
-                Value::String(text) => {
-                    let inner = document.inner(&path, text)?;
-                    (Some(inner.clone()), inner.written)
-                }
-                values => (None, values.clone()),
-            };
-            content.is_object().then_some(Self {
-                document,
-                path,
-                inner,
-                content,
-            })
+        let found = paths
+            .into_iter()
+            .filter_map(|it| Self::at(document, it, None));
+        found.filter(|it| it.content.is_object())
+    }
+
+    /// Returns the values at a path, which need not exist yet; `None` if something else is there.
+    pub fn at(document: &'a Document, path: Vec<Key<'a>>, key: Option<String>) -> Option<Self> {
+        let written = get(&document.written, &path);
+        let inner = match written {
+            Value::String(text) => Some(document.inner(&path, text)?),
+            _ => None,
+        };
+        let all = inner.as_ref().map_or(written, |it| &it.written);
+        // A template cannot be parsed.
+        let is_missing = all.is_null() && inner.is_none() && !path.is_empty();
+        let content = key.as_ref().map_or(all, |it| &all[it]).clone();
+        (all.is_object() || is_missing).then_some(Self {
+            document,
+            path,
+            inner,
+            key,
+            content,
         })
+    }
+
+    /// True if the document has values at this place, of whichever chart.
+    pub fn exists(&self) -> bool {
+        !get(&self.document.written, &self.path).is_null()
+    }
+
+    /// True if both are the same place.
+    pub fn is(&self, other: &Self) -> bool {
+        std::ptr::eq(self.document, other.document) && self.path == other.path
+    }
+
+    /// True if they choose between the standalone server and several.
+    pub fn sets_mode(&self) -> bool {
+        MODES.iter().any(|it| !self.content["server"][it].is_null())
+    }
+
+    /// Returns file and line of one of the values.
+    pub fn place_of(&self, path: &[Key<'_>]) -> String {
+        let (document, server) = self.server();
+        document.place_of(&[&server[..server.len() - 1], path].concat())
     }
 
     /// Returns file and line of the values.
@@ -80,23 +112,15 @@ impl<'a> Location<'a> {
 
     /// Returns file and line of the unseal hook.
     pub fn place_of_hook(&self) -> String {
-        let (document, server) = self.server();
-        document.place_of(&[&server[..], &["postStart".into()]].concat())
-    }
-
-    /// Returns the parameters beside the values of an Application.
-    pub fn parameters(&self) -> impl Iterator<Item = &str> {
-        let helm = &self.path[..self.path.len().saturating_sub(1)];
-        let parameters = get(&self.document.value, helm)["parameters"].as_array();
-        let parameters = parameters.into_iter().flatten();
-        parameters.filter_map(|it| it["name"].as_str())
+        self.place_of(&["server".into(), "postStart".into()])
     }
 
     /// Returns the document to change, and the path of the server's values in it.
     pub fn server(&self) -> (&Document, Vec<Key<'_>>) {
-        let server = [Key::from("server")];
+        let keys = self.key.as_deref().into_iter().chain(["server"]);
+        let server: Vec<Key<'_>> = keys.map(Key::from).collect();
         match &self.inner {
-            Some(inner) => (inner, server.to_vec()),
+            Some(inner) => (inner, server),
             None => (self.document, [&self.path[..], &server].concat()),
         }
     }
@@ -110,64 +134,6 @@ impl<'a> Location<'a> {
         let text = Node::Text(apply(&inner.text, changes));
         let changes = self.document.yaml()?.merge(&self.path, &text);
         Ok(edit(changes.map_err(self.document.obstacle())?))
-    }
-}
-
-/// The `ConfigMap`s and files that a release takes values from.
-#[derive(Default)]
-pub struct References {
-    maps: BTreeSet<String>,
-    files: BTreeSet<PathBuf>,
-}
-
-impl References {
-    /// Finds `valuesFrom` of Flux, `valueFiles` of Argo CD, and what kustomize makes `ConfigMap`s of.
-    pub fn find(checkout: &Checkout, release: &Release) -> Self {
-        let mut found = Self::default();
-        let owners = checkout.documents.iter().filter(|it| is_of(it, release));
-        for document in owners {
-            let from = document.value["spec"]["valuesFrom"].as_array();
-            let from = from
-                .into_iter()
-                .flatten()
-                .filter(|it| it["kind"] == "ConfigMap");
-            found
-                .maps
-                .extend(from.filter_map(|it| Some(it["name"].as_str()?.to_owned())));
-            let Some((spec, _)) = application(document) else {
-                continue;
-            };
-            let sources = spec["sources"].as_array().into_iter().flatten();
-            for source in sources.chain([&spec["source"]]) {
-                let path = Path::new(source["path"].as_str().unwrap_or_default());
-                let files = source["helm"]["valueFiles"]
-                    .as_array()
-                    .into_iter()
-                    .flatten();
-                let files = files
-                    .filter_map(Value::as_str)
-                    .map(|it| match it.split_once('/') {
-                        // The root of another source, which is this repository.
-                        Some((root, rest)) if root.starts_with('$') => normalize(Path::new(rest)),
-                        _ => normalize(&path.join(it.trim_start_matches('/'))),
-                    });
-                found.files.extend(files);
-            }
-        }
-        let generated = checkout.generated_files();
-        let generated = generated.filter(|it| found.maps.contains(it.map));
-        let files: Vec<PathBuf> = generated.map(|it| it.file).collect();
-        found.files.extend(files);
-        found
-    }
-
-    /// True for values that the release takes.
-    pub fn contain(&self, document: &Document) -> bool {
-        match document.kind() {
-            "ConfigMap" => self.maps.contains(document.name()),
-            "" => self.files.contains(&document.file),
-            _ => false,
-        }
     }
 }
 

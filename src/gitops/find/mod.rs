@@ -1,9 +1,15 @@
-//! Finds the release in a checkout: its files, its cluster and its values.
+//! Finds the release in a checkout: its files, its cluster, what installs it, and its values.
 
+pub mod applied;
+pub mod chart;
 pub mod checkout;
 pub mod cluster;
+pub mod declared;
 pub mod document;
+pub mod foreign;
+pub mod installer;
 pub mod location;
 pub mod namespaces;
+pub mod scripted;
 pub mod values;
 pub mod variables;

@@ -1,16 +1,21 @@
 //! Finds the values that configure the release.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
+use super::applied::find_applied;
+use super::chart::{CHART_CONFIG, Chart};
 use super::checkout::Checkout;
 use super::document::Document;
-use super::location::{Location, References, is_of};
+use super::installer::{Installer, Rank};
+use super::location::{Location, MODES, is_of};
 use super::variables::with_defaults;
+use super::{declared, foreign, scripted};
 use crate::gitops::text::dollar;
 use crate::gitops::text::shell::matches;
-use crate::gitops::text::yaml::Key;
+use crate::gitops::text::yaml::{Key, get};
 use crate::gitops::{Error, Release, Result};
 use crate::model::StorageKind;
 use crate::platform::config::ServerConfig;
@@ -19,146 +24,341 @@ use crate::platform::kubernetes::change::{find_config, is_on};
 /// Part of the name of a variable that is about the server.
 const OWN_NAME: &str = "(?i)bao|vault";
 
-/// The configuration of a release whose values have none.
-pub const CHART_CONFIG: &str = r#"ui = true
-
-listener "tcp" {
-  tls_disable = 1
-  address = "[::]:8200"
-  cluster_address = "[::]:8201"
-}
-storage "file" {
-  path = "/openbao/data"
-}
-"#;
-
 /// The values that configure the release.
 pub struct Values<'a> {
-    /// Where the repository has them.
+    /// The place that the change is written to.
     pub location: Location<'a>,
+    /// What installs the release, with all places that it takes values from.
+    pub installer: Installer<'a>,
+    /// The values of those places, as the chart gets them.
+    pub merged: Value,
     /// The name of the release's objects.
     pub fullname: String,
-    /// The server's configuration.
+    /// The server's configuration as it is written, or as the chart has it.
+    pub config_text: String,
+    /// That configuration, parsed.
     pub config: ServerConfig,
     /// The name by which the members joined in the run. Only their certificate tells it.
     pub server_name: Option<String>,
-    /// Where the release takes values from.
-    references: References,
+    /// The files that the release's cluster applies, if the repository shows that.
+    applied: Option<BTreeSet<PathBuf>>,
     /// The variable with the number of replicas, with its default.
     replicas: Option<String>,
-    /// The directory of what installs the release, if the repository has that.
-    installed_from: Option<PathBuf>,
 }
+
+/// An installer with the place in which it would be changed.
+type Candidate<'a> = (Installer<'a>, Location<'a>);
 
 /// Finds the values that configure the release. It refuses none, and several.
 pub fn find<'a>(checkout: &'a Checkout, release: &Release) -> Result<Values<'a>> {
-    let mut found = Vec::new();
-    for document in &checkout.documents {
-        found.extend(find_in(checkout, document, release)?);
+    let mut all = declared::find_all(checkout);
+    if !all
+        .iter()
+        .any(|it| it.rank == Rank::Declared && it.installs(release))
+    {
+        all.extend(scripted::find_all(checkout));
+    }
+    all.retain(|it| !it.is_of_other && makes_server(&it.merge(it.overlays.iter())));
+    // What installs a chart or a file under another name says that it is not this release's.
+    let is_other = |it: &&Installer<'_>| it.rank == Rank::Declared && !it.installs(release);
+    let others: Vec<&Installer<'_>> = all.iter().filter(is_other).collect();
+    let is_taken = |location: &Location<'_>| {
+        others
+            .iter()
+            .any(|it| it.layers.iter().any(|it| it.is(location)))
+    };
+    let is_own = |it: &&Installer<'_>| {
+        it.installs(release) && !(it.rank == Rank::Chart && it.layers.iter().any(is_taken))
+    };
+    let mut own: Vec<&Installer<'a>> = all.iter().filter(is_own).collect();
+    // A script may name its files in a way that baoctl cannot follow.
+    own.retain(|it| it.rank == Rank::Declared || !list_candidates(it).is_empty());
+    let rank = own.iter().map(|it| it.rank).min();
+    own.retain(|it| Some(it.rank) == rank);
+    let mut found: Vec<Candidate<'a>> = own.iter().flat_map(|it| list_candidates(it)).collect();
+    if own.is_empty() {
+        found = checkout
+            .documents
+            .iter()
+            .flat_map(|it| search(checkout, it, release))
+            .collect();
+        found.retain(|it| !is_taken(&it.1));
     }
     if found.is_empty() {
-        found.extend(find_default(checkout, release)?);
+        let first = own.first().copied().or(all.iter().find(is_own));
+        return Err(match first {
+            Some(it) => ask_for_values(it, release),
+            None => foreign::explain(checkout, release, &all),
+        });
     }
-    let references = References::find(checkout, release);
-    let is_own = |it: &Values<'_>| checkout.clusters.is_own(&it.location.document.file);
-    let is_taken = |it: &Values<'_>| references.contain(it.location.document);
-    for prefer in [&is_own as &dyn Fn(&Values<'_>) -> bool, &is_taken] {
-        if found.iter().any(prefer) {
-            found.retain(prefer);
+    let applied = checkout
+        .clusters
+        .own
+        .as_ref()
+        .map(|it| find_applied(checkout, it));
+    let applied = applied.filter(|files| found.iter().any(|it| files.contains(&it.0.file)));
+    let (installer, location) = choose(checkout, release, found, applied.as_ref())?;
+    let mut values = Values::new(checkout, release, (installer, location), applied)?;
+    values.replicas = find_variable(checkout, &values);
+    values.check_mode(release)?;
+    values.check_patches(checkout)?;
+    Ok(values)
+}
+
+/// False for values that install the injector alone.
+fn makes_server(values: &Value) -> bool {
+    let is_off = |value: &Value| value == false || value == "false";
+    let server = &values["server"];
+    let addresses = ["global", "injector"].into_iter().flat_map(|part| {
+        ["externalBaoAddr", "externalVaultAddr"]
+            .map(|it| values[part][it].as_str().unwrap_or_default())
+    });
+    let has_mode = ["ha", "dev"].iter().any(|it| is_on(&server[it]["enabled"]));
+    !is_off(&server["enabled"])
+        && (has_mode || !is_off(&server["standalone"]["enabled"]))
+        && addresses.into_iter().all(str::is_empty)
+}
+
+/// Returns the places of an installer that the change may belong to.
+fn list_candidates<'a>(installer: &Installer<'a>) -> Vec<Candidate<'a>> {
+    let has_config = |it: &&Location<'_>| find_config(&it.content["server"]).is_some();
+    let mut found: Vec<&Location<'a>> = installer.overlays.iter().filter(has_config).collect();
+    // A copy of the chart has its defaults first.
+    let is_copy = installer.chart.directory.is_some() && installer.chart.key.is_none();
+    let layers = &installer.layers[usize::from(is_copy && installer.layers.len() > 1)..];
+    // No later place may override the change.
+    let last = layers.iter().rfind(|it| it.sets_mode());
+    let last = last.or_else(|| layers.iter().rfind(|it| it.content["server"].is_object()));
+    if found.is_empty() || layers.iter().any(|it| has_config(&it)) {
+        found.extend(last.or(layers.last()).or(installer.empty.as_ref()));
+    }
+    found
+        .into_iter()
+        .map(|it| (installer.clone(), it.clone()))
+        .collect()
+}
+
+/// Returns the places of a document with a server's configuration, whatever reads them.
+fn search<'a>(
+    checkout: &'a Checkout,
+    document: &'a Document,
+    release: &Release,
+) -> Vec<Candidate<'a>> {
+    let found = Location::all(document).filter(|_| is_of(document, release));
+    let found = found.filter(|it| find_config(&it.content["server"]).is_some());
+    let candidate = |location: Location<'a>| {
+        let mut installer = Installer::new(
+            checkout,
+            Chart::upstream(),
+            &document.file,
+            location.place(),
+        );
+        installer.rank = Rank::Guessed;
+        installer.layers.push(location.clone());
+        (installer, location)
+    };
+    found.map(candidate).collect()
+}
+
+/// Returns the candidate of the release's cluster, and refuses several.
+fn choose<'a>(
+    checkout: &Checkout,
+    release: &Release,
+    mut found: Vec<Candidate<'a>>,
+    applied: Option<&BTreeSet<PathBuf>>,
+) -> Result<Candidate<'a>> {
+    let is_applied = |file: &Path| applied.is_some_and(|it| it.contains(file));
+    let preferences: [&dyn Fn(&Candidate<'_>) -> bool; 5] = [
+        &|it| checkout.clusters.is_own(&it.1.document.file),
+        &|it| checkout.clusters.is_own(&it.0.file),
+        &|it| is_applied(&it.1.document.file),
+        &|it| is_applied(&it.0.file),
+        // Vault's chart is the release's only by its name.
+        &|it| it.0.name.is_some() || it.0.chart.name == Chart::upstream().name,
+    ];
+    for is_preferred in preferences {
+        if found.iter().any(is_preferred) {
+            found.retain(is_preferred);
         }
     }
-    let places: Vec<String> = found.iter().map(|it| it.location.place()).collect();
-    match (found.pop(), found.is_empty()) {
-        (Some(mut values), true) => {
-            values.references = references;
-            values.replicas = find_variable(checkout, &values);
-            let mut all = checkout.documents.iter();
-            let installs = all.find(|it| it.installs(release));
-            values.installed_from = installs.and_then(|it| it.file.parent().map(Path::to_owned));
-            values.check_patches(checkout)?;
-            Ok(values)
-        }
-        (None, _) => Err(Error::Refused(format!(
-            "{} has no configuration of release {} in namespace {}: baoctl looks for \
-             server.standalone.config in each HelmRelease, Application, ConfigMap and values file. Check \
-             --release, --namespace and --repo",
-            checkout.root().display(),
-            release.name,
-            release.namespace
-        ))),
-        (Some(_), false) => Err(Error::Refused(format!(
+    let places: BTreeSet<String> = found
+        .iter()
+        .map(|it| it.1.place_of(&["server".into()]))
+        .collect();
+    match found.pop() {
+        Some(last) if found.iter().all(|it| it.1.is(&last.1)) => Ok(last),
+        _ => Err(Error::Refused(format!(
             "the configuration of release {} is in several places: {}. Name the directory of its \
              cluster with --cluster-dir. If one of these files is a patch, move the configuration into the file that it patches",
             release.name,
-            places.join(", ")
+            Vec::from_iter(places).join(", ")
         ))),
     }
 }
 
-/// Returns the values in a document that have a server's configuration.
+/// Refuses an installer whose values baoctl cannot read or write.
+fn ask_for_values(installer: &Installer<'_>, release: &Release) -> Error {
+    let what = match installer.unread.join(", ") {
+        none if none.is_empty() => "without a file of values".to_owned(),
+        unread => format!(
+            "with values that baoctl cannot read, because they are missing, encrypted or a template: {unread}"
+        ),
+    };
+    let why = format!("{} installs the release {what}", installer.place);
+    Error::Refused(foreign::ask_for_values(&why, release))
+}
+
+/// Returns the values in a rendered object that have a server's configuration.
 pub fn find_in<'a>(
-    checkout: &Checkout,
+    checkout: &'a Checkout,
     document: &'a Document,
     release: &Release,
 ) -> Result<Vec<Values<'a>>> {
-    let mut found = Vec::new();
-    for location in Location::all(document).filter(|_| is_of(document, release)) {
-        let Some(config) = find_config(&location.content["server"]) else {
-            continue;
-        };
-        found.push(Values::new(checkout, release, location, &config)?);
-    }
-    Ok(found)
+    let found = search(checkout, document, release).into_iter();
+    found
+        .map(|it| Values::new(checkout, release, it, None))
+        .collect()
 }
 
-/// Returns the values of a release that has the chart's configuration.
-fn find_default<'a>(checkout: &'a Checkout, release: &Release) -> Result<Option<Values<'a>>> {
-    let references = References::find(checkout, release);
-    let documents = checkout.documents.iter();
-    let documents = documents.filter(|it| it.installs(release) || references.contain(it));
-    let mut locations = documents.flat_map(Location::all);
-    let is_alone = |it: &Location<'_>| {
-        let server = &it.content["server"];
-        let is_other = is_on(&server["ha"]["enabled"]) || is_on(&server["dev"]["enabled"]);
-        server.is_object() && !is_other && server["standalone"]["enabled"] != false
-    };
-    let location = locations.find(is_alone);
-    let found = location.map(|it| Values::new(checkout, release, it, CHART_CONFIG));
-    found.transpose()
+/// Returns the configuration that the chart gives the server; `None` if that is its default.
+fn written_config(server: &Value) -> Option<String> {
+    let ha = &server["ha"];
+    if is_on(&ha["enabled"]) && !is_on(&ha["raft"]["enabled"]) {
+        return Some(
+            ha["config"]
+                .as_str()
+                .unwrap_or("storage \"consul\" {}")
+                .to_owned(),
+        );
+    }
+    find_config(server)
 }
 
 impl<'a> Values<'a> {
     fn new(
         checkout: &Checkout,
         release: &Release,
-        location: Location<'a>,
-        config: &str,
+        (mut installer, location): Candidate<'a>,
+        applied: Option<BTreeSet<PathBuf>>,
     ) -> Result<Self> {
-        let config = ServerConfig::parse(&with_defaults(&checkout.variables.resolve(config)));
+        // Of several files for the same place one is given, but a cluster has all its patches.
+        installer.overlays.retain(|it| {
+            let is_applied = applied
+                .as_ref()
+                .is_none_or(|files| files.contains(&it.document.file));
+            it.is(&location) || it.document.kind() == "HelmRelease" && is_applied
+        });
+        let overlays = installer.overlays.iter();
+        let merged = installer.merge(overlays.filter(|it| it.is(&location) || !it.sets_mode()));
+        let (server, chart) = (&merged["server"], &installer.chart);
+        let config_text = match written_config(server) {
+            Some(text) => text,
+            // The configuration may be there.
+            None if !installer.unread.is_empty() => {
+                return Err(ask_for_values(&installer, release));
+            }
+            None => {
+                let storage = if is_on(&server["ha"]["enabled"]) {
+                    "\"raft\""
+                } else {
+                    "\"file\""
+                };
+                CHART_CONFIG
+                    .replace("openbao", &chart.name)
+                    .replace("\"file\"", storage)
+            }
+        };
+        let config = ServerConfig::parse(&with_defaults(&checkout.variables.resolve(&config_text)));
         let config = config.map_err(|why| {
             let place = location.place();
             Error::Refused(format!("{place}: the server's configuration: {why}"))
         })?;
-        let own_name = if release.name.contains("openbao") {
-            release.name.clone()
-        } else {
-            format!("{}-openbao", release.name)
+        let text = |key: &str| merged[key].as_str().filter(|it| !it.is_empty());
+        let label = text("nameOverride").unwrap_or(chart.label());
+        let fullname = match text("fullnameOverride") {
+            Some(given) => checkout.variables.resolve(given),
+            None if release.name.contains(label) => release.name.clone(),
+            None => format!("{}-{label}", release.name),
         };
-        let given = location.content["fullnameOverride"].as_str();
         Ok(Self {
-            fullname: given.map_or(own_name, |it| checkout.variables.resolve(it)),
             location,
+            installer,
+            merged,
+            fullname,
+            config_text,
             config,
             server_name: None,
-            references: References::default(),
+            applied,
             replicas: None,
-            installed_from: None,
         })
     }
 
     /// Returns the server's values.
     pub fn server(&self) -> &Value {
-        &self.location.content["server"]
+        &self.merged["server"]
+    }
+
+    /// Returns the value of the members' label `app.kubernetes.io/name`.
+    pub fn label(&self) -> &str {
+        let given = self.merged["nameOverride"]
+            .as_str()
+            .filter(|it| !it.is_empty());
+        given.unwrap_or(self.installer.chart.label())
+    }
+
+    /// Returns file and line of the value that counts.
+    pub fn place_of(&self, path: &[Key<'_>]) -> String {
+        let mut all = self.installer.layers.iter().chain(&self.installer.overlays);
+        let found = all.rfind(|it| !get(&it.content, path).is_null());
+        found.map_or_else(|| self.installer.place.clone(), |it| it.place_of(path))
+    }
+
+    /// Returns file and line of a stanza of the server's configuration.
+    pub fn place_of_stanza(&self, name: &str) -> String {
+        let document = self.location.document;
+        let pattern = regex::Regex::new(&format!(r#"(?m)^[ \t]*"?{name}\b"#)).ok();
+        let found = pattern.and_then(|it| it.find(&document.text));
+        let config = ["server", "standalone", "config"].map(Key::from);
+        found.map_or_else(|| self.place_of(&config), |it| document.place(it.start()))
+    }
+
+    /// False for a file that the release's cluster is known not to apply.
+    pub fn may_apply(&self, file: &Path) -> bool {
+        self.applied.as_ref().is_none_or(|it| it.contains(file))
+    }
+
+    /// Refuses a release that is no standalone server on old storage, and no cluster on Raft.
+    fn check_mode(&self, release: &Release) -> Result<()> {
+        let (server, name) = (self.server(), &release.name);
+        let (key, why) = if is_on(&server["dev"]["enabled"]) {
+            (
+                "dev",
+                format!("{name} runs in the development mode, which stores nothing"),
+            )
+        } else if self.is_on_raft() && !is_on(&server["ha"]["enabled"]) {
+            (
+                "standalone",
+                format!(
+                    "the configuration of {name} has the stanza `storage \"raft\"`, so there is no file storage to move. baoctl gives \
+                 more members only to a release with server.ha.raft"
+                ),
+            )
+        } else if let Err(error) = self.config.kind() {
+            (
+                if is_on(&server["ha"]["enabled"]) {
+                    "ha"
+                } else {
+                    "standalone"
+                },
+                error.to_string(),
+            )
+        } else {
+            return Ok(());
+        };
+        Err(Error::Refused(format!(
+            "{}: {why}",
+            self.place_of(&["server".into(), key.into()])
+        )))
     }
 
     /// True if the repository has the release on Raft already.
@@ -168,10 +368,7 @@ impl<'a> Values<'a> {
 
     /// True for a document that sets values of the release.
     pub fn is_set_by(&self, document: &Document) -> bool {
-        let name = self.location.document.name();
-        self.is_in(document)
-            || document.kind() == "HelmRelease" && document.name() == name
-            || self.references.contain(document)
+        self.is_in(document) || self.others().any(|it| std::ptr::eq(it.document, document))
     }
 
     /// True for the document with the values.
@@ -184,7 +381,10 @@ impl<'a> Values<'a> {
     pub fn is_near(&self, document: &Document, release: &Release) -> bool {
         let directories = [
             self.location.document.file.parent(),
-            self.installed_from.as_deref(),
+            self.installer
+                .file
+                .parent()
+                .filter(|_| self.installer.rank == Rank::Declared),
         ];
         let mut directories = directories.into_iter().flatten();
         let is_below = || directories.any(|it| document.file.starts_with(it));
@@ -218,14 +418,9 @@ impl<'a> Values<'a> {
     }
 
     /// Returns other places with values of the release: patches of kustomize, `ConfigMap`s and files.
-    pub fn others<'c>(&self, checkout: &'c Checkout) -> impl Iterator<Item = Location<'c>> {
-        let own = self.location.document;
-        let is_other = move |it: &&Document| {
-            let is_patch = it.kind() == "HelmRelease" && it.name() == own.name();
-            !std::ptr::eq(own, *it) && (is_patch || self.references.contain(it))
-        };
-        let all = checkout.documents.iter().filter(is_other);
-        all.flat_map(Location::all)
+    pub fn others(&self) -> impl Iterator<Item = &Location<'a>> {
+        let all = self.installer.layers.iter().chain(&self.installer.overlays);
+        all.filter(|it| !it.is(&self.location))
     }
 
     /// Refuses a second place that sets the values which change.
@@ -236,34 +431,39 @@ impl<'a> Values<'a> {
                 self.location.place()
             )))
         };
-        for other in self.others(checkout) {
-            for key in ["standalone", "ha"] {
-                if !other.content["server"][key].is_null() {
-                    let (document, server) = other.server();
-                    let path = [server, vec![key.into()]].concat();
-                    return refuse(key, document.place_of(&path));
-                }
+        for key in MODES {
+            let mut patches = self
+                .installer
+                .overlays
+                .iter()
+                .filter(|it| !it.is(&self.location));
+            if let Some(patch) = patches.find(|it| !it.content["server"][key].is_null()) {
+                return refuse(key, patch.place_of(&["server".into(), key.into()]));
             }
-        }
-        // So do parameters beside the values of an Application.
-        for parameter in self.location.parameters() {
-            for key in ["standalone", "ha"] {
-                if parameter.starts_with(&format!("server.{key}.")) {
-                    return refuse(key, self.location.document.place(0));
-                }
+            let mut parameters = self.installer.parameters.iter();
+            if parameters.any(|it| it.0.starts_with(&format!("server.{key}."))) {
+                return refuse(key, self.installer.place.clone());
             }
         }
         // Patches within a kustomization are texts.
-        for document in &checkout.documents {
+        for document in checkout
+            .documents
+            .iter()
+            .filter(|it| self.may_apply(&it.file))
+        {
             let patches = document.value["patches"].as_array().into_iter().flatten();
             for (index, patch) in patches.enumerate() {
                 let text = patch["patch"].as_str().unwrap_or_default();
                 let is_near =
                     text.contains("HelmRelease") || patch["target"]["kind"] == "HelmRelease";
-                let key = ["standalone", "ha"].into_iter().find(|key| {
+                let key = MODES.into_iter().find(|key| {
                     text.contains(&format!("server/{key}")) || text.contains(&format!("    {key}:"))
                 });
-                if let Some(key) = key.filter(|_| is_near) {
+                let target = patch["target"]["name"].as_str().unwrap_or_default();
+                let own = self.location.document;
+                let is_other = own.kind() == "HelmRelease"
+                    && regex::Regex::new(target).is_ok_and(|it| !it.is_match(own.name()));
+                if let Some(key) = key.filter(|_| is_near && !is_other) {
                     let path = [Key::from("patches"), Key::from(index)];
                     return refuse(key, document.place_of(&path));
                 }

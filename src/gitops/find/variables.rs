@@ -8,7 +8,7 @@ use super::document::Document;
 use crate::gitops::text::dollar::{Variable, replace};
 
 /// The values that Flux gives to variables, as far as the repository says them.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Variables(BTreeMap<String, String>);
 
 impl Variables {

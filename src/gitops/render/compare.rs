@@ -43,6 +43,8 @@ pub struct Comparison {
     pub maker: Option<Document>,
     /// See [`Change::helm_release`].
     pub helm_release: Option<Value>,
+    /// True if what Flux makes after the change has the release on Raft.
+    pub shows_raft: bool,
     /// What could not be compared.
     pub notes: Vec<String>,
     /// The other clusters, each with the files that it uses, if that is known.
@@ -79,24 +81,28 @@ pub fn compare(
     let source = checkout.documents.iter().find(|it| found.is_in(it));
     let mut maker = source.filter(|it| it.kind() == "Application").cloned();
     let others = checkout.clusters.others.iter();
-    let Some(tree) = Tree::create(checkout)? else {
+    let has_flux = |it: &Document| {
+        it.value["apiVersion"]
+            .as_str()
+            .is_some_and(|it| it.contains(".fluxcd.io/"))
+    };
+    let has_flux = checkout.documents.iter().any(has_flux);
+    let Some(tree) = has_flux
+        .then(|| Tree::create(checkout))
+        .transpose()?
+        .flatten()
+    else {
         let note = "install `kustomize` or `kubectl` and repeat the command: without them baoctl cannot render the \
                     repository as Flux does, and does not see what else the change alters";
         return Ok(Comparison {
             maker,
             helm_release: None,
-            notes: vec![note.to_owned()],
+            shows_raft: false,
+            notes: Vec::from_iter(has_flux.then(|| note.to_owned())),
             others: others.map(|it| (it.display().to_string(), None)).collect(),
         });
     };
-    let variable = found.replicas_variable();
-    let variable = variable.and_then(|it| it.split([':', '}', '-', '=']).next());
-    let uses_it = |it: &&Document| variable.is_some_and(|variable| it.text.contains(variable));
-    let has_variable = |it: &&Document| uses_it(it) || it.kind() == "Job" && it.text.contains("${");
-    let concerned = checkout.documents.iter().filter(has_variable).chain(source);
-    let concerned = concerned.map(|it| it.file.clone());
-    let concerned: BTreeSet<PathBuf> = concerned.chain(files.keys().cloned()).collect();
-
+    let concerned = find_concerned(checkout, found, files);
     let old = files
         .keys()
         .map(|it| (it.clone(), checkout.read_as_is(it).unwrap_or_default()));
@@ -113,6 +119,7 @@ pub fn compare(
     // Generators make `ConfigMap`s and Secrets of scripts too.
     let has_script = !files.keys().all(is_yaml);
     let (mut notes, mut is_rendered, mut helm_release) = (Vec::new(), false, None);
+    let mut shows_raft = false;
     for (name, (kustomization, before)) in all_before {
         let Some((_, after)) = all_after.remove(&name) else {
             continue;
@@ -136,7 +143,7 @@ pub fn compare(
             let mut declared = declared.filter(|it| it.kind() == kind && it.name() == name);
             let declared = declared.next();
             let place = declared.map_or(directory.clone(), |it| it.place(0));
-            let takes_number = declared.is_some_and(|it| uses_it(&it));
+            let takes_number = declared.is_some_and(|it| takes_replicas(found, it));
             let note = judge(&old, &new, takes_number, found, release);
             let note = note.map_err(|why| Error::Refused(format!("{place}: {why}")))?;
             notes.extend(note.map(|it| format!("{place}: {it}")));
@@ -146,7 +153,7 @@ pub fn compare(
         for it in parse(&after, "storage").filter(|_| on_raft) {
             if source.is_some_and(|source| is_made_of(it.kind(), it.name(), source)) {
                 let is_switched = found.config.storage != StorageKind::Raft.name();
-                check_release(checkout, &it, release, is_switched, &directory)?;
+                shows_raft |= check_release(checkout, &it, release, is_switched, &directory)?;
                 if it.makes(release) && !it.text.contains(UNKNOWN) {
                     helm_release.get_or_insert_with(|| it.value["spec"].clone());
                 }
@@ -155,8 +162,8 @@ pub fn compare(
     }
     if !is_rendered && notes.is_empty() {
         notes.push(format!(
-            "render the repository with your own tools before and after the change, and compare: baoctl does that only for \
-             Flux, and found no Flux Kustomization that includes {}. If each cluster has its own, name the directory of \
+            "render the repository with your own tools before and after the change, and compare: baoctl \
+             found no Flux Kustomization that includes {}. If each cluster has its own, name the directory of \
              this cluster with --cluster-dir",
             found.location.place()
         ));
@@ -168,9 +175,33 @@ pub fn compare(
     Ok(Comparison {
         maker,
         helm_release,
+        shows_raft,
         notes,
         others: others.collect(),
     })
+}
+
+/// True for an object with the variable that has the number of replicas.
+fn takes_replicas(found: &Values<'_>, document: &Document) -> bool {
+    let variable = found.replicas_variable();
+    let variable = variable.and_then(|it| it.split([':', '}', '-', '=']).next());
+    variable.is_some_and(|it| document.text.contains(it))
+}
+
+/// Returns the files whose objects the change may alter.
+fn find_concerned(
+    checkout: &Checkout,
+    found: &Values<'_>,
+    files: &BTreeMap<PathBuf, String>,
+) -> BTreeSet<PathBuf> {
+    let is_concerned = |it: &&Document| {
+        found.is_in(it) || takes_replicas(found, it) || it.kind() == "Job" && it.text.contains("${")
+    };
+    let concerned = checkout.documents.iter().filter(is_concerned);
+    concerned
+        .map(|it| it.file.clone())
+        .chain(files.keys().cloned())
+        .collect()
 }
 
 /// Judges an object that the change alters without being about it: by a variable or patch.
@@ -267,20 +298,21 @@ fn is_made_of(kind: &str, name: &str, document: &Document) -> bool {
     }
 }
 
-/// Refuses a rendered release that is not on Raft, or has too few members.
+/// Refuses a rendered release that is not on Raft, or has too few members. False if the object has
+/// no configuration of a server.
 fn check_release(
     checkout: &Checkout,
     rendered: &Document,
     release: &Release,
     is_switched: bool,
     directory: &str,
-) -> Result<()> {
+) -> Result<bool> {
     let found = match find_in(checkout, rendered, release) {
         // Its text may have what only the cluster knows.
-        Err(_) if rendered.text.contains(UNKNOWN) => return Ok(()),
+        Err(_) if rendered.text.contains(UNKNOWN) => return Ok(false),
         found => found?,
     };
-    for values in found {
+    for values in &found {
         let [members, standalone] = values.members_and_standalone().map(text_of);
         let tag = text_of(&values.server()["image"]["tag"]);
         let what = if values.config.storage != StorageKind::Raft.name() {
@@ -301,7 +333,7 @@ fn check_release(
             rendered.name()
         )));
     }
-    Ok(())
+    Ok(!found.is_empty())
 }
 
 /// Explains a build that fails only after the change. The message of kustomize may quote secrets, so

@@ -9,6 +9,7 @@ use tempfile::TempDir;
 use super::substitution::Substitution;
 use crate::files::file_error;
 use crate::gitops::Result;
+use crate::gitops::find::applied::find_directories;
 use crate::gitops::find::checkout::Checkout;
 use crate::gitops::find::document::{Document, split};
 use crate::gitops::program::{git, run};
@@ -50,8 +51,8 @@ struct Source<'a> {
     tree: &'a Tree,
     checkout: &'a Checkout,
     documents: Vec<&'a Document>,
-    /// What Flux calls the repository: other Kustomizations lead to other ones.
-    name: Option<&'a Value>,
+    /// The names that Flux has for the repository: other Kustomizations lead to other ones.
+    names: Vec<&'a Value>,
     /// Files that the change concerns, and those with Kustomizations of Flux.
     concerned: BTreeSet<PathBuf>,
     declaring: BTreeSet<PathBuf>,
@@ -111,16 +112,20 @@ impl Tree {
             .filter(|it| !texts.contains_key(&it.file));
         let documents: Vec<&Document> = same.chain(&changed).collect();
         let declaring: Vec<&&Document> = documents.iter().filter(|it| is_flux(&it.value)).collect();
-        let names = declaring
+        // A source is this repository if one of its paths is here. The top is in every repository.
+        let own = declaring
             .iter()
-            .map(|it| &it.value["spec"]["sourceRef"]["name"]);
-        let names: Vec<&Value> = names.collect();
-        let count = |name: &&&Value| names.iter().filter(|it| it == name).count();
+            .filter(|it| !find_directories(checkout, it).is_empty());
+        let mut names: Vec<&Value> = own.map(|it| source_of(it)).collect();
+        if names.is_empty() {
+            let count = |own: &&Value| declaring.iter().filter(|it| source_of(it) == *own).count();
+            names.extend(declaring.iter().map(|it| source_of(it)).max_by_key(count));
+        }
         let source = Source {
             tree: self,
             checkout,
             concerned: concerned.iter().map(|it| self.root.join(it)).collect(),
-            name: names.iter().max_by_key(count).copied(),
+            names,
             declaring: declaring
                 .iter()
                 .map(|it| self.root.join(&it.file))
@@ -271,7 +276,7 @@ impl Source<'_> {
             .map(|it| it.join(path))
             .find(|it| it.is_dir())?;
         let text = |name: &str| metadata[name].as_str().unwrap_or_default();
-        let is_own = is_flux(object) && Some(&spec["sourceRef"]["name"]) == self.name;
+        let is_own = is_flux(object) && self.names.contains(&&spec["sourceRef"]["name"]);
         is_own.then(|| Kustomization {
             name: format!("{}/{}", text("namespace"), text("name")),
             directory: directory.canonicalize().unwrap_or(directory),
@@ -311,6 +316,10 @@ impl Source<'_> {
         });
         Ok(objects.collect())
     }
+}
+
+fn source_of(kustomization: &Document) -> &Value {
+    &kustomization.value["spec"]["sourceRef"]["name"]
 }
 
 fn is_flux(object: &Value) -> bool {

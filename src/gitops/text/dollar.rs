@@ -69,3 +69,13 @@ pub fn replace(text: &str, dollar: &str, mut by: impl FnMut(&Variable<'_>) -> St
     }
     new + &text[from..].replace("$$", dollar)
 }
+
+#[cfg(test)]
+mod tests {
+    proptest::proptest! {
+        #[test]
+        fn any_text_stays_if_its_variables_do(text in "([${}:=é]|\\$\\{a){0,16}") {
+            assert_eq!(super::replace(&text, "$$", |it| it.written.to_owned()), text);
+        }
+    }
+}

@@ -1,5 +1,6 @@
 //! Edits the text of a YAML document. Comments and formatting outside of the change stay.
 
+use std::cmp::Reverse;
 use std::ops::Range;
 
 use yamlpath::{Component, Feature, FeatureKind, Route};
@@ -30,7 +31,7 @@ pub enum Node {
     /// A text in several lines.
     Text(String),
     /// A mapping in the wanted order.
-    Map(Vec<(&'static str, Self)>),
+    Map(Vec<(String, Self)>),
     /// A value whose key has comment lines above it, which begin with `#`.
     Commented(Vec<String>, Box<Self>),
 }
@@ -41,14 +42,14 @@ impl Node {
         let (mut members, mut values) = (Vec::new(), values.into_iter().peekable());
         while let Some((path, node)) = values.next() {
             let Some((key, rest)) = path.split_once('.') else {
-                members.push((path, node));
+                members.push((path.to_owned(), node));
                 continue;
             };
             let (prefix, mut inner) = (&path[..=key.len()], vec![(rest, node)]);
             while let Some((path, node)) = values.next_if(|it| it.0.starts_with(prefix)) {
                 inner.push((&path[prefix.len()..], node));
             }
-            members.push((key, Self::nest(inner)));
+            members.push((key.to_owned(), Self::nest(inner)));
         }
         Self::Map(members)
     }
@@ -118,6 +119,9 @@ impl Yaml {
     /// Returns the first byte after the last line of a member. Comments that are not indented below
     /// its key belong to the next one.
     pub fn end_of(&self, path: &[Key<'_>]) -> usize {
+        if path.is_empty() {
+            return self.text().len();
+        }
         let found = self.0.query_pretty(&route(path));
         let end = found.map_or(self.text().len(), |it| it.location.byte_span.1);
         let column = self.column(self.position(path));
@@ -158,7 +162,15 @@ impl Yaml {
     /// Returns the column of the keys of a mapping, or of the dashes of a list, in block style.
     fn column_of_members(&self, path: &[Key<'_>]) -> Result<usize> {
         let at = self.position(path);
+        let mut lines = self
+            .text()
+            .lines()
+            .filter(|it| !it.trim_start().starts_with('#'));
+        let first = lines.find(|it| !it.trim().is_empty()).unwrap_or_default();
         match self.value(path) {
+            _ if path.is_empty() && !first.trim_start().starts_with('{') => {
+                Ok(first.len() - first.trim_start().len())
+            }
             Some(value)
                 if matches!(
                     value.kind(),
@@ -176,18 +188,28 @@ impl Yaml {
 
     /// Sets the values of `node` at this path, and keeps all others.
     ///
-    /// New members follow the one before them in `node`, or else the last one.
+    /// New members follow the one before them in `node`, or else the last one. Missing keys of the
+    /// path are added.
     pub fn merge(&self, path: &[Key<'_>], node: &Node) -> Result<Vec<Change>> {
+        if let Some((Key::Key(key), parent)) = path.split_last()
+            && !self.0.query_exists(&route(path))
+        {
+            return self.merge(parent, &Node::Map(vec![(key.to_string(), node.clone())]));
+        }
         let Node::Map(members) = node else {
             return Ok(self.replace(path, node).into_iter().collect());
         };
+        let is_empty = |(_, text): (Range<usize>, &str)| ["{}", "null", "~"].contains(&text);
+        if !path.is_empty() && !self.is_in_flow(path) && self.text_of(path).is_none_or(is_empty) {
+            return Ok(self.fill_map(path, node));
+        }
         if let Some(FeatureKind::FlowMapping) = self.value(path).map(|it| it.kind()) {
             return self.unfold(path, |it, path| it.merge(path, node));
         }
         let column = self.column_of_members(path)?;
         let (mut changes, mut last) = (Vec::new(), None);
         for (key, node) in members {
-            let member = [path, &[Key::from(*key)]].concat();
+            let member = [path, &[Key::from(key.as_str())]].concat();
             if self.0.query_exists(&route(&member)) {
                 changes.extend(self.merge(&member, node)?);
                 last = Some(member);
@@ -197,6 +219,21 @@ impl Yaml {
             changes.push(self.insert_lines(at, &format_member(key, node, column, self.step())));
         }
         Ok(changes)
+    }
+
+    /// Gives members to a key that has none. A comment on its line stays there.
+    fn fill_map(&self, path: &[Key<'_>], node: &Node) -> Vec<Change> {
+        let at = self.position(path);
+        let lines = format_value(node, self.column(at), self.step());
+        let removal = self.text_of(path).map(|(range, _)| Change {
+            range: self.text()[..range.start].trim_end().len()..range.end,
+            text: String::new(),
+        });
+        let end = self.text()[at..]
+            .find('\n')
+            .map_or(self.text().len(), |it| at + it + 1);
+        let lines = self.insert_lines(end, &format!("{}\n", &lines[1..]));
+        removal.into_iter().chain([lines]).collect()
     }
 
     /// Replaces a value, and keeps the quotes around a scalar.
@@ -412,9 +449,15 @@ fn format_value(node: &Node, column: usize, step: usize) -> String {
     }
 }
 
-/// Makes the changes, which must not overlap. Insertions at one place stay in their order.
+/// Makes the changes, which must not overlap. Of insertions at one place, those that are
+/// indented further come first: they belong to the member that ends there.
 pub fn apply(text: &str, mut changes: Vec<Change>) -> String {
-    changes.sort_by_key(|it| it.range.start);
+    changes.sort_by_key(|it| {
+        let line = it.text.trim_start_matches('\n');
+        let column = line.len() - line.trim_start_matches(' ').len();
+        let are_lines = it.range.is_empty() && line.ends_with('\n');
+        (it.range.start, Reverse(if are_lines { column } else { 0 }))
+    });
     let (mut new, mut at) = (String::with_capacity(text.len()), 0);
     for change in changes {
         new.push_str(text.get(at..change.range.start).unwrap_or_default());
@@ -458,12 +501,15 @@ empty:
     fn merge_keeps_comments_and_places_new_members_after_their_neighbour() {
         let plain = |text: &str| Node::Plain(text.to_owned());
         let node = Node::Map(vec![
-            ("standalone", Node::Map(vec![("enabled", plain("false"))])),
             (
-                "ha",
+                "standalone".into(),
+                Node::Map(vec![("enabled".into(), plain("false"))]),
+            ),
+            (
+                "ha".into(),
                 Node::Map(vec![
-                    ("enabled", plain("true")),
-                    ("config", Node::Text("a\n\nb\n".to_owned())),
+                    ("enabled".into(), plain("true")),
+                    ("config".into(), Node::Text("a\n\nb\n".to_owned())),
                 ]),
             ),
         ]);
@@ -496,7 +542,7 @@ empty:
     fn members_on_one_line_get_lines_of_their_own() {
         let text = "a:\n    ha: { enabled: false, keep: \"${x:=1}\" }\n    list: [{ b: 1 }]\n";
         let yaml = Yaml::parse(text).unwrap();
-        let node = Node::Map(vec![("enabled", Node::Plain("true".to_owned()))]);
+        let node = Node::Map(vec![("enabled".into(), Node::Plain("true".to_owned()))]);
         let mut changes = yaml.merge(&key("a.ha"), &node).unwrap();
         changes.push(yaml.append(&key("a.list"), "- c: 2").unwrap());
         assert_eq!(
@@ -507,7 +553,7 @@ empty:
 
     #[test]
     fn flow_style_is_refused_with_its_place() {
-        let node = Node::Map(vec![("a", Node::Plain("1".to_owned()))]);
+        let node = Node::Map(vec![("a".into(), Node::Plain("1".to_owned()))]);
         let obstacle = yaml().merge(&key("server.postStart"), &node).unwrap_err();
         assert!(TEXT[obstacle.at..].starts_with("postStart"), "{obstacle:?}");
     }

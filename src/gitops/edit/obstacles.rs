@@ -1,0 +1,124 @@
+//! Values that suit a single server, and stop or harm several members.
+
+use std::path::Path;
+
+use serde_json::Value;
+
+use crate::gitops::find::values::Values;
+use crate::gitops::text::shell::matches;
+use crate::gitops::{Error, Part, Release, Result};
+use crate::platform::kubernetes::change::is_on;
+
+/// Kinds of volume that each pod has for itself.
+const OWN_VOLUMES: [&str; 2] = ["emptyDir", "ephemeral"];
+const HOSTNAME: &str = "kubernetes.io/hostname";
+
+/// Refuses a release that cannot be switched, and names what the operator has to change.
+pub fn check(found: &Values<'_>, release: &Release) -> Result<Part> {
+    if let Some(stanza) = found.config.foreign.first().filter(|_| !found.is_on_raft()) {
+        return Err(Error::Refused(format!(
+            "{}: the server has the stanza `{stanza}`, and baoctl migrates only servers with a Shamir seal, and without \
+             `initialize` and `ha_storage`. On OpenBao 2.6, `bao operator unseal -migrate` moves a server to that seal",
+            found.place_of_stanza(stanza.split(' ').next().unwrap_or_default())
+        )));
+    }
+    let mut part = Part::default();
+    if release.replicas > 1 {
+        check_volume(found, release)?;
+        part.notes.extend(note_on_node(found, release));
+    }
+    if !found.is_on_raft() {
+        part.notes.extend(note_on_service(found, release.replicas));
+        part.notes
+            .extend(note_on_ui(found).filter(|_| release.replicas > 1));
+    }
+    Ok(part)
+}
+
+/// Refuses several members on one data volume.
+fn check_volume(found: &Values<'_>, release: &Release) -> Result<()> {
+    let server = found.server();
+    let items = |name: &str| server[name].as_array().into_iter().flatten();
+    let path_of = |mount: &Value| mount["mountPath"].as_str().unwrap_or("-").to_owned();
+    let mounts =
+        items("volumeMounts").filter(|it| Path::new(&found.config.path).starts_with(path_of(it)));
+    let mount = mounts.max_by_key(|it| path_of(it).len());
+    let mut volumes = items("volumes").enumerate();
+    let volume = mount.and_then(|mount| volumes.find(|it| it.1["name"] == mount["name"]));
+    let Some((index, volume)) =
+        volume.filter(|it| OWN_VOLUMES.iter().all(|kind| it.1[kind].is_null()))
+    else {
+        return Ok(());
+    };
+    let name = volume["name"].as_str().unwrap_or_default();
+    let claim = volume["persistentVolumeClaim"]["claimName"].as_str();
+    let claim = claim.map_or_else(String::new, |it| format!(" (the PVC {it})"));
+    Err(Error::Refused(format!(
+        "{}: the data is on the volume {name}{claim}, which all {} members would share. Each needs its own: keep one member \
+         with --voters 1, or restore a copy of the data into a release with server.dataStorage, by `baoctl restore \
+         --from-directory COPY`",
+        found.place_of(&["server".into(), "volumes".into(), index.into()]),
+        release.replicas
+    )))
+}
+
+/// Names a selector of one node, unless the members may share it.
+fn note_on_node(found: &Values<'_>, release: &Release) -> Option<String> {
+    let text = |key: &str| found.server()[key].to_string();
+    let affinity = &found.server()["affinity"];
+    let are_apart =
+        affinity.is_null() || matches(r"(?s)podAntiAffinity.*required", &text("affinity"));
+    (are_apart && text("nodeSelector").contains(HOSTNAME)).then(|| {
+        format!(
+            "{}: server.nodeSelector binds all {} members to one node, and they must be on different ones: the others would never \
+             start. Remove `{HOSTNAME}` there, or keep one member with --voters 1",
+            found.place_of(&["server".into(), "nodeSelector".into()]),
+            release.replicas
+        )
+    })
+}
+
+/// Names an address outside the cluster: with Raft the chart makes three Services of its type.
+fn note_on_service(found: &Values<'_>, members: u32) -> Option<String> {
+    let (service, name) = (&found.server()["service"], &found.fullname);
+    let place =
+        |key: &'static str| found.place_of(&["server".into(), "service".into(), key.into()]);
+    match service["type"].as_str()? {
+        "LoadBalancer" => Some(format!(
+            "{}: the chart now makes three load balancers, {name}, {name}-active and {name}-standby, each with \
+             server.service.annotations, and {name} reaches sealed members too. Move what asks for the address to \
+             server.service.active.annotations, and set server.service.standby.enabled to false",
+            place("type")
+        )),
+        "NodePort"
+            if members > 1
+                && !service["nodePort"].is_null()
+                && service["activeNodePort"].is_null() =>
+        {
+            Some(format!(
+                "{}: the node port {} now reaches sealed members too. After the migration, remove server.service.nodePort, and once \
+             that is applied, set server.service.activeNodePort to it",
+                place("nodePort"),
+                service["nodePort"]
+            ))
+        }
+        _ => None,
+    }
+}
+
+/// Names an address of the UI outside the cluster that reaches every member.
+fn note_on_ui(found: &Values<'_>) -> Option<String> {
+    let ui = &found.merged["ui"];
+    let is_outside = matches!(
+        ui["serviceType"].as_str(),
+        Some("LoadBalancer" | "NodePort")
+    );
+    let is_leader = is_on(&ui["activeOpenbaoPodOnly"]) || is_on(&ui["activeVaultPodOnly"]);
+    (is_on(&ui["enabled"]) && is_outside && !is_leader).then(|| {
+        format!(
+            "{}: the Service {}-ui now reaches sealed members too: set ui.activeOpenbaoPodOnly to true",
+            found.place_of(&["ui".into(), "serviceType".into()]),
+            found.fullname
+        )
+    })
+}

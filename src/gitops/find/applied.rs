@@ -1,0 +1,109 @@
+//! The files that Flux, Argo CD and kustomize apply, starting at a directory.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use serde_json::Value;
+
+use super::checkout::Checkout;
+use super::document::{Document, normalize};
+
+/// Fields of a kustomization that name files or directories, alone or in `path`.
+const LISTS: [&str; 6] = [
+    "resources",
+    "bases",
+    "components",
+    "patches",
+    "patchesStrategicMerge",
+    "patchesJson6902",
+];
+
+/// Returns the files that are applied with a directory, also by the Kustomizations and Applications
+/// among them.
+pub fn find_applied(checkout: &Checkout, start: &Path) -> BTreeSet<PathBuf> {
+    let (mut seen, mut files) = (BTreeSet::new(), BTreeSet::new());
+    let mut pending = vec![start.to_owned()];
+    while let Some(path) = pending.pop() {
+        if !seen.insert(path.clone()) {
+            continue;
+        }
+        let names = ["kustomization.yaml", "kustomization.yml"];
+        let own = |directory: &Path| {
+            names
+                .iter()
+                .find_map(|it| checkout.document(&directory.join(it)))
+        };
+        if let Some(kustomization) = own(&path) {
+            let items = LISTS
+                .iter()
+                .filter_map(|it| kustomization.value[it].as_array())
+                .flatten();
+            let paths = items.filter_map(|it| it.as_str().or(it["path"].as_str()));
+            pending.extend(paths.map(|it| normalize(&path.join(it))));
+            let generated = checkout
+                .generated_files()
+                .filter(|it| std::ptr::eq(it.by, kustomization));
+            files.extend(
+                generated
+                    .map(|it| it.file)
+                    .chain([kustomization.file.clone()]),
+            );
+            continue;
+        }
+        for document in checkout
+            .documents
+            .iter()
+            .filter(|it| it.file.starts_with(&path))
+        {
+            let between = document
+                .file
+                .ancestors()
+                .skip(1)
+                .take_while(|it| it.starts_with(&path));
+            if let Some(directory) = between.filter(|it| own(it).is_some()).last() {
+                pending.push(directory.to_owned());
+            } else {
+                files.insert(document.file.clone());
+                pending.extend(find_directories(checkout, document));
+            }
+        }
+    }
+    files
+}
+
+/// Returns the directories of this repository that a Kustomization of Flux or an Application applies.
+pub fn find_directories(checkout: &Checkout, document: &Document) -> Vec<PathBuf> {
+    let spec = &document.value["spec"];
+    let sources: Vec<&Value> = match document.kind() {
+        "Kustomization" => vec![spec],
+        "Application" => spec["sources"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .chain([&spec["source"]])
+            .collect(),
+        _ => Vec::new(),
+    };
+    let find = |path: &str| {
+        let path = normalize(Path::new(path.trim_start_matches('/')));
+        // The top may be that of any repository. Flux may see a part of this one alone.
+        let above = document
+            .file
+            .ancestors()
+            .skip(1)
+            .filter(|_| path != Path::new(""));
+        let found = above.map(|it| it.join(&path));
+        found
+            .filter(|it| {
+                checkout
+                    .documents
+                    .iter()
+                    .any(|own| own.file.starts_with(it))
+            })
+            .last()
+    };
+    sources
+        .iter()
+        .filter_map(|it| find(it["path"].as_str()?))
+        .collect()
+}

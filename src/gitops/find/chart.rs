@@ -1,0 +1,123 @@
+//! The chart of the server: OpenBao's own, or one of the repository that depends on it.
+
+use std::path::{Path, PathBuf};
+
+use serde_json::Value;
+
+use super::checkout::Checkout;
+
+/// Charts with the values that baoctl writes. People run OpenBao's image in Vault's chart too.
+const NAMES: [&str; 2] = ["openbao", "vault"];
+
+/// The configuration of a release whose values have none.
+pub const CHART_CONFIG: &str = r#"ui = true
+
+listener "tcp" {
+  tls_disable = 1
+  address = "[::]:8200"
+  cluster_address = "[::]:8201"
+}
+storage "file" {
+  path = "/openbao/data"
+}
+"#;
+
+/// A chart that makes a server.
+#[derive(Debug, Clone)]
+pub struct Chart {
+    /// The name of the server's own chart.
+    pub name: String,
+    /// The key of its values in a chart that depends on it. That is its name there, too.
+    pub key: Option<String>,
+    /// The directory of what is installed, if the repository has it.
+    pub directory: Option<PathBuf>,
+}
+
+impl Chart {
+    /// Returns OpenBao's own chart.
+    pub fn upstream() -> Self {
+        Self {
+            name: NAMES[0].to_owned(),
+            key: None,
+            directory: None,
+        }
+    }
+
+    /// Recognises `openbao`, `repo/openbao`, `oci://…/openbao:1.0` and `openbao-1.0.tgz`.
+    pub fn named(reference: &str) -> Option<Self> {
+        let last = reference.trim_end_matches('/').rsplit('/').next()?;
+        let is_it = |name: &&str| {
+            last.strip_prefix(name).is_some_and(|rest| {
+                let version = rest
+                    .strip_prefix('-')
+                    .filter(|it| it.starts_with(char::is_numeric));
+                rest.is_empty() || rest.starts_with([':', '@']) || version.is_some()
+            })
+        };
+        let name = NAMES.into_iter().find(is_it)?.to_owned();
+        Some(Self {
+            name,
+            ..Self::upstream()
+        })
+    }
+
+    /// Reads the chart in a directory of the checkout; `None` if that makes no server.
+    pub fn read(checkout: &Checkout, directory: &Path) -> Option<Self> {
+        let read = |name: &str| checkout.document(&directory.join(name)).map(|it| &it.value);
+        let own = read("Chart.yaml")?;
+        let lists = [Some(own), read("requirements.yaml")].into_iter().flatten();
+        let mut dependencies = lists
+            .filter_map(|it| it["dependencies"].as_array())
+            .flatten();
+        let of = |it: &Value| Self::named(it["name"].as_str()?);
+        let depends = dependencies.find_map(|it| {
+            let key = it["alias"]
+                .as_str()
+                .or(it["name"].as_str())
+                .map(str::to_owned);
+            Some(Self { key, ..of(it)? })
+        });
+        let is_copy = read("values.yaml").is_some_and(|it| it["server"]["standalone"].is_object());
+        let chart = depends.or_else(|| of(own).filter(|_| is_copy))?;
+        let directory = Some(directory.to_owned());
+        Some(Self { directory, ..chart })
+    }
+
+    /// Finds the chart of a reference that may be a path, relative to `from` or to the checkout.
+    pub fn find(checkout: &Checkout, reference: &str, from: &Path) -> Option<Self> {
+        match checkout.find_file(&format!("{reference}/Chart.yaml"), from) {
+            Some(file) => Self::read(checkout, file.parent()?),
+            None => Self::named(reference),
+        }
+    }
+
+    /// Returns the name in the labels and in the names of its objects.
+    pub fn label(&self) -> &str {
+        self.key.as_deref().unwrap_or(&self.name)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn chart_is_known_by_each_form_of_its_name_and_other_charts_are_not() {
+        for name in [
+            "openbao",
+            "bao/openbao",
+            "oci://x/charts/openbao:0.2",
+            "openbao-0.2.tgz",
+        ] {
+            assert_eq!(Chart::named(name).unwrap().name, "openbao", "{name}");
+        }
+        for name in [
+            "vaultwarden",
+            "openbao-operator",
+            "vault-secrets-operator",
+            "openbao/csi",
+        ] {
+            assert!(Chart::named(name).is_none(), "{name}");
+        }
+    }
+}

@@ -1,0 +1,319 @@
+//! Installers that a repository declares: of Flux, Argo CD, kustomize, helmfile and k3s, and charts.
+
+use std::path::Path;
+
+use serde_json::Value;
+
+use super::chart::Chart;
+use super::checkout::Checkout;
+use super::document::Document;
+use super::installer::{Installer, Rank};
+use super::location::{Location, application};
+use crate::gitops::text::yaml::{Key, get};
+use crate::platform::kubernetes::change::find_config;
+
+/// Finds the installers of servers in all documents.
+pub fn find_all(checkout: &Checkout) -> Vec<Installer<'_>> {
+    let mut found = Vec::new();
+    for document in &checkout.documents {
+        let of = Declaration { checkout, document };
+        match document.kind() {
+            "HelmRelease" => found.extend(of.helm_release()),
+            "Application" | "ApplicationSet" => found.extend(of.application()),
+            "HelmChart" => found.extend(of.helm_chart()),
+            "" if document.file.ends_with("Chart.yaml") => found.extend(of.chart()),
+            _ => {
+                found.extend(of.items("helmCharts").filter_map(|it| of.kustomize(it)));
+                found.extend(of.items("releases").filter_map(|it| of.helmfile(it)));
+            }
+        }
+    }
+    found
+}
+
+#[derive(Clone, Copy)]
+struct Declaration<'a> {
+    checkout: &'a Checkout,
+    document: &'a Document,
+}
+
+type Route = Vec<Key<'static>>;
+
+fn below(path: &[Key<'static>], keys: &[&'static str]) -> Route {
+    path.iter()
+        .cloned()
+        .chain(keys.iter().map(|it| Key::from(*it)))
+        .collect()
+}
+
+fn texts(list: &Value) -> impl Iterator<Item = &str> {
+    list.as_array()
+        .into_iter()
+        .flatten()
+        .filter_map(Value::as_str)
+}
+
+impl<'a> Declaration<'a> {
+    fn directory(self) -> &'a Path {
+        self.document.file.parent().unwrap_or(Path::new(""))
+    }
+
+    /// Iterates over the paths of the items of a list at the top.
+    fn items(self, list: &'static str) -> impl Iterator<Item = Route> {
+        let count = self.document.value[list].as_array().map_or(0, Vec::len);
+        (0..count).map(move |it| vec![Key::from(list), Key::from(it)])
+    }
+
+    fn install(self, chart: Chart, path: &[Key<'_>]) -> Installer<'a> {
+        let place = self.document.place_of(path);
+        Installer::new(self.checkout, chart, &self.document.file, place)
+    }
+
+    fn helm_release(self) -> Option<Installer<'a>> {
+        let (document, checkout) = (self.document, self.checkout);
+        let spec = &document.value["spec"];
+        let reference = match spec["chartRef"]["name"].as_str() {
+            Some(name) => {
+                let is_source =
+                    |it: &&Document| spec["chartRef"]["kind"] == it.kind() && it.name() == name;
+                let source = checkout
+                    .documents
+                    .iter()
+                    .find(is_source)
+                    .map(|it| &it.value["spec"]);
+                source
+                    .and_then(|it| it["url"].as_str().or(it["chart"].as_str()))
+                    .unwrap_or(name)
+            }
+            None => spec["chart"]["spec"]["chart"].as_str()?,
+        };
+        let is_from_git = spec["chart"]["spec"]["sourceRef"]["kind"] == "GitRepository";
+        let chart = is_from_git.then(|| Chart::find(checkout, reference, Path::new("")));
+        let chart = chart.unwrap_or_else(|| Chart::named(reference));
+        let chart = chart.or_else(|| guess_chart(&spec["values"]))?;
+        let target = spec["targetNamespace"].as_str();
+        let default = target.map_or_else(String::new, |it| format!("{it}-")) + document.name();
+        let name = spec["releaseName"].as_str().unwrap_or(&default);
+        let found = self.install(chart, &["kind".into()]);
+        let mut found = found.named(Some(name), target.or(document.namespace.as_deref()));
+        for file in texts(&spec["chart"]["spec"]["valuesFiles"]).filter(|_| is_from_git) {
+            found.add_file(checkout, file, Path::new(""));
+        }
+        for from in spec["valuesFrom"].as_array().into_iter().flatten() {
+            self.add_reference(&mut found, from);
+        }
+        let values = below(&[], &["spec", "values"]);
+        found.add(document, values.clone());
+        let is_patch = |it: &&Document| {
+            let spec = &it.value["spec"];
+            let has_chart =
+                spec["chart"]["spec"]["chart"].is_string() || spec["chartRef"].is_object();
+            it.kind() == "HelmRelease" && it.name() == document.name() && !has_chart
+        };
+        let patches = checkout.documents.iter().filter(is_patch);
+        let patches = patches.filter_map(|it| found.locate(it, values.clone()));
+        let patches: Vec<Location<'a>> = patches.filter(Location::exists).collect();
+        found.overlays.extend(patches);
+        Some(found)
+    }
+
+    /// Adds an item of `valuesFrom`.
+    fn add_reference(self, found: &mut Installer<'a>, from: &'a Value) {
+        let (checkout, name) = (self.checkout, from["name"].as_str().unwrap_or_default());
+        if let Some(path) = from["targetPath"].as_str() {
+            return found.set(path, "");
+        }
+        let key = from["valuesKey"].as_str().unwrap_or("values.yaml");
+        let is_map = |it: &&Document| it.kind() == "ConfigMap" && it.name() == name;
+        let maps = checkout.documents.iter().filter(is_map);
+        let maps = maps.map(|it| (it, vec![Key::from("data"), Key::from(key)]));
+        let files = checkout
+            .generated_files()
+            .filter(|it| it.map == name && it.key == key);
+        let files = files.filter_map(|it| Some((checkout.document(&it.file)?, Vec::new())));
+        let all = maps.chain(files).filter(|_| from["kind"] == "ConfigMap");
+        let all = all.filter_map(|(document, path)| found.locate(document, path));
+        let mut all: Vec<Location<'a>> = all.filter(Location::exists).collect();
+        match all.len() {
+            0 if from["optional"] == true => {}
+            0 => found.unread.push(format!(
+                "{} {name}",
+                from["kind"].as_str().unwrap_or_default()
+            )),
+            1 => found.layers.append(&mut all),
+            _ => found.overlays.append(&mut all),
+        }
+    }
+
+    fn application(self) -> Vec<Installer<'a>> {
+        let Some((spec, path)) = application(self.document) else {
+            return Vec::new();
+        };
+        let sources = 0..spec["sources"].as_array().map_or(0, Vec::len);
+        let sources = sources.map(|it| [below(&path, &["sources"]), vec![it.into()]].concat());
+        let sources = sources.chain([below(&path, &["source"])]);
+        sources.filter_map(|it| self.source(&path, &it)).collect()
+    }
+
+    /// Reads one source of an Application.
+    fn source(self, spec: &[Key<'static>], path: &[Key<'static>]) -> Option<Installer<'a>> {
+        let (document, checkout) = (self.document, self.checkout);
+        let source = get(&document.value, path);
+        let (helm, directory) = (&source["helm"], source["path"].as_str().unwrap_or_default());
+        let url = source["repoURL"].as_str().unwrap_or_default();
+        let local = checkout.find_file(&format!("{directory}/Chart.yaml"), Path::new(""));
+        let is_upstream = url.trim_end_matches(".git").ends_with("/openbao-helm");
+        let chart = match (source["chart"].as_str(), local) {
+            (Some(name), _) => Chart::named(name).or_else(|| guess_chart(&helm["valuesObject"])),
+            _ if url.starts_with("oci://") => Chart::named(url),
+            _ if is_upstream && !directory.is_empty() => Some(Chart::upstream()),
+            (None, file) => Chart::read(checkout, file?.parent()?),
+        }?;
+        let own = get(&document.value, &spec[..spec.len() - 1])["metadata"]["name"].as_str();
+        let namespace = get(&document.value, spec)["destination"]["namespace"].as_str();
+        let inside = chart.directory.clone();
+        let found = self.install(chart, path);
+        let mut found = found.named(helm["releaseName"].as_str().or(own), namespace);
+        for file in texts(&helm["valueFiles"]) {
+            match (file.split_once('/'), &inside) {
+                // The root of another source, or of this one.
+                (Some((root, rest)), _) if root.starts_with('$') || root.is_empty() => {
+                    found.add_file(checkout, rest, Path::new(""));
+                }
+                (_, Some(directory)) => found.add_file(checkout, file, directory),
+                _ if file.contains("://") => found.unread.push(file.to_owned()),
+                // A file of a chart that is elsewhere.
+                _ => {}
+            }
+        }
+        if helm["ignoreMissingValueFiles"] == true {
+            found.unread.clear();
+        }
+        // Argo CD ignores the text if there is an object.
+        let has_text = helm["values"]
+            .as_str()
+            .is_some_and(|it| !it.trim().is_empty());
+        let is_text = has_text && helm["valuesObject"].is_null();
+        found.add(
+            document,
+            below(
+                path,
+                &["helm", if is_text { "values" } else { "valuesObject" }],
+            ),
+        );
+        found.add_parameters(&helm["parameters"]);
+        Some(found)
+    }
+
+    /// Reads an item of `helmCharts`.
+    #[expect(clippy::needless_pass_by_value, reason = "it maps paths")]
+    fn kustomize(self, path: Route) -> Option<Installer<'a>> {
+        let (item, checkout) = (get(&self.document.value, &path), self.checkout);
+        let name = item["name"].as_str()?;
+        let home = self.document.value["helmGlobals"]["chartHome"]
+            .as_str()
+            .unwrap_or("charts");
+        let local = self.directory().join(home).join(name);
+        let local = Chart::read(checkout, &super::document::normalize(&local));
+        let chart = local
+            .filter(|_| item["repo"].is_null())
+            .or_else(|| Chart::named(name))?;
+        let namespace = item["namespace"]
+            .as_str()
+            .or(self.document.namespace.as_deref());
+        let mut found = self
+            .install(chart, &path)
+            .named(item["releaseName"].as_str(), namespace);
+        if let Some(file) = item["valuesFile"].as_str() {
+            found.add_file(checkout, file, self.directory());
+        }
+        let files = found.layers.len();
+        found.add(self.document, below(&path, &["valuesInline"]));
+        if found.layers.len() > files && item["valuesMerge"] == "merge" {
+            found.layers.rotate_right(1);
+        } else if found.layers.len() > files && item["valuesMerge"] == "replace" {
+            found.layers.drain(..files);
+        }
+        for file in texts(&item["additionalValuesFiles"]) {
+            found.add_file(checkout, file, self.directory());
+        }
+        Some(found)
+    }
+
+    /// Reads an item of the `releases` of helmfile.
+    #[expect(clippy::needless_pass_by_value, reason = "it maps paths")]
+    fn helmfile(self, path: Route) -> Option<Installer<'a>> {
+        let (item, checkout) = (get(&self.document.value, &path), self.checkout);
+        let chart = Chart::find(checkout, item["chart"].as_str()?, self.directory())?;
+        let found = self.install(chart, &path);
+        let mut found = found.named(item["name"].as_str(), item["namespace"].as_str());
+        for (index, values) in item["values"].as_array().into_iter().flatten().enumerate() {
+            match values.as_str() {
+                Some(file) => found.add_file(checkout, file, self.directory()),
+                None => found.add(
+                    self.document,
+                    [below(&path, &["values"]), vec![index.into()]].concat(),
+                ),
+            }
+        }
+        found
+            .unread
+            .extend(texts(&item["secrets"]).map(str::to_owned));
+        found.add_parameters(&item["set"]);
+        (item["installed"] != false).then_some(found)
+    }
+
+    /// Reads a `HelmChart` of k3s or RKE2. That of Flux has no values.
+    fn helm_chart(self) -> Option<Installer<'a>> {
+        let (document, spec) = (self.document, &self.document.value["spec"]);
+        let chart =
+            Chart::named(spec["chart"].as_str()?).filter(|_| spec["sourceRef"].is_null())?;
+        let namespace = spec["targetNamespace"]
+            .as_str()
+            .or(document.namespace.as_deref());
+        let mut found = self
+            .install(chart, &["kind".into()])
+            .named(Some(document.name()), namespace);
+        found.add(document, below(&[], &["spec", "valuesContent"]));
+        // Only a text can stand there.
+        found.empty = None;
+        for (name, value) in spec["set"].as_object().into_iter().flatten() {
+            found.set(name, value.as_str().unwrap_or(&value.to_string()));
+        }
+        Some(found)
+    }
+
+    /// Reads a chart that depends on the server's. Any values beside it may be given to it.
+    fn chart(self) -> Option<Installer<'a>> {
+        let (checkout, directory) = (self.checkout, self.directory());
+        let chart = Chart::read(checkout, directory).filter(|it| it.key.is_some())?;
+        let mut found = self.install(chart, &["name".into()]);
+        found.rank = Rank::Chart;
+        let is_beside = |it: &&Document| {
+            let name = it
+                .file
+                .strip_prefix(directory)
+                .map(|it| it.to_string_lossy());
+            name.is_ok_and(|it| {
+                it.contains("values") && it != "values.yaml" && !it.starts_with("charts/")
+            })
+        };
+        let beside = checkout.documents.iter().filter(is_beside);
+        found.overlays = beside
+            .filter_map(|it| found.locate(it, Vec::new()))
+            .collect();
+        Some(found)
+    }
+}
+
+/// Recognises a chart with a name of its own by its values: it is a copy, or depends on the server's.
+fn guess_chart(values: &Value) -> Option<Chart> {
+    let chart = Chart::upstream();
+    if find_config(&values["server"]).is_some() {
+        return Some(chart);
+    }
+    let key = values[&chart.name]["server"]
+        .is_object()
+        .then(|| chart.name.clone());
+    key.is_some().then_some(Chart { key, ..chart })
+}

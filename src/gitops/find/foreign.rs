@@ -1,0 +1,154 @@
+//! Says why a repository has no values to change, and what to do instead.
+
+use std::path::Path;
+
+use super::chart::CHART_CONFIG;
+use super::checkout::Checkout;
+use super::document::Document;
+use super::installer::Installer;
+use crate::gitops::text::shell::matches;
+use crate::gitops::text::yaml::indent;
+use crate::gitops::{Error, Release};
+use crate::platform::RaftSwitch;
+use crate::platform::kubernetes::change::{
+    CurrentRelease, ReleaseEdit, WantedRelease, change_release,
+};
+
+/// Programs that install charts: the endings of their files, and a line that does it.
+const PROGRAMS: [(&str, &[&str], &str); 3] = [
+    (
+        "Terraform",
+        &["tf", "tofu", "hcl"],
+        r#"^\s*(?:chart|chart_name)\s*=.*openbao|resource "helm_release" ".*openbao"#,
+    ),
+    ("Ansible", &["yml", "yaml"], r"^\s*chart_ref:.*openbao"),
+    (
+        "a program",
+        &["ts", "js", "py", "go", "nix", "jsonnet", "libsonnet", "cue"],
+        r#"(?i)\bchart(?:_?name)?\b\s*[:=].*["'/]openbao["']"#,
+    ),
+];
+/// A line with the image of a server.
+const IMAGE: &str = r"(?m)^[\s-]*(?:image|repository):.*\bopenbao/openbao\b";
+/// The way for a server that baoctl cannot change in place.
+const BY_COPY: &str = "Install OpenBao's chart beside it, without data. Stop the server, copy its data directory, and type \
+                       `baoctl restore --from-directory COPY`: `baoctl docs rescue` has the steps";
+
+/// Explains a repository in which nothing that baoctl follows installs the release.
+pub fn explain(checkout: &Checkout, release: &Release, others: &[Installer<'_>]) -> Error {
+    let why = find_program(checkout, release)
+        .or_else(|| name_others(release, others))
+        .or_else(|| checkout.documents.iter().find_map(describe_object));
+    Error::Refused(why.unwrap_or_else(|| {
+        format!(
+            "{} has no configuration of release {} in namespace {}: no HelmRelease, Application, chart, kustomization, \
+             helmfile or call of helm installs it, and no values file has server.standalone.config. Check \
+             --release, --namespace and --repo",
+            checkout.root().display(),
+            release.name,
+            release.namespace
+        )
+    }))
+}
+
+/// Names the releases of servers that the repository has instead.
+fn name_others(release: &Release, others: &[Installer<'_>]) -> Option<String> {
+    let flags = |it: &Installer<'_>| {
+        let flags = [("release", &it.name), ("namespace", &it.namespace)];
+        let flags = flags
+            .iter()
+            .filter_map(|(flag, value)| Some(format!("--{flag} {}", value.as_ref()?)));
+        format!("`{}` ({})", flags.collect::<Vec<_>>().join(" "), it.place)
+    };
+    let others = others.iter().filter(|it| !it.installs(release));
+    let found: Vec<String> = others.map(flags).take(10).collect();
+    (!found.is_empty()).then(|| {
+        let (name, namespace, found) = (&release.name, &release.namespace, found.join(", "));
+        format!("nothing in the repository installs release {name} in namespace {namespace}. It has: {found}")
+    })
+}
+
+/// Finds a program that installs the chart, and gives the values to set there.
+fn find_program(checkout: &Checkout, release: &Release) -> Option<String> {
+    checkout
+        .files_matching("(chart|helm_release).*openbao")
+        .iter()
+        .find_map(|file| {
+            let ends_with = |ending: &&str| file.extension().is_some_and(|it| it == *ending);
+            let (name, _, pattern) = PROGRAMS.iter().find(|it| it.1.iter().any(ends_with))?;
+            let line = checkout
+                .read(file)?
+                .lines()
+                .position(|it| matches(pattern, it))?
+                + 1;
+            let place = format!("{}:{line}", Path::display(file));
+            Some(ask_for_values(
+                &format!(
+                    "{place} installs the chart with {name}, whose files baoctl does not change"
+                ),
+                release,
+            ))
+        })
+}
+
+/// Adds the values that put the release on Raft to the reason why baoctl does not write them.
+pub fn ask_for_values(why: &str, release: &Release) -> String {
+    let name = &release.name;
+    let set = if name.contains("openbao") {
+        name.clone()
+    } else {
+        format!("{name}-openbao")
+    };
+    let now = CurrentRelease {
+        config: CHART_CONFIG,
+        set: &set,
+        service: &format!("{set}-internal"),
+        port: 8200,
+        has_leader_service: true,
+        ..CurrentRelease::default()
+    };
+    let wanted = WantedRelease {
+        switch: &RaftSwitch::new(release.replicas, release.max_entry_size),
+        members: release.replicas,
+        seal: None,
+    };
+    let values = change_release(&now, &wanted)
+        .map(ReleaseEdit::overlay)
+        .unwrap_or_default();
+    let values = indent(&serde_saphyr::to_string(&values).unwrap_or_default(), 2);
+    format!(
+        "{why}. Migrate without --repo, and then set these values there, before its next run. If the release has a \
+         configuration of its own, take that of `helm get values {name} -n {}` after the migration:\n{values}",
+        release.namespace
+    )
+}
+
+/// Describes an object that runs a server on file storage without the chart.
+fn describe_object(document: &Document) -> Option<String> {
+    let (kind, name) = (document.kind(), document.name());
+    let place = || document.place_of(&["kind".into()]);
+    let runs_server = matches(IMAGE, &document.text) && document.text.contains("server");
+    let api = document.value["apiVersion"].as_str().unwrap_or_default();
+    match kind {
+        "Deployment" if runs_server => Some(format!(
+            "{}: the Deployment {name} runs the server, and baoctl changes only releases of the chart. {BY_COPY}. While it serves, `baoctl migrate-vault --vault {name} --release NEW` does that with a shorter outage",
+            place()
+        )),
+        "StatefulSet" if runs_server => Some(format!(
+            "{}: the StatefulSet {name} runs the server, and baoctl changes only values of the chart in Git. Migrate \
+             without --repo, and then copy the changed StatefulSet and ConfigMap from the cluster to the repository",
+            place()
+        )),
+        "HelmRelease" | "Application" if runs_server => Some(format!(
+            "{}: the {kind} {name} runs the server with another chart than OpenBao's. {BY_COPY}",
+            place()
+        )),
+        "Vault" | "OpenBao" | "OpenBaoCluster" | "VaultServer" | "Bao" => Some(format!(
+            "{}: an operator makes the server from the {kind} {name} ({api}), and would undo a change of its objects. \
+             {BY_COPY}. To keep the operator, restore into a second {kind} that has `storage: {{raft: {{path: …}}}}` in its \
+             configuration, and a volume for each member",
+            place()
+        )),
+        _ => None,
+    }
+}

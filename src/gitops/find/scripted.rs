@@ -1,0 +1,140 @@
+//! Calls of `helm install` and `helm upgrade` in scripts, pipelines and documentation.
+
+use std::path::{Path, PathBuf};
+
+use super::chart::Chart;
+use super::checkout::Checkout;
+use super::installer::{Installer, Rank};
+use crate::gitops::text::dollar;
+
+/// Flags of `helm` with a value that says nothing about the release.
+const OTHER_FLAGS: [&str; 14] = [
+    "--version",
+    "--repo",
+    "--timeout",
+    "--kube-context",
+    "--kubeconfig",
+    "--history-max",
+    "--description",
+    "--post-renderer",
+    "--post-renderer-args",
+    "--username",
+    "--password",
+    "--labels",
+    "--output",
+    "-o",
+];
+
+/// Finds the calls that install a server.
+pub fn find_all(checkout: &Checkout) -> Vec<Installer<'_>> {
+    let mut found = Vec::new();
+    for file in checkout.files_matching("(helm|HELM).* (install|upgrade) ") {
+        let text = checkout.read(&file).unwrap_or_default();
+        let (mut lines, mut variables) = ((1..).zip(text.lines()), Vec::new());
+        while let Some((number, line)) = lines.next() {
+            let mut call = line.trim_end().to_owned();
+            while call.ends_with(['\\', '^']) || call.ends_with(" `") {
+                call.pop();
+                call += lines.next().map_or("", |it| it.1.trim_end());
+            }
+            let call = expand(&call, &variables);
+            variables.extend(read_assignment(&call));
+            let commands = call.split([';', '|', '&', '`']);
+            let commands = commands.filter(|_| !call.trim_start().starts_with('#'));
+            found.extend(commands.filter_map(|it| read_call(checkout, it, &file, number)));
+        }
+    }
+    found
+}
+
+/// Reads `NAME=value` of a shell or of `make`, if the value is one word.
+fn read_assignment(line: &str) -> Option<(String, String)> {
+    let (name, value) = line.trim().trim_start_matches("export ").split_once('=')?;
+    let name = name.trim_end_matches([' ', ':', '?']);
+    let value = value.trim().trim_matches(['"', '\'']);
+    let is_name = name
+        .chars()
+        .all(|it| it.is_ascii_alphanumeric() || it == '_');
+    (is_name && !name.is_empty() && !value.contains([' ', '(']))
+        .then(|| (name.to_owned(), value.to_owned()))
+}
+
+/// Replaces the variables that are known, or have a default.
+fn expand(line: &str, variables: &[(String, String)]) -> String {
+    let Ok(bare) = regex::Regex::new(r"\$(?:\((\w+)\)|(\w+))") else {
+        return line.to_owned();
+    };
+    if !line.contains('$') {
+        return line.to_owned();
+    }
+    dollar::replace(&bare.replace_all(line, "$${$1$2}"), "$$", |it| {
+        let known = variables.iter().rfind(|known| known.0 == it.name);
+        let value = known.map(|it| it.1.as_str()).or(it.default);
+        value.unwrap_or(it.written).to_owned()
+    })
+}
+
+fn read_call<'a>(
+    checkout: &'a Checkout,
+    command: &str,
+    file: &Path,
+    line: usize,
+) -> Option<Installer<'a>> {
+    let words = command
+        .split_whitespace()
+        .map(|it| it.replace(['"', '\''], ""));
+    let is_helm = |it: &String| {
+        let name = it
+            .trim_start_matches('@')
+            .rsplit(['/', '.'])
+            .next()
+            .unwrap_or_default();
+        ["helm", "helm3", "${HELM}"].contains(&name)
+    };
+    let mut words = words.skip_while(|it| !is_helm(it)).skip(1);
+    let (mut plain, mut namespace, mut files, mut set) = (Vec::new(), None, Vec::new(), Vec::new());
+    while let Some(word) = words.next() {
+        let (flag, own) = word
+            .split_once('=')
+            .map_or((&*word, None), |it| (it.0, Some(it.1)));
+        let mut value = || own.map(str::to_owned).or_else(|| words.next());
+        match flag {
+            "-n" | "--namespace" => namespace = value(),
+            "-f" | "--values" => files.extend(value()),
+            "--dry-run" => return None,
+            _ if flag.starts_with("--set") => set.extend(value()),
+            _ if OTHER_FLAGS.contains(&flag) => drop(value()),
+            _ if flag.starts_with('-') => {}
+            _ => plain.push(word),
+        }
+    }
+    let [verb, name, chart, ..] = &plain[..] else {
+        return None;
+    };
+    let directory: PathBuf = file.parent()?.to_owned();
+    let chart = Chart::find(checkout, chart, &directory)
+        .filter(|_| verb == "install" || verb == "upgrade")?;
+    let found = Installer::new(checkout, chart, file, format!("{}:{line}", file.display()));
+    let mut found = found.named(Some(name), namespace.as_deref());
+    let is_text = file.extension().is_some_and(|it| {
+        ["md", "rst", "txt", "adoc", "mdx"]
+            .iter()
+            .any(|own| it == *own)
+    });
+    found.rank = if is_text {
+        Rank::Documented
+    } else {
+        Rank::Scripted
+    };
+    for name in files.iter().flat_map(|it| it.split(',')) {
+        found.add_file(checkout, name, &directory);
+    }
+    for (name, value) in set
+        .iter()
+        .flat_map(|it| it.split(','))
+        .filter_map(|it| it.split_once('='))
+    {
+        found.set(name, value);
+    }
+    Some(found)
+}

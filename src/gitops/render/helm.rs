@@ -1,0 +1,82 @@
+//! Renders the chart with the changed values, where it is at hand.
+
+use std::path::Path;
+
+use serde_json::Value;
+
+use crate::files::{self, file_error};
+use crate::gitops::find::checkout::Checkout;
+use crate::gitops::find::document::{Document, split};
+use crate::gitops::find::values::Values;
+use crate::gitops::program::run;
+use crate::gitops::text::shell::matches;
+use crate::gitops::{Error, Release, Result};
+
+/// A configuration with Raft storage, in HCL or JSON.
+const RAFT: &str = r#"storage"?\s*:?\s*\{?\s*"raft""#;
+
+/// Refuses values with which the chart makes no servers on Raft. Returns why it cannot tell.
+///
+/// `given` is the server's chart as the operator names it. Nothing is downloaded unasked.
+pub fn check_chart(
+    checkout: &Checkout,
+    changed: &Values<'_>,
+    release: &Release,
+    given: Option<&str>,
+) -> Result<Option<String>> {
+    let (own, mut values) = (&changed.installer.chart, changed.merged.clone());
+    checkout.variables.resolve_all(&mut values);
+    let directory = own.directory.as_ref().map(|it| checkout.root().join(it));
+    let directory = directory.filter(|it| own.key.is_none() || it.join("charts").is_dir());
+    let chart = match (given, directory) {
+        (Some(chart), _) => chart.to_owned(),
+        (None, Some(directory)) => {
+            if let Some(key) = &own.key {
+                values = Value::from_iter([(key.as_str(), values)]);
+            }
+            Path::new(".").join(directory).display().to_string()
+        }
+        (None, None) => return Ok(Some("the repository does not have the chart".to_owned())),
+    };
+    let directory = tempfile::tempdir().map_err(file_error("create", Path::new("a directory")))?;
+    let file = directory.path().join("values.json");
+    files::write_private(&file, values.to_string().as_bytes())?;
+    let (file, namespace) = (
+        format!("--values={}", file.display()),
+        format!("--namespace={}", release.namespace),
+    );
+    let helm = std::env::var("BAOCTL_HELM").unwrap_or_else(|_| "helm".to_owned());
+    // A chart may refuse the old version of Kubernetes that helm assumes.
+    let arguments = [
+        "template",
+        "--kube-version=1.99.0",
+        &file,
+        &namespace,
+        "--",
+        &release.name,
+        &chart,
+    ];
+    let rendered = match run(&helm, Path::new("."), &arguments, &[]) {
+        Ok(rendered) => split(Path::new(""), &rendered),
+        Err(Error::File(_)) => return Ok(Some("`helm` is not installed".to_owned())),
+        // Its message may quote values.
+        Err(_) => return Ok(Some(format!("`helm template {chart}` fails"))),
+    };
+    let is_on_raft = |it: &Document| {
+        let mut data = it.value["data"].as_object().into_iter().flatten();
+        it.kind() == "ConfigMap" && data.any(|it| it.1.as_str().is_some_and(|it| matches(RAFT, it)))
+    };
+    let has_members = |it: &Document| {
+        let members = it.value["spec"]["replicas"].as_u64();
+        it.kind() == "StatefulSet" && members >= Some(release.replicas.into())
+    };
+    if rendered.iter().any(is_on_raft) && rendered.iter().any(has_members) {
+        return Ok(None);
+    }
+    Err(Error::Refused(format!(
+        "with the changed values of {}, the chart {chart} still makes no {} members on Raft: check that it is the chart of the \
+         release, and set its values by hand",
+        changed.location.place(),
+        release.replicas
+    )))
+}

@@ -1,0 +1,311 @@
+//! Repositories as people have them: the change follows what installs the release.
+
+use super::Repository;
+
+const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/chart/openbao");
+
+impl Repository {
+    fn case(name: &str) -> Self {
+        Self::copy(&format!("installers/{name}"), "vault")
+    }
+
+    /// A repository of these files alone.
+    fn of(files: &[(&str, &str)]) -> Self {
+        let repository = Self::case("operator");
+        repository.git(&["rm", "--quiet", "-r", "vault"]);
+        for (name, text) in files {
+            let path = repository.root().join(name);
+            std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+            std::fs::write(path, text).unwrap();
+        }
+        repository.commit();
+        repository
+    }
+
+    #[track_caller]
+    fn preview(&self, more: &[&str], code: i32, words: &[&str]) -> String {
+        let mut arguments = [&["--dry-run"], more].concat();
+        if self.root().join("clusters/prod").exists() {
+            arguments.push("--cluster-dir=clusters/prod");
+        }
+        self.expect(&arguments, code, words)
+    }
+
+    /// Changes exactly these files, so that the real helm renders Raft and nothing is left to do.
+    #[track_caller]
+    fn assert_moves(&self, files: &[&str], words: &[&str]) -> String {
+        let diff = self.preview(&[], 0, words);
+        let changed = diff.lines().filter_map(|it| it.strip_prefix("+++ b/"));
+        assert_eq!(changed.collect::<Vec<_>>(), files, "{diff}");
+        self.apply(&diff);
+        self.preview(
+            &["--render-chart", CHART],
+            0,
+            &["Git already has the release on Raft"],
+        );
+        diff
+    }
+}
+
+#[test]
+fn values_that_the_installer_reads_are_changed_and_no_others() {
+    let (application, store) = ("argocd/openbao.yaml", "clients/store.yaml");
+    let below_key = "+  server:\n+    standalone:\n+      enabled: false\n";
+    for (case, files, words) in [
+        (
+            "umbrella-unused-values",
+            &[store, "secrets/values.yaml"][..],
+            below_key,
+        ),
+        (
+            "umbrella-chart",
+            &[store, "secrets/values.yaml"],
+            "+      server: http://openbao-active.vault",
+        ),
+        (
+            "unused-values-file",
+            &[application, store],
+            "+          ha:\n",
+        ),
+        (
+            "application-with-defaults",
+            &[application],
+            "path = \"/openbao/data\"",
+        ),
+        (
+            "no-server-values",
+            &["openbao/values.yaml"],
+            "+server:\n+  standalone:\n",
+        ),
+        (
+            "values-file-with-defaults",
+            &["openbao/values.yaml"],
+            "+  ha:\n",
+        ),
+        (
+            "kustomize-helm-charts",
+            &["vault/kustomization.yaml"],
+            "+        ha:\n",
+        ),
+    ] {
+        Repository::case(case).assert_moves(files, &[words, "not verified"]);
+    }
+}
+
+#[test]
+fn unrendered_release_is_never_said_to_be_on_raft() {
+    let repository = Repository::case("application-with-defaults");
+    repository.apply(&repository.preview(&[], 0, &[]));
+    let output = repository.land(&["--dry-run"]);
+    let said = String::from_utf8(output.stderr).unwrap();
+    assert!(
+        said.contains("not verified") && !said.contains("already"),
+        "{said}"
+    );
+}
+
+#[test]
+fn chart_that_ignores_the_change_is_refused() {
+    let repository = Repository::case("umbrella-chart");
+    std::fs::create_dir_all(repository.root().join("secrets/charts/openbao")).unwrap();
+    repository.add(
+        "secrets/charts/openbao/Chart.yaml",
+        "apiVersion: v2\nname: openbao\nversion: 0.29.2\n",
+    );
+    repository.preview(&[], 2, &["still makes no 3 members on Raft"]);
+}
+
+#[test]
+fn each_kind_of_installer_is_followed() {
+    let file = "server:\n  standalone:\n    config: |\n      listener \"tcp\" { tls_disable = 1 }\n      storage \"file\" { path = \"/own\" }\n";
+    let application = "kind: Application\nmetadata: {name: openbao}\nspec:\n  destination: {namespace: vault}\n  source:\n    chart: openbao\n";
+    let release =
+        "kind: HelmRelease\nmetadata: {name: openbao}\nspec:\n  chart: {spec: {chart: openbao}}\n";
+    let helmfile = "releases:\n  - name: openbao\n    namespace: vault\n    chart: bao/openbao\n    values: [base.yaml, prod.yaml]\n";
+    let k3s = "kind: HelmChart\nmetadata: {name: openbao}\nspec:\n  chart: openbao\n  targetNamespace: vault\n  valuesContent: |\n    ui: {enabled: true}\n";
+    let script = "NS=vault\n\t$(HELM) upgrade --install \\\n  --version 1 openbao bao/openbao --namespace $(NS) \\\n  --values=$ROOT/a/own.yaml\n";
+    let alias = "name: platform\ndependencies:\n  - {name: openbao, alias: bao}\n";
+    let empty = format!("{release}  values: {{}} # none\n");
+    for (files, changed, words) in [
+        (
+            &[("app.yaml", application)][..],
+            "app.yaml",
+            "+    helm:\n+      valuesObject:\n",
+        ),
+        (
+            &[("release.yaml", release)],
+            "release.yaml",
+            "+  values:\n+    server:\n",
+        ),
+        (
+            &[("release.yaml", &empty)],
+            "release.yaml",
+            "+  values: # none\n+    server:\n",
+        ),
+        (&[("k3s.yaml", k3s)], "k3s.yaml", "+    server:\n"),
+        (
+            &[
+                ("Makefile", script),
+                ("a/own.yaml", "server:\n"),
+                ("b.yaml", file),
+            ],
+            "a/own.yaml",
+            "+  ha:\n",
+        ),
+        (
+            &[
+                ("helmfile.yaml", helmfile),
+                ("base.yaml", file),
+                ("prod.yaml", "server:\n  ha:\n    enabled: false\n"),
+            ],
+            "prod.yaml",
+            "\"/own\"",
+        ),
+    ] {
+        Repository::of(files).assert_moves(&[changed], &[words]);
+    }
+    let aliased = Repository::of(&[("c/Chart.yaml", alias), ("c/values.yaml", "other: 1\n")]);
+    aliased.preview(
+        &["--release=prod"],
+        0,
+        &["+bao:\n", "prod-bao-0.prod-bao-internal"],
+    );
+}
+
+#[test]
+fn release_that_cannot_be_changed_is_refused_with_its_line_and_a_way() {
+    for (case, words) in [
+        (
+            "existing-claim",
+            ["vault/release.yaml:20", "the PVC secrets", "--voters 1"],
+        ),
+        (
+            "two-source-names",
+            ["vault/config.yaml:2", "would fail", "Remove that patch"],
+        ),
+        (
+            "release-name-of-flux",
+            [
+                "vault/release.yaml:2",
+                "--release vault-openbao",
+                "--namespace vault",
+            ],
+        ),
+        (
+            "operator",
+            [
+                "vault/server.yaml:2",
+                "an operator makes the server",
+                "restore --from-directory",
+            ],
+        ),
+        (
+            "deployment",
+            [
+                "vault/server.yaml:2",
+                "the Deployment openbao",
+                "restore --from-directory",
+            ],
+        ),
+        (
+            "static-seal",
+            ["vault/release.yaml:29", "seal \"static\"", "Shamir"],
+        ),
+    ] {
+        Repository::case(case).preview(&[], 2, &words);
+    }
+    Repository::case("existing-claim").preview(&["--voters=1"], 0, &["+        replicas: 1\n"]);
+    Repository::case("release-name-of-flux").preview(
+        &["--release=vault-openbao"],
+        0,
+        &["vault-openbao-0."],
+    );
+
+    let terraform = "resource \"helm_release\" \"bao\" {\n  chart = \"openbao\"\n}\n";
+    let ansible = "- kubernetes.core.helm:\n    chart_ref: openbao/openbao\n";
+    let secret = "kind: HelmRelease\nmetadata: {name: openbao}\nspec:\n  chart: {spec: {chart: openbao}}\n  valuesFrom: [{kind: Secret, name: all}]\n";
+    for (name, text, why) in [
+        (
+            "main.tf",
+            terraform,
+            "main.tf:2 installs the chart with Terraform",
+        ),
+        (
+            "play.yml",
+            ansible,
+            "play.yml:2 installs the chart with Ansible",
+        ),
+        (
+            "up.sh",
+            "helm install openbao bao/openbao -n vault\n",
+            "up.sh:1 installs the release without a file",
+        ),
+        ("release.yaml", secret, "Secret all"),
+    ] {
+        Repository::of(&[(name, text)]).preview(&[], 2, &[why, "replicas: 3", "storage \"raft\""]);
+    }
+}
+
+#[test]
+fn values_for_a_single_server_are_named_with_their_line() {
+    for (case, words) in [
+        (
+            "load-balancer-address",
+            [
+                "argocd/openbao.yaml:19",
+                "server.service.active.annotations",
+            ],
+        ),
+        ("node-port", ["argocd/openbao.yaml:20", "activeNodePort"]),
+        (
+            "one-node",
+            ["argocd/openbao.yaml:18", "server.nodeSelector"],
+        ),
+    ] {
+        Repository::case(case).preview(&[], 0, &words);
+    }
+    let single = Repository::case("one-node").land(&["--dry-run", "--voters=1"]);
+    assert!(
+        !String::from_utf8(single.stderr)
+            .unwrap()
+            .contains("nodeSelector")
+    );
+}
+
+#[test]
+fn policy_of_another_cluster_opens_no_port() {
+    let files = ["vault/policy.yaml", "vault/release.yaml"];
+    Repository::case("allowed-in-another-cluster").assert_moves(&files, &["port: \"8201\""]);
+}
+
+#[test]
+fn only_the_container_that_initialises_addresses_the_first_member() {
+    let repository = Repository::case("job-initialises-and-configures");
+    let files = ["vault/job.yaml", "vault/release.yaml"];
+    repository.assert_moves(
+        &files,
+        &["vault/job.yaml:2: Job setup", "overwrites the stored keys"],
+    );
+    let job = std::fs::read_to_string(repository.root().join(files[0])).unwrap();
+    let (initialise, policies) = job.split_once("name: policies").unwrap();
+    assert!(
+        initialise.contains("//openbao-0.openbao-internal.")
+            && policies.contains("//openbao-active."),
+        "{job}"
+    );
+}
+
+#[test]
+fn changed_job_gets_the_value_by_which_flux_replaces_it() {
+    let files = ["vault/job.yaml", "vault/release.yaml"];
+    Repository::case("job-force-true").assert_moves(&files, &["/force: \"enabled\""]);
+}
+
+#[test]
+fn comments_on_other_values_stay_and_are_no_task() {
+    let repository = Repository::case("comments");
+    let said = repository.land(&super::PROD).stderr;
+    assert!(!String::from_utf8(said).unwrap().contains("by hand"));
+    let diff = repository.assert_moves(&["vault/release.yaml"], &[]);
+    assert!(!diff.contains("-      #"), "{diff}");
+}
