@@ -132,13 +132,14 @@ async fn land_in_git(args: &Args) -> Result<bool> {
     }
     let shown = ui::Progress::new("render the repository as Flux does, and compare");
     let tried = state.as_ref().and_then(fact);
-    let change = gitops::prepare_after_trial(
-        &args.repo,
-        &release,
-        args.network_only,
-        tried,
-        args.render_chart.as_deref(),
-    );
+    // On a thread of its own, so that a signal stops the command.
+    let (repo, wanted) = (args.repo.clone(), release.clone());
+    let (network_only, chart) = (args.network_only, args.render_chart.clone());
+    let prepare =
+        move || gitops::prepare_after_trial(&repo, &wanted, network_only, tried, chart.as_deref());
+    let change = tokio::task::spawn_blocking(prepare)
+        .await
+        .or_exit(Exit::Failed, &[])?;
     drop(shown);
     let change = change.or_exit(Exit::Usage, &[])?;
     if change.is_empty() {

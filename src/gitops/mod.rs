@@ -250,8 +250,8 @@ fn verify(
             format!("it also has values that baoctl cannot read: {unread}")
         }
         _ if is_rendered && chart.is_none() => return Ok(None),
-        (Rank::Guessed | Rank::Chart, _) if !is_rendered => {
-            "baoctl found nothing that installs these values".to_owned()
+        (Rank::Guessed | Rank::Chart, _) if !is_rendered && chart.is_none() => {
+            "it cannot tell what installs these values. `baoctl land --render-chart CHART` renders them".to_owned()
         }
         _ => match helm::check_chart(changed, &after, release, chart)? {
             None => return Ok(None),
@@ -259,6 +259,6 @@ fn verify(
         },
     };
     Ok(Some(format!(
-        "not verified: render {place} before you merge, and check that it has Raft storage. baoctl could not, because {doubt}"
+        "not verified: before you merge, render the release of {place} and check that it has Raft storage. baoctl could not, because {doubt}"
     )))
 }

@@ -1,5 +1,8 @@
 //! Repositories as people have them: the change follows what installs the release.
 
+use std::os::unix::fs::PermissionsExt;
+use std::process::Command;
+
 use super::Repository;
 
 const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/chart/openbao");
@@ -244,6 +247,66 @@ fn release_that_cannot_be_changed_is_refused_with_its_line_and_a_way() {
     ] {
         Repository::of(&[(name, text)]).preview(&[], 2, &[why, "replicas: 3", "storage \"raft\""]);
     }
+}
+
+#[test]
+fn configuration_in_a_template_is_named_with_its_line_and_a_way() {
+    let stanza =
+        "  config: |\n    storage \"file\" {\n      path = \"{{ .Values.path }}\"\n    }\n";
+    for (kind, way) in [
+        ("Deployment", "migrate-vault --vault"),
+        ("HelmRelease", "replicas: 3"),
+    ] {
+        let text = format!("{{{{- if .Values.on }}}}\nkind: {kind}\n{stanza}{{{{- end }}}}\n");
+        Repository::of(&[("own/templates/all.yaml", &text)]).preview(
+            &[],
+            2,
+            &["own/templates/all.yaml:4", way],
+        );
+    }
+    let values = "global: {}\nserver:\n  standalone:\n    config: |\n      {{- if .Values.ui }}\n      ui = true\n      {{- end }}\n";
+    let files = [
+        ("values.yaml", values),
+        ("test/acceptance/values.yaml", values),
+    ];
+    Repository::of(&files).preview(
+        &[],
+        2,
+        &["error: values.yaml:4", "is a template", "replicas: 3"],
+    );
+}
+
+#[test]
+fn chart_of_a_named_repository_is_not_the_directory_of_that_name() {
+    let call = "helm install -n vault openbao --repo https://example.org openbao -f own.yaml\n";
+    let files = [
+        ("README.md", call),
+        ("openbao/Chart.yaml", "name: extras\n"),
+    ];
+    Repository::of(&files).preview(&[], 2, &["README.md:1", "cannot read", "own.yaml"]);
+}
+
+#[test]
+fn signal_stops_the_search_of_a_repository() {
+    let repository = Repository::case("umbrella-chart");
+    let directory = tempfile::tempdir().unwrap();
+    let helm = directory.path().join("helm");
+    std::fs::write(&helm, "#!/bin/sh\nkill $PPID\nwhile kill -0 $PPID 2>/dev/null && [ $((n += 1)) -lt 300 ]; do sleep 0.1; done\n").unwrap();
+    std::fs::set_permissions(&helm, PermissionsExt::from_mode(0o755)).unwrap();
+    let output = Command::new(env!("CARGO_BIN_EXE_baoctl"))
+        .args([
+            "land",
+            "--dry-run",
+            "-n",
+            "vault",
+            "--render-chart=any",
+            "--repo",
+        ])
+        .arg(repository.root())
+        .env("BAOCTL_HELM", helm)
+        .output()
+        .unwrap();
+    assert_eq!(output.status.code(), Some(143), "{output:?}");
 }
 
 #[test]

@@ -30,6 +30,8 @@ const PROGRAMS: [(&str, &[&str], &str); 3] = [
 ];
 /// A line with the image of a server.
 const IMAGE: &str = r"(?m)^[\s-]*(?:image|repository):.*\bopenbao/openbao\b";
+/// The stanza of file storage, for `git grep` too.
+const FILE_STORAGE: &str = r#"^ *(storage|backend) +"file""#;
 /// The way for a server that baoctl cannot change in place.
 const BY_COPY: &str = "Install OpenBao's chart beside it, without data. Stop the server, copy its data directory, and type \
                        `baoctl restore --from-directory COPY`: `baoctl docs rescue` has the steps";
@@ -38,7 +40,8 @@ const BY_COPY: &str = "Install OpenBao's chart beside it, without data. Stop the
 pub fn explain(checkout: &Checkout, release: &Release, others: &[Installer<'_>]) -> Error {
     let why = find_program(checkout, release)
         .or_else(|| name_others(release, others))
-        .or_else(|| checkout.documents.iter().find_map(describe_object));
+        .or_else(|| checkout.documents.iter().find_map(describe_object))
+        .or_else(|| find_template(checkout, release));
     Error::Refused(why.unwrap_or_else(|| {
         format!(
             "{} has no configuration of release {} in namespace {}: no HelmRelease, Application, chart, kustomization, \
@@ -121,6 +124,27 @@ pub fn ask_for_values(why: &str, release: &Release) -> String {
          configuration of its own, take that of `helm get values {name} -n {}` after the migration:\n{values}",
         release.namespace
     )
+}
+
+/// Finds a template of one of the repository's own charts that has a server's configuration.
+fn find_template(checkout: &Checkout, release: &Release) -> Option<String> {
+    let files = checkout.files_matching(FILE_STORAGE);
+    let mut templates = files
+        .iter()
+        .filter(|it| it.iter().any(|it| it == "templates"));
+    templates.find_map(|file| {
+        let text = checkout.read(file)?;
+        let line = text.lines().position(|it| matches(FILE_STORAGE, it))? + 1;
+        let why = format!(
+            "{}:{line} has the server's configuration in a template of a chart, which baoctl does not change",
+            file.display()
+        );
+        Some(if matches(r"(?m)^kind: *(HelmRelease|Application)\b", &text) {
+            ask_for_values(&why, release)
+        } else {
+            format!("{why}. {BY_COPY}. While it serves, `baoctl migrate-vault --vault NAME --release NEW` does that with a shorter outage")
+        })
+    })
 }
 
 /// Describes an object that runs a server on file storage without the chart.

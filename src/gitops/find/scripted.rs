@@ -1,6 +1,9 @@
 //! Calls of `helm install` and `helm upgrade` in scripts, pipelines and documentation.
 
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
+
+use regex::Regex;
 
 use super::chart::Chart;
 use super::checkout::Checkout;
@@ -61,12 +64,11 @@ fn read_assignment(line: &str) -> Option<(String, String)> {
 
 /// Replaces the variables that are known, or have a default.
 fn expand(line: &str, variables: &[(String, String)]) -> String {
-    let Ok(bare) = regex::Regex::new(r"\$(?:\((\w+)\)|(\w+))") else {
+    static BARE: LazyLock<Option<Regex>> =
+        LazyLock::new(|| Regex::new(r"\$(?:\((\w+)\)|(\w+))").ok());
+    let Some(bare) = BARE.as_ref().filter(|_| line.contains('$')) else {
         return line.to_owned();
     };
-    if !line.contains('$') {
-        return line.to_owned();
-    }
     dollar::replace(&bare.replace_all(line, "$${$1$2}"), "$$", |it| {
         let known = variables.iter().rfind(|known| known.0 == it.name);
         let value = known.map(|it| it.1.as_str()).or(it.default);
@@ -112,8 +114,13 @@ fn read_call<'a>(
         return None;
     };
     let directory: PathBuf = file.parent()?.to_owned();
-    let chart = Chart::find(checkout, chart, &directory)
-        .filter(|_| verb == "install" || verb == "upgrade")?;
+    // With `--repo` a name is no directory.
+    let chart = if command.contains("--repo") {
+        Chart::named(chart)
+    } else {
+        Chart::find(checkout, chart, &directory)
+    };
+    let chart = chart.filter(|_| verb == "install" || verb == "upgrade")?;
     let found = Installer::new(checkout, chart, file, format!("{}:{line}", file.display()));
     let mut found = found.named(Some(name), namespace.as_deref());
     let is_text = file.extension().is_some_and(|it| {

@@ -83,6 +83,9 @@ pub fn find<'a>(checkout: &'a Checkout, release: &Release) -> Result<Values<'a>>
             .flat_map(|it| search(checkout, it, release))
             .collect();
         found.retain(|it| !is_taken(&it.1));
+        if !found.iter().all(is_fixture) {
+            found.retain(|it| !is_fixture(it));
+        }
     }
     if found.is_empty() {
         let first = own.first().copied().or(all.iter().find(is_own));
@@ -103,6 +106,12 @@ pub fn find<'a>(checkout: &'a Checkout, release: &Release) -> Result<Values<'a>>
     values.check_mode(release)?;
     values.check_patches(checkout)?;
     Ok(values)
+}
+
+/// True for values that the tests of a chart give it.
+fn is_fixture(candidate: &Candidate<'_>) -> bool {
+    let file = candidate.1.document.file.to_string_lossy();
+    matches(r"(^|/)tests?/(unit|acceptance|fixtures)/", &file)
 }
 
 /// False for values that install the injector alone.
@@ -270,7 +279,13 @@ impl<'a> Values<'a> {
         };
         let config = ServerConfig::parse(&with_defaults(&checkout.variables.resolve(&config_text)));
         let config = config.map_err(|why| {
-            let place = location.place();
+            let place = location.place_of(&["server", "standalone", "config"].map(Key::from));
+            if config_text.contains("{{") {
+                let why = format!(
+                    "{place}: the server's configuration is a template that baoctl cannot read"
+                );
+                return Error::Refused(foreign::ask_for_values(&why, release));
+            }
             Error::Refused(format!("{place}: the server's configuration: {why}"))
         })?;
         let text = |key: &str| merged[key].as_str().filter(|it| !it.is_empty());

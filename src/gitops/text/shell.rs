@@ -1,5 +1,7 @@
 //! The loops, blocks and commands of a script, as `tree-sitter-bash` reads them.
 
+use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use regex::{Captures, Regex};
@@ -16,9 +18,17 @@ const SIMPLE: [&str; 4] = [
     "test_command",
 ];
 
-/// True if a text has the pattern.
+/// True if a text has the pattern. Callers ask for each line of a repository, so it is compiled once.
 pub fn matches(pattern: &str, text: &str) -> bool {
-    Regex::new(pattern).is_ok_and(|it| it.is_match(text))
+    thread_local! {
+        static COMPILED: RefCell<BTreeMap<String, Option<Regex>>> = RefCell::default();
+    }
+    COMPILED.with_borrow_mut(|all| {
+        let compiled = all
+            .entry(pattern.to_owned())
+            .or_insert_with(|| Regex::new(pattern).ok());
+        compiled.as_ref().is_some_and(|it| it.is_match(text))
+    })
 }
 
 /// A parsed script.
