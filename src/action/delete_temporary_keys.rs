@@ -9,7 +9,7 @@ use crate::journal::CLEANUP;
 /// See [`super::ActionSpec::DeleteTemporaryKeys`].
 pub struct DeleteTemporaryKeys;
 
-const DELETED: &str = "the run's Secrets with keys are deleted";
+const DELETED: &str = "the run's copies of keys are deleted";
 
 #[async_trait]
 impl Action for DeleteTemporaryKeys {

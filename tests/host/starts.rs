@@ -141,11 +141,13 @@ fn configuration_in_a_variable_or_inside_the_container_is_refused_with_the_way_o
 
     // As `configs` of Compose does it.
     let inside = create("inside", &[]);
+    fs::create_dir(files.path("openbao")).unwrap();
+    fs::rename(files.path("config"), files.path("openbao/config")).unwrap();
     run(&[
         "podman",
         "cp",
-        &files.path("config"),
-        &format!("{}:/openbao/", inside.0),
+        &files.path("openbao"),
+        &format!("{}:/", inside.0),
     ]);
     let copy = format!(
         "podman cp {}:/openbao/config/local.json ./local.json",

@@ -49,7 +49,7 @@ fn units_that_stopped_with_the_server_run_again_and_2_7_refuses_the_rollback() {
     let states = || host.shell("systemctl is-active opener client unused");
     baoctl(
         &host,
-        "migrate-raft --until=switch",
+        "migrate-raft --until=switch -v",
         9,
         &["client.service, opener.service"],
     );

@@ -157,6 +157,7 @@ fn declined_outage_leaves_the_source_serving() {
     let at = session.expect(at, "decrypted");
     // The outage needs the typed name, and a wrong one does not confirm it.
     let at = session.expect(at, "clients are not served for about");
+    let at = session.expect(at, "warning of data-leases");
     let at = session.expect(at, "Type local to confirm");
     session.answer("openbao");
     let at = session.expect(at, "that is not local");

@@ -3,13 +3,17 @@
 //! The process that runs says them best. While none runs, its last record does, or else the command
 //! of the unit or container.
 
-use std::os::unix::fs::MetadataExt;
+use std::io;
+use std::os::unix::ffi::OsStringExt;
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use serde::{Deserialize, Serialize};
 
 use super::automation::read_short_file;
 use super::configuration::revision;
+use super::program::output;
 use crate::files;
 use crate::platform::Result;
 
@@ -70,7 +74,9 @@ impl RunningServer {
         let ids = entries.filter_map(|it| it.file_name().to_str()?.parse().ok());
         let is_server = |id: &u32| matches!(&read_words(*id, "cmdline")[..], [program, verb, ..] if is_bao(program) && verb == "server");
         let with_parents = |id: u32| {
-            let line = std::iter::successors(Some(id), |it| read_parent(*it));
+            let line = std::iter::successors(Some(id), |it| {
+                read_status(*it, "PPid:").filter(|it| *it > 1)
+            });
             let line = line.take(MAX_WRAPPERS + 1).collect();
             Self { line }
         };
@@ -100,12 +106,11 @@ impl RunningServer {
         let called = words.next().filter(|it| it.starts_with('/'));
         let variables = read_words(id, "environ").into_iter();
         let variables = variables.filter_map(|it| Some(it.split_once('=')?.0.to_owned()));
-        let owner = Path::new("/proc").join(id.to_string()).metadata().ok()?;
         Some(ServerProcess {
             program: called.unwrap_or(program),
             arguments: words.filter(|it| !it.starts_with("-dev-")).collect(),
             directory: read_link(id, "cwd")?,
-            owner: Some((owner.uid(), owner.gid())),
+            owner: read_owner(id),
             variables: variables.collect(),
             is_child: id != main,
         })
@@ -113,20 +118,48 @@ impl RunningServer {
 }
 
 fn read_words(id: u32, file: &str) -> Vec<String> {
-    let bytes = std::fs::read(format!("/proc/{id}/{file}")).unwrap_or_default();
+    let bytes = read_own(id, file, "cat", |it| std::fs::read(it)).unwrap_or_default();
     let bytes = zeroize::Zeroizing::new(bytes);
     let text = String::from_utf8_lossy(&bytes);
     text.split_terminator('\0').map(str::to_owned).collect()
 }
 
 fn read_link(id: u32, link: &str) -> Option<PathBuf> {
-    std::fs::read_link(format!("/proc/{id}/{link}")).ok()
+    let read = |it: &str| Ok(std::fs::read_link(it)?.into_os_string().into_vec());
+    let path = read_own(id, link, "readlink", read)?;
+    Some(String::from_utf8_lossy(&path).trim_end_matches('\n').into())
 }
 
-fn read_parent(id: u32) -> Option<u32> {
+/// Reads a file of a process, or lets `program` read it as the process' user.
+///
+/// Root of a machine that is a container itself may not look into the processes of other users.
+fn read_own(
+    id: u32,
+    file: &str,
+    program: &str,
+    read: fn(&str) -> io::Result<Vec<u8>>,
+) -> Option<Vec<u8>> {
+    let path = format!("/proc/{id}/{file}");
+    match read(&path) {
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
+            let (user, group) = read_owner(id)?;
+            let mut command = Command::new(program);
+            let read = output(command.arg(&path).env_clear().uid(user).gid(group)).ok()?;
+            read.status.success().then_some(read.stdout)
+        }
+        read => read.ok(),
+    }
+}
+
+/// Reads the first number of a line of a process' status.
+fn read_status(id: u32, name: &str) -> Option<u32> {
     let status = std::fs::read_to_string(format!("/proc/{id}/status")).ok()?;
-    let parent = status.lines().find_map(|it| it.strip_prefix("PPid:"))?;
-    parent.trim().parse().ok().filter(|it| *it > 1)
+    let line = status.lines().find_map(|it| it.strip_prefix(name))?;
+    line.split_whitespace().next()?.parse().ok()
+}
+
+fn read_owner(id: u32) -> Option<(u32, u32)> {
+    read_status(id, "Uid:").zip(read_status(id, "Gid:"))
 }
 
 impl ServerProcess {
