@@ -43,13 +43,20 @@ pub fn full_automation_is_suspended_during_the_run() -> Figures {
             "status": {"resources": [{"group": "batch", "kind": "CronJob", "name": "set-up", "namespace": namespace}]}},
     ]});
     cluster().apply(namespace, &objects.to_string());
-    for mark in ["name=openbao", &format!("namespace={namespace}")] {
-        release.kubectl(&[
-            "label",
-            "statefulset",
-            "openbao",
-            &format!("{}/{mark}", keeper("helm")),
-        ]);
+    // Flux marks each object of its release, also those of the whole cluster.
+    let shared = release.kubectl(&[
+        "get",
+        "clusterroles,clusterrolebindings,mutatingwebhookconfigurations",
+        "-o",
+        "name",
+    ]);
+    let shared = shared
+        .lines()
+        .filter(|it| it.contains(&format!("/{namespace}-")));
+    let marks = ["name=openbao", &format!("namespace={namespace}")]
+        .map(|it| format!("{}/{it}", keeper("helm")));
+    for object in shared.chain(["statefulset/openbao"]) {
+        release.kubectl(&["label", object, &marks[0], &marks[1]]);
     }
     let manager = "--field-manager=argocd-controller";
     release.kubectl(&["label", "cronjob", "set-up", "kept-by=argo-cd", manager]);
