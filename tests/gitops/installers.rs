@@ -244,6 +244,11 @@ fn release_that_cannot_be_changed_is_refused_with_its_line_and_a_way() {
             "up.sh:1 installs the release without a file",
         ),
         ("release.yaml", secret, "Secret all"),
+        (
+            "helmfile.yaml.gotmpl",
+            "{{ range .Values.all }}\n- chart: bao/openbao\n{{ end }}\n",
+            "helmfile.yaml.gotmpl:2 installs the chart",
+        ),
     ] {
         Repository::of(&[(name, text)]).preview(&[], 2, &[why, "replicas: 3", "storage \"raft\""]);
     }
@@ -268,12 +273,53 @@ fn configuration_in_a_template_is_named_with_its_line_and_a_way() {
     let files = [
         ("values.yaml", values),
         ("test/acceptance/values.yaml", values),
+        (
+            "test/acceptance/run.sh",
+            "helm install openbao bao/openbao -f values.yaml\n",
+        ),
     ];
     Repository::of(&files).preview(
         &[],
         2,
         &["error: values.yaml:4", "is a template", "replicas: 3"],
     );
+}
+
+#[test]
+fn values_that_only_their_path_connects_with_the_chart_are_changed_unverified() {
+    let values = "server:\n  dataStorage: {size: 1Gi}\n  affinity: |\n    nodeAffinity:\n      requiredDuringSchedulingIgnoredDuringExecution:\n        \
+                  nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [a]}]}]\n";
+    let files = [
+        ("openbao/values.yaml", values),
+        ("other/values.yaml", values),
+    ];
+    Repository::of(&files).assert_moves(
+        &[files[0].0],
+        &["not verified", "values.yaml:3: server.affinity"],
+    );
+    let terraform = ("main.tf", "chart = \"openbao\"\n");
+    Repository::of(&[files[0], terraform]).preview(&[], 2, &["with Terraform"]);
+}
+
+#[test]
+fn one_of_two_files_for_a_release_can_be_named() {
+    let text =
+        "kind: Application\nmetadata: {name: openbao}\nspec:\n  source:\n    chart: openbao\n";
+    let repository = Repository::of(&[("apps/old.yaml", text), ("apps/new.yaml", text)]);
+    repository.preview(&[], 2, &["the one file that counts"]);
+    let diff = repository.preview(
+        &["--cluster-dir=apps/new.yaml"],
+        0,
+        &["+++ b/apps/new.yaml"],
+    );
+    assert!(!diff.contains("+++ b/apps/old.yaml"), "{diff}");
+}
+
+#[test]
+fn seal_is_named_in_the_configuration_that_runs() {
+    let values = "server:\n  ha:\n    raft:\n      config: |\n        seal \"static\" {}\n  standalone:\n    config: |\n      \
+                  storage \"file\" { path = \"/data\" }\n      seal \"static\" {}\n";
+    Repository::of(&[("values.yaml", values)]).preview(&[], 2, &["values.yaml:9: "]);
 }
 
 #[test]

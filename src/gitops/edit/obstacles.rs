@@ -18,7 +18,7 @@ pub fn check(found: &Values<'_>, release: &Release) -> Result<Part> {
     if let Some(stanza) = found.config.foreign.first().filter(|_| !found.is_on_raft()) {
         return Err(Error::Refused(format!(
             "{}: the server has the stanza `{stanza}`, and baoctl migrates only servers with a Shamir seal, and without \
-             `initialize` and `ha_storage`. On OpenBao 2.6, `bao operator unseal -migrate` moves a server to that seal",
+             `initialize` and `ha_storage`. On OpenBao 2.6, `bao operator unseal -migrate` moves a server to a Shamir seal",
             found.place_of_stanza(stanza.split(' ').next().unwrap_or_default())
         )));
     }
@@ -68,11 +68,19 @@ fn note_on_node(found: &Values<'_>, release: &Release) -> Option<String> {
     let affinity = &found.server()["affinity"];
     let are_apart =
         affinity.is_null() || matches(r"(?s)podAntiAffinity.*required", &text("affinity"));
-    (are_apart && text("nodeSelector").contains(HOSTNAME)).then(|| {
-        format!(
+    if are_apart && text("nodeSelector").contains(HOSTNAME) {
+        return Some(format!(
             "{}: server.nodeSelector binds all {} members to one node, and they must be on different ones: the others would never \
              start. Remove `{HOSTNAME}` there, or keep one member with --voters 1",
             found.place_of(&["server".into(), "nodeSelector".into()]),
+            release.replicas
+        ));
+    }
+    // The chart takes a text or an object.
+    matches(r"nodeAffinity.*required.*\bkey\W+kubernetes\.io/hostname", &text("affinity")).then(|| {
+        format!(
+            "{}: server.affinity chooses nodes by their names: check that it leaves one for each of the {} members",
+            found.place_of(&["server".into(), "affinity".into()]),
             release.replicas
         )
     })

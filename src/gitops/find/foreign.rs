@@ -15,11 +15,16 @@ use crate::platform::kubernetes::change::{
 };
 
 /// Programs that install charts: the endings of their files, and a line that does it.
-const PROGRAMS: [(&str, &[&str], &str); 3] = [
+const PROGRAMS: [(&str, &[&str], &str); 4] = [
     (
         "Terraform",
         &["tf", "tofu", "hcl"],
         r#"^\s*(?:chart|chart_name)\s*=.*openbao|resource "helm_release" ".*openbao"#,
+    ),
+    (
+        "a template of helmfile",
+        &["gotmpl"],
+        r#"^[\s-]*chart:.*openbao["']?\s*(?:#|$)"#,
     ),
     ("Ansible", &["yml", "yaml"], r"^\s*chart_ref:.*openbao"),
     (
@@ -38,10 +43,7 @@ const BY_COPY: &str = "Install OpenBao's chart beside it, without data. Stop the
 
 /// Explains a repository in which nothing that baoctl follows installs the release.
 pub fn explain(checkout: &Checkout, release: &Release, others: &[Installer<'_>]) -> Error {
-    let why = find_program(checkout, release)
-        .or_else(|| name_others(release, others))
-        .or_else(|| checkout.documents.iter().find_map(describe_object))
-        .or_else(|| find_template(checkout, release));
+    let why = find_reason(checkout, release, others);
     Error::Refused(why.unwrap_or_else(|| {
         format!(
             "{} has no configuration of release {} in namespace {}: no HelmRelease, Application, chart, kustomization, \
@@ -52,6 +54,18 @@ pub fn explain(checkout: &Checkout, release: &Release, others: &[Installer<'_>])
             release.namespace
         )
     }))
+}
+
+/// Finds what makes a server in the repository instead.
+pub fn find_reason(
+    checkout: &Checkout,
+    release: &Release,
+    others: &[Installer<'_>],
+) -> Option<String> {
+    find_program(checkout, release)
+        .or_else(|| name_others(release, others))
+        .or_else(|| checkout.documents.iter().find_map(describe_object))
+        .or_else(|| find_template(checkout, release))
 }
 
 /// Names the releases of servers that the repository has instead.

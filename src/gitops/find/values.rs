@@ -58,6 +58,7 @@ pub fn find<'a>(checkout: &'a Checkout, release: &Release) -> Result<Values<'a>>
     {
         all.extend(scripted::find_all(checkout));
     }
+    all.retain(|it| !is_of_tests(&it.file));
     all.retain(|it| !it.is_of_other && makes_server(&it.merge(it.overlays.iter())));
     // What installs a chart or a file under another name says that it is not this release's.
     let is_other = |it: &&Installer<'_>| it.rank == Rank::Declared && !it.installs(release);
@@ -77,14 +78,22 @@ pub fn find<'a>(checkout: &'a Checkout, release: &Release) -> Result<Values<'a>>
     own.retain(|it| Some(it.rank) == rank);
     let mut found: Vec<Candidate<'a>> = own.iter().flat_map(|it| list_candidates(it)).collect();
     if own.is_empty() {
-        found = checkout
-            .documents
-            .iter()
-            .flat_map(|it| search(checkout, it, release))
-            .collect();
-        found.retain(|it| !is_taken(&it.1));
-        if !found.iter().all(is_fixture) {
-            found.retain(|it| !is_fixture(it));
+        let guess = |is_it: fn(&Location<'_>) -> bool| -> Vec<Candidate<'a>> {
+            let found = checkout
+                .documents
+                .iter()
+                .flat_map(|it| search(checkout, it, release, is_it));
+            found
+                .filter(|it| !is_taken(&it.1) && !is_of_tests(&it.0.file))
+                .collect()
+        };
+        found = guess(has_config);
+        // Whatever else is known about the release counts more than the name of a file.
+        if found.is_empty()
+            && all.is_empty()
+            && foreign::find_reason(checkout, release, &all).is_none()
+        {
+            found = guess(is_named_after_chart);
         }
     }
     if found.is_empty() {
@@ -108,10 +117,12 @@ pub fn find<'a>(checkout: &'a Checkout, release: &Release) -> Result<Values<'a>>
     Ok(values)
 }
 
-/// True for values that the tests of a chart give it.
-fn is_fixture(candidate: &Candidate<'_>) -> bool {
-    let file = candidate.1.document.file.to_string_lossy();
-    matches(r"(^|/)tests?/(unit|acceptance|fixtures)/", &file)
+/// True for a file of a chart's tests. A directory `test` alone may be that of a cluster.
+fn is_of_tests(file: &Path) -> bool {
+    matches(
+        r"(^|/)tests?/(unit|acceptance|fixtures)/",
+        &file.to_string_lossy(),
+    )
 }
 
 /// False for values that install the injector alone.
@@ -130,15 +141,18 @@ fn makes_server(values: &Value) -> bool {
 
 /// Returns the places of an installer that the change may belong to.
 fn list_candidates<'a>(installer: &Installer<'a>) -> Vec<Candidate<'a>> {
-    let has_config = |it: &&Location<'_>| find_config(&it.content["server"]).is_some();
-    let mut found: Vec<&Location<'a>> = installer.overlays.iter().filter(has_config).collect();
+    let mut found: Vec<&Location<'a>> = installer
+        .overlays
+        .iter()
+        .filter(|it| has_config(it))
+        .collect();
     // A copy of the chart has its defaults first.
     let is_copy = installer.chart.directory.is_some() && installer.chart.key.is_none();
     let layers = &installer.layers[usize::from(is_copy && installer.layers.len() > 1)..];
     // No later place may override the change.
     let last = layers.iter().rfind(|it| it.sets_mode());
     let last = last.or_else(|| layers.iter().rfind(|it| it.content["server"].is_object()));
-    if found.is_empty() || layers.iter().any(|it| has_config(&it)) {
+    if found.is_empty() || layers.iter().any(has_config) {
         found.extend(last.or(layers.last()).or(installer.empty.as_ref()));
     }
     found
@@ -147,14 +161,30 @@ fn list_candidates<'a>(installer: &Installer<'a>) -> Vec<Candidate<'a>> {
         .collect()
 }
 
-/// Returns the places of a document with a server's configuration, whatever reads them.
+fn has_config(location: &Location<'_>) -> bool {
+    find_config(&location.content["server"]).is_some()
+}
+
+/// True for values of a server in a file that has the chart's name in its path.
+fn is_named_after_chart(location: &Location<'_>) -> bool {
+    let (document, server) = (location.document, &location.content["server"]);
+    matches("(?i)openbao", &document.file.to_string_lossy())
+        && document.kind().is_empty()
+        && ["standalone", "dataStorage"]
+            .iter()
+            .any(|it| server[it].is_object())
+        && makes_server(&location.content)
+}
+
+/// Returns the places of a document that look like a server's values, whatever reads them.
 fn search<'a>(
     checkout: &'a Checkout,
     document: &'a Document,
     release: &Release,
+    is_it: fn(&Location<'_>) -> bool,
 ) -> Vec<Candidate<'a>> {
     let found = Location::all(document).filter(|_| is_of(document, release));
-    let found = found.filter(|it| find_config(&it.content["server"]).is_some());
+    let found = found.filter(is_it);
     let candidate = |location: Location<'a>| {
         let mut installer = Installer::new(
             checkout,
@@ -198,7 +228,7 @@ fn choose<'a>(
         Some(last) if found.iter().all(|it| it.1.is(&last.1)) => Ok(last),
         _ => Err(Error::Refused(format!(
             "the configuration of release {} is in several places: {}. Name the directory of its \
-             cluster with --cluster-dir. If one of these files is a patch, move the configuration into the file that it patches",
+             cluster with --cluster-dir, or there the one file that counts. If one of these files is a patch, move the configuration into the file that it patches",
             release.name,
             Vec::from_iter(places).join(", ")
         ))),
@@ -223,7 +253,7 @@ pub fn find_in<'a>(
     document: &'a Document,
     release: &Release,
 ) -> Result<Vec<Values<'a>>> {
-    let found = search(checkout, document, release).into_iter();
+    let found = search(checkout, document, release, has_config).into_iter();
     found
         .map(|it| Values::new(checkout, release, it, None))
         .collect()
@@ -330,10 +360,13 @@ impl<'a> Values<'a> {
 
     /// Returns file and line of a stanza of the server's configuration.
     pub fn place_of_stanza(&self, name: &str) -> String {
-        let document = self.location.document;
-        let pattern = regex::Regex::new(&format!(r#"(?m)^[ \t]*"?{name}\b"#)).ok();
-        let found = pattern.and_then(|it| it.find(&document.text));
+        let (document, server) = self.location.server();
         let config = ["server", "standalone", "config"].map(Key::from);
+        // The configuration for Raft may stand before it, with the same stanza.
+        let path = [&server[..], &config[1..]].concat();
+        let start = document.yaml().map_or(0, |it| it.position(&path));
+        let pattern = regex::Regex::new(&format!(r#"(?m)^[ \t]*"?{name}\b"#)).ok();
+        let found = pattern.and_then(|it| it.find_at(&document.text, start));
         found.map_or_else(|| self.place_of(&config), |it| document.place(it.start()))
     }
 
