@@ -323,6 +323,23 @@ fn seal_is_named_in_the_configuration_that_runs() {
 }
 
 #[test]
+fn own_chart_with_the_name_of_the_real_one_gets_no_values() {
+    for (directory, repository) in [("all/charts/openbao", ""), ("openbao", "file://../openbao")] {
+        let umbrella =
+            format!("name: all\ndependencies: [{{name: openbao, repository: '{repository}'}}]\n");
+        let [chart, template] =
+            ["Chart.yaml", "templates/server.yaml"].map(|it| format!("{directory}/{it}"));
+        let files = [
+            ("all/Chart.yaml", &*umbrella),
+            ("all/values.yaml", "openbao: {enabled: true}\n"),
+            (&chart, "name: openbao\n"),
+            (&template, "kind: Deployment\n"),
+        ];
+        Repository::of(&files).preview(&[], 2, &[&format!("{template}:1"), "migrate-vault"]);
+    }
+}
+
+#[test]
 fn chart_of_a_named_repository_is_not_the_directory_of_that_name() {
     let call = "helm install -n vault openbao --repo https://example.org openbao -f own.yaml\n";
     let files = [

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 
 use super::checkout::Checkout;
+use super::document::normalize;
 
 /// Charts with the values that baoctl writes. People run OpenBao's image in Vault's chart too.
 const NAMES: [&str; 2] = ["openbao", "vault"];
@@ -66,19 +67,33 @@ impl Chart {
         let read = |name: &str| checkout.document(&directory.join(name)).map(|it| &it.value);
         let own = read("Chart.yaml")?;
         let lists = [Some(own), read("requirements.yaml")].into_iter().flatten();
-        let mut dependencies = lists
+        let dependencies = lists
             .filter_map(|it| it["dependencies"].as_array())
             .flatten();
         let of = |it: &Value| Self::named(it["name"].as_str()?);
-        let depends = dependencies.find_map(|it| {
+        let is_copy = |directory: &Path| {
+            let values = checkout.document(&normalize(&directory.join("values.yaml")));
+            values.is_some_and(|it| it.value["server"]["standalone"].is_object())
+        };
+        // A chart of the repository may have the name of OpenBao's, and other values.
+        let is_home_made = |it: &Value| {
+            let own = match it["repository"].as_str().unwrap_or_default() {
+                "" => Some(Path::new("charts").join(it["name"].as_str().unwrap_or_default())),
+                url => url.strip_prefix("file://").map(PathBuf::from),
+            };
+            own.map(|it| normalize(&directory.join(it)))
+                .is_some_and(|it| {
+                    checkout.document(&it.join("Chart.yaml")).is_some() && !is_copy(&it)
+                })
+        };
+        let depends = dependencies.filter(|it| !is_home_made(it)).find_map(|it| {
             let key = it["alias"]
                 .as_str()
                 .or(it["name"].as_str())
                 .map(str::to_owned);
             Some(Self { key, ..of(it)? })
         });
-        let is_copy = read("values.yaml").is_some_and(|it| it["server"]["standalone"].is_object());
-        let chart = depends.or_else(|| of(own).filter(|_| is_copy))?;
+        let chart = depends.or_else(|| of(own).filter(|_| is_copy(directory)))?;
         let directory = Some(directory.to_owned());
         Some(Self { directory, ..chart })
     }

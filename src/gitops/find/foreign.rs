@@ -37,6 +37,7 @@ const PROGRAMS: [(&str, &[&str], &str); 4] = [
 const IMAGE: &str = r"(?m)^[\s-]*(?:image|repository):.*\bopenbao/openbao\b";
 /// The stanza of file storage, for `git grep` too.
 const FILE_STORAGE: &str = r#"^ *(storage|backend) +"file""#;
+const WORKLOAD: &str = "^kind: *(Deployment|StatefulSet)";
 /// The way for a server that baoctl cannot change in place.
 const BY_COPY: &str = "Install OpenBao's chart beside it, without data. Stop the server, copy its data directory, and type \
                        `baoctl restore --from-directory COPY`: `baoctl docs rescue` has the steps";
@@ -65,7 +66,8 @@ pub fn find_reason(
     find_program(checkout, release)
         .or_else(|| name_others(release, others))
         .or_else(|| checkout.documents.iter().find_map(describe_object))
-        .or_else(|| find_template(checkout, release))
+        .or_else(|| find_template(checkout, release, "(^|/)templates/", FILE_STORAGE))
+        .or_else(|| find_template(checkout, release, "openbao/templates/", WORKLOAD))
 }
 
 /// Names the releases of servers that the repository has instead.
@@ -140,17 +142,22 @@ pub fn ask_for_values(why: &str, release: &Release) -> String {
     )
 }
 
-/// Finds a template of one of the repository's own charts that has a server's configuration.
-fn find_template(checkout: &Checkout, release: &Release) -> Option<String> {
-    let files = checkout.files_matching(FILE_STORAGE);
+/// Finds a template of one of the repository's own charts by patterns for its path and for a line.
+fn find_template(
+    checkout: &Checkout,
+    release: &Release,
+    path: &str,
+    pattern: &str,
+) -> Option<String> {
+    let files = checkout.files_matching(pattern);
     let mut templates = files
         .iter()
-        .filter(|it| it.iter().any(|it| it == "templates"));
+        .filter(|it| matches(path, &it.to_string_lossy()));
     templates.find_map(|file| {
         let text = checkout.read(file)?;
-        let line = text.lines().position(|it| matches(FILE_STORAGE, it))? + 1;
+        let line = text.lines().position(|it| matches(pattern, it))? + 1;
         let why = format!(
-            "{}:{line} has the server's configuration in a template of a chart, which baoctl does not change",
+            "{}:{line} has the server in a template of a chart, which baoctl does not change",
             file.display()
         );
         Some(if matches(r"(?m)^kind: *(HelmRelease|Application)\b", &text) {
