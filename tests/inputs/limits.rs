@@ -61,7 +61,7 @@ fn every_page_that_a_message_names_is_in_the_program() {
     // An installed program has no checkout.
     expect(
         root,
-        r#"grep -rnP '^(?!\s*//)(?!.*(include_str|CARGO_MANIFEST|clusters/)).*(docs/|make bao)' src"#,
+        r"grep -rnP '^(?!\s*//)(?!.*(include_str|CARGO_MANIFEST|clusters/)).*(docs/|make bao)' src",
         1,
         &[],
     );

@@ -22,31 +22,20 @@ fn shell(target: &TestTarget, script: &str) -> CommandOutput {
     command.output().unwrap().into()
 }
 
+fn revoked_token(target: &TestTarget, root: &str) -> String {
+    let (member, body) = ("openbao-0", json!({}));
+    let (_, made) = target.ask("POST", member, "auth/token/create-orphan", root, &body);
+    let token = made["auth"]["client_token"].as_str().unwrap();
+    let status = target.send("POST", member, "auth/token/revoke-self", token, &body);
+    assert_eq!(status, 204);
+    token.to_owned()
+}
+
 #[test]
 fn plain_keys_with_a_revoked_token_and_a_packed_copy_move_a_server() {
     let target = TestTarget::with_source(&["--entries=200", "--shares=5", "--threshold=3"]);
     let (keys, root) = (target.keys(SecretName::Unseal).unwrap(), target.token());
-    let create = |body| {
-        let (_, made) = target.ask(
-            "POST",
-            "openbao-0",
-            "auth/token/create-orphan",
-            &root,
-            &body,
-        );
-        made["auth"]["client_token"].as_str().unwrap().to_owned()
-    };
-    let revoked = create(json!({}));
-    assert_eq!(
-        target.send(
-            "POST",
-            "openbao-0",
-            "auth/token/revoke-self",
-            &revoked,
-            &json!({})
-        ),
-        204
-    );
+    let revoked = revoked_token(&target, &root);
     let shares: Vec<&str> = keys
         .shares
         .iter()
