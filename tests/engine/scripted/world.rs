@@ -41,7 +41,9 @@ impl KeySet {
     pub fn new(name: &str, shares: u32, threshold: u32) -> Self {
         let share = |x: u32| {
             let coordinate = u8::try_from(x).ok().filter(|_| shares > 1);
-            let share = format!("{name:x<11}").into_bytes().into_iter();
+            // A share of several has 33 bytes, as that of a real server.
+            let length = if shares > 1 { 32 } else { 11 };
+            let share = format!("{name:x<length$}").into_bytes().into_iter();
             STANDARD.encode_to_string(share.chain(coordinate).collect::<Vec<u8>>())
         };
         Self {
