@@ -1,6 +1,7 @@
 //! Private files that appear whole or not at all, and errors that name the file.
 
 mod ownership;
+mod scratch;
 
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, BufWriter, Read, Write};
@@ -12,6 +13,7 @@ use tempfile::{NamedTempFile, TempPath};
 
 pub(crate) use ownership::{copy_access, prepare_content};
 pub use ownership::{copy_owner, replace_content};
+pub(crate) use scratch::{create_scratch, remove_scratch};
 
 /// The result of a file operation.
 pub type Result<T> = std::result::Result<T, FileError>;

@@ -251,6 +251,7 @@ fn block_on(command: impl Future<Output = Result<Exit>>) -> Result<Exit> {
     let exit = runtime.block_on(command);
     // A storage task that a signal cut off must not delay the end of the process.
     runtime.shutdown_background();
+    crate::files::remove_scratch();
     exit
 }
 

@@ -22,9 +22,10 @@ use self::edit::{
     raft, replicas, scripts,
 };
 use self::find::checkout::Checkout;
+use self::find::choice;
 use self::find::document::{Document, Edit};
 use self::find::installer::Rank;
-use self::find::values::{self, Values};
+use self::find::values::Values;
 pub use self::publish::branch::{
     Branch, check_branch, check_is_current, current_branch, has_branch, remove_branch,
 };
@@ -159,7 +160,7 @@ pub(crate) fn prepare_after_trial(
     chart: Option<&str>,
 ) -> Result<Change> {
     let checkout = Checkout::open(root, release)?;
-    let mut found = values::find(&checkout, release)?;
+    let mut found = choice::find(&checkout, release)?;
     found.server_name = tried.and_then(|it| it.server_name);
     let has_followers = release.replicas > 1;
     let mut parts = Vec::new();
@@ -238,7 +239,7 @@ fn verify(
     is_rendered: bool,
 ) -> Result<Option<String>> {
     let place = &before.installer.place;
-    let after = values::find(changed, release)?;
+    let after = choice::find(changed, release)?;
     if !after.is_on_raft() {
         return Err(Error::Refused(format!(
             "after the change of {}, {place} would still give the release its old storage: set its values by hand",
@@ -250,10 +251,11 @@ fn verify(
             format!("it also has values that baoctl cannot read: {unread}")
         }
         _ if is_rendered && chart.is_none() => return Ok(None),
-        (Rank::Guessed | Rank::Chart, _) if !is_rendered && chart.is_none() => {
-            "it cannot tell what installs these values. `baoctl land --render-chart CHART` renders them".to_owned()
-        }
-        _ => match helm::check_chart(changed, &after, release, chart)? {
+        (rank, _) => match helm::check_chart(changed, &after, release, chart)? {
+            // The chart does not show that these values are the release's.
+            _ if !is_rendered && matches!(rank, Rank::Guessed | Rank::Chart) => {
+                "it cannot tell what installs these values".to_owned()
+            }
             None => return Ok(None),
             Some(why) => format!("{why}. `baoctl land --render-chart CHART` renders it"),
         },

@@ -6,6 +6,7 @@ use std::process::Command;
 use super::Repository;
 
 const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/chart/openbao");
+const UNKNOWN_INSTALLER: &str = "it cannot tell what installs these values";
 
 impl Repository {
     fn case(name: &str) -> Self {
@@ -41,11 +42,12 @@ impl Repository {
         let changed = diff.lines().filter_map(|it| it.strip_prefix("+++ b/"));
         assert_eq!(changed.collect::<Vec<_>>(), files, "{diff}");
         self.apply(&diff);
-        self.preview(
-            &["--render-chart", CHART],
-            0,
-            &["Git already has the release on Raft"],
-        );
+        let verdict = if words.contains(&UNKNOWN_INSTALLER) {
+            "found nothing to change in the values of the release; not verified"
+        } else {
+            "Git already has the release on Raft"
+        };
+        self.preview(&["--render-chart", CHART], 0, &[verdict]);
         diff
     }
 }
@@ -295,10 +297,87 @@ fn values_that_only_their_path_connects_with_the_chart_are_changed_unverified() 
     ];
     Repository::of(&files).assert_moves(
         &[files[0].0],
-        &["not verified", "values.yaml:3: server.affinity"],
+        &[UNKNOWN_INSTALLER, "values.yaml:3: server.affinity"],
     );
     let terraform = ("main.tf", "chart = \"openbao\"\n");
     Repository::of(&[files[0], terraform]).preview(&[], 2, &["with Terraform"]);
+}
+
+#[test]
+fn values_without_storage_are_known_by_the_keys_of_the_chart() {
+    let values = (
+        "values/openbao.yaml",
+        "server: {ingress: {enabled: false}}\nui: {enabled: true}\n",
+    );
+    let client = (
+        "values/openbao-backup.yaml",
+        "server: {port: 1}\nschedule: daily\n",
+    );
+    Repository::of(&[values, client]).assert_moves(&[values.0], &[UNKNOWN_INSTALLER]);
+    let stale = (
+        "README.md",
+        "helm install openbao bao/openbao -f gone.yaml\n",
+    );
+    Repository::of(&[values, stale]).assert_moves(&[values.0], &[UNKNOWN_INSTALLER]);
+    let bare = ("up.sh", "helm install openbao bao/openbao\n");
+    Repository::of(&[values, bare]).preview(
+        &[],
+        2,
+        &["up.sh:1 installs the release without a file"],
+    );
+}
+
+#[test]
+fn application_in_a_template_is_followed_to_its_files_and_never_edited() {
+    let application = |helm: &str| {
+        format!(
+            "{{{{- if .Values.on }}}}\nkind: Application\nmetadata:\n  name: openbao\n  labels:\n    {{{{- include \"labels\" . | nindent 4 }}}}\n\
+             spec:\n  sources:\n    - chart: openbao\n      targetRevision: {{{{ .Values.version }}}}\n      helm:\n        {helm}\n{{{{- end }}}}\n"
+        )
+    };
+    let file = "server:\n  standalone:\n    config: |\n      listener \"tcp\" { tls_disable = 1 }\n      storage \"file\" { path = \"/own\" }\n";
+    let with = |helm: &str| {
+        Repository::of(&[
+            ("apps/templates/bao.yaml", &application(helm)),
+            ("used.yaml", file),
+            ("unused.yaml", file),
+        ])
+    };
+    with("valueFiles: [$own/used.yaml]\n        valuesObject: {server: {logLevel: info}}")
+        .assert_moves(&["used.yaml"], &[]);
+    with("valuesObject: {server: {standalone: {enabled: true}}}").preview(
+        &[],
+        2,
+        &["bao.yaml:12", "in a template", "replicas: 3"],
+    );
+    with("values: {{ .Values.bao | toYaml | quote }}").preview(
+        &[],
+        2,
+        &["bao.yaml:", "cannot read", "replicas: 3"],
+    );
+}
+
+#[test]
+fn template_of_values_is_named_beside_the_program_that_reads_it() {
+    let files = [
+        (
+            "tasks.yml",
+            "- kubernetes.core.helm:\n    chart_ref: openbao/openbao\n",
+        ),
+        ("values.yaml.j2", "config: |\n  storage \"file\" {}\n"),
+    ];
+    Repository::of(&files).preview(&[], 2, &["tasks.yml:2", "configured in values.yaml.j2:2"]);
+}
+
+#[test]
+fn job_among_the_values_that_initialises_is_named() {
+    let values = "server:\n  dataStorage: {size: 1Gi}\nextraObjects:\n  - kind: Job\n    command: bao operator init -address=http://openbao:8200\n";
+    let repository = Repository::of(&[("openbao/values.yaml", values)]);
+    repository.preview(
+        &[],
+        0,
+        &["values.yaml:3: an object of extraObjects initialises"],
+    );
 }
 
 #[test]
@@ -350,7 +429,7 @@ fn chart_of_a_named_repository_is_not_the_directory_of_that_name() {
 }
 
 #[test]
-fn signal_stops_the_search_of_a_repository() {
+fn signal_stops_the_search_of_a_repository_and_leaves_no_values() {
     let repository = Repository::case("umbrella-chart");
     let directory = tempfile::tempdir().unwrap();
     let helm = directory.path().join("helm");
@@ -367,9 +446,11 @@ fn signal_stops_the_search_of_a_repository() {
         ])
         .arg(repository.root())
         .env("BAOCTL_HELM", helm)
+        .env("TMPDIR", directory.path())
         .output()
         .unwrap();
     assert_eq!(output.status.code(), Some(143), "{output:?}");
+    assert_eq!(std::fs::read_dir(directory.path()).unwrap().count(), 1);
 }
 
 #[test]

@@ -2,14 +2,13 @@
 
 use std::path::PathBuf;
 
-use regex::Regex;
 use serde_json::Value;
 
 use super::routes::change_routes;
 use crate::gitops::find::checkout::Checkout;
 use crate::gitops::find::document::{Document, Edit};
 use crate::gitops::find::values::Values;
-use crate::gitops::text::shell::{code_of, matches};
+use crate::gitops::text::shell::{code_of, compile, matches};
 use crate::gitops::text::yaml::Change;
 use crate::gitops::{Part, Release, Result};
 
@@ -38,7 +37,7 @@ impl Use {
         let has = |words: &[&str]| {
             let has_word = |text: &str| words.iter().any(|it| text.contains(it));
             let mut lines = text.lines().map(code_of).filter(|it| has_word(it));
-            lines.any(|line| Regex::new(NO_EFFECT).is_ok_and(|it| it.split(line).any(has_word)))
+            lines.any(|line| compile(NO_EFFECT).is_some_and(|it| it.split(line).any(has_word)))
         };
         if has(&INITIALISES) {
             Self::Initialises
@@ -68,6 +67,7 @@ pub fn differ_in_service(one: &Value, other: &Value, name: &str) -> bool {
 pub fn use_leader(checkout: &Checkout, release: &Release, found: &Values<'_>) -> Result<Part> {
     let to = leader(&found.fullname);
     let mut part = Part::new(format!("send clients to {to}"), Vec::new());
+    let has_followers = release.replicas > 1;
     let unseals = |place: String| {
         format!(
             "{place} unseals one member, whichever the Service leads to: repeat its command for each member"
@@ -81,18 +81,49 @@ pub fn use_leader(checkout: &Checkout, release: &Release, found: &Values<'_>) ->
         .concat();
         match use_of(checkout, document) {
             Use::Reads => part.edits.extend(edits),
-            Use::Unseals if !edits.is_empty() => part.notes.push(unseals(document.place(0))),
+            Use::Unseals if has_followers && !edits.is_empty() => {
+                part.notes.push(unseals(document.place(0)))
+            }
             _ => {}
         }
     }
     for (file, usage, edits) in change_scripts(checkout, release, found, leader) {
         match usage {
             Use::Reads => part.edits.extend(edits),
-            Use::Unseals => part.notes.push(unseals(file.display().to_string())),
-            Use::Initialises => {}
+            Use::Unseals if has_followers => part.notes.push(unseals(file.display().to_string())),
+            _ => {}
         }
     }
+    part.notes
+        .extend(describe_extra_objects(checkout, release, found));
     Ok(part)
+}
+
+/// Names the address for clients among the release's own objects. Helm cannot change a Job that exists.
+fn describe_extra_objects(
+    checkout: &Checkout,
+    release: &Release,
+    found: &Values<'_>,
+) -> Option<String> {
+    let text = serde_saphyr::to_string(&found.merged["extraObjects"]).ok()?;
+    find_hosts(checkout, &text, true, release, found, leader).first()?;
+    let name = &found.fullname;
+    let advice = match Use::of(&text) {
+        Use::Initialises => format!(
+            "initialises a server that is empty. At a new member that makes a second cluster: remove this step after the migration, \
+             or address {name}-0.{name}-internal"
+        ),
+        Use::Unseals => {
+            "unseals one member, whichever the Service leads to: repeat its command for each member"
+                .to_owned()
+        }
+        Use::Reads => format!(
+            "addresses a Service that reaches sealed members too: use {}",
+            leader(name)
+        ),
+    };
+    let place = found.place_of(&["extraObjects".into()]);
+    (release.replicas > 1).then(|| format!("{place}: an object of extraObjects {advice}"))
 }
 
 /// Replaces the Service in files that are no YAML, such as scripts. Returns each with its use.
@@ -196,7 +227,7 @@ pub fn find_hosts(
     } else {
         host
     };
-    let Ok(pattern) = Regex::new(&pattern) else {
+    let Some(pattern) = compile(&pattern) else {
         return Vec::new();
     };
     let hosts = pattern.captures_iter(text);

@@ -34,6 +34,8 @@ pub struct Checkout {
     pub unread: Vec<PathBuf>,
     /// Their documents. Texts that are no YAML, such as templates of a chart, have none.
     pub documents: Vec<Document>,
+    /// The installers in those templates.
+    pub templates: Vec<Document>,
     /// Documents that `sops` has encrypted. A change would break their signature.
     pub encrypted: Vec<Document>,
     /// The directories of the clusters.
@@ -90,6 +92,7 @@ impl Checkout {
             names: names.into_iter().map(Path::to_owned).collect(),
             unread,
             documents: Vec::new(),
+            templates: Vec::new(),
             encrypted: Vec::new(),
             clusters,
             variables: Variables::default(),
@@ -123,6 +126,10 @@ impl Checkout {
             self.variables.resolve_all(&mut document.value);
         }
         add_namespaces(&mut documents);
+        self.templates = documents
+            .iter()
+            .filter_map(Document::mask_template)
+            .collect();
         (self.encrypted, self.documents) = documents
             .into_iter()
             .partition(|it| it.value["sops"].is_object());

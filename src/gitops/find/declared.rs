@@ -15,7 +15,7 @@ use crate::platform::kubernetes::change::find_config;
 /// Finds the installers of servers in all documents.
 pub fn find_all(checkout: &Checkout) -> Vec<Installer<'_>> {
     let mut found = Vec::new();
-    for document in &checkout.documents {
+    for document in checkout.documents.iter().chain(&checkout.templates) {
         let of = Declaration { checkout, document };
         match document.kind() {
             "HelmRelease" => found.extend(of.helm_release()),
@@ -66,7 +66,11 @@ impl<'a> Declaration<'a> {
 
     fn install(self, chart: Chart, path: &[Key<'_>]) -> Installer<'a> {
         let place = self.document.place_of(path);
-        Installer::new(self.checkout, chart, &self.document.file, place)
+        let mut found = Installer::new(self.checkout, chart, &self.document.file, place);
+        if self.document.is_masked {
+            found.rank = Rank::Templated;
+        }
+        found
     }
 
     fn helm_release(self) -> Option<Installer<'a>> {

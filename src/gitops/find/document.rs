@@ -2,11 +2,18 @@
 
 use std::path::{Component, Path, PathBuf};
 
+use regex::Captures;
 use serde_json::Value;
 
+use crate::gitops::text::shell::{compile, matches};
 use crate::gitops::text::yaml::{Change, Key, Obstacle, Yaml};
 use crate::gitops::{Error, Release, Result};
 use crate::platform::kubernetes::makes_release;
+
+/// The kind of an object that installs a chart.
+const INSTALLER: &str = r"(?m)^kind: *(?:HelmRelease|Application)";
+/// An action of a Go template that writes nothing.
+const SILENT_ACTION: &str = r"^\{\{-?\s*(?:(?:if|else|end|range|with)\b|/\*|\$\w+\s*:?=)";
 
 /// One document of a file.
 #[derive(Debug, Clone)]
@@ -25,6 +32,8 @@ pub struct Document {
     pub written: Value,
     /// The namespace of its object, as far as the repository says it.
     pub namespace: Option<String>,
+    /// True for a template whose actions are masked. It can be read, and must not be edited.
+    pub is_masked: bool,
 }
 
 /// The change of one file, with its reason.
@@ -63,6 +72,7 @@ fn parse(file: &Path, text: &str, start: usize, first_line: usize) -> Option<Doc
         written: value.clone(),
         value,
         namespace,
+        is_masked: false,
     })
 }
 
@@ -97,9 +107,33 @@ impl Document {
         parse(&self.file, text, 0, line)
     }
 
+    /// Returns the installer that a chart's template makes, with a variable for each unknown value.
+    pub fn mask_template(&self) -> Option<Self> {
+        if !self.value.is_null() || !matches(INSTALLER, &self.text) {
+            return None;
+        }
+        let mask = |action: &Captures<'_>| {
+            let lines = "\n".repeat(action[0].matches('\n').count());
+            if matches(SILENT_ACTION, &action[0]) {
+                lines
+            } else {
+                format!("${{_}}{lines}")
+            }
+        };
+        let text = compile(r"(?s)\{\{.*?\}\}")?
+            .replace_all(&self.text, mask)
+            .into_owned();
+        let masked = parse(&self.file, &text, self.start, self.first_line)?;
+        Some(Self {
+            is_masked: true,
+            ..masked
+        })
+    }
+
     /// Returns the document for edits.
     pub fn yaml(&self) -> Result<Yaml> {
-        Yaml::parse(&self.text).ok_or_else(|| self.refuse(0, "cannot be edited"))
+        let parsed = Yaml::parse(&self.text).filter(|_| !self.is_masked);
+        parsed.ok_or_else(|| self.refuse(0, "cannot be edited"))
     }
 
     /// True if an edit is about this document.

@@ -1,6 +1,6 @@
 //! Says why a repository has no values to change, and what to do instead.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use super::chart::CHART_CONFIG;
 use super::checkout::Checkout;
@@ -37,24 +37,35 @@ const PROGRAMS: [(&str, &[&str], &str); 4] = [
 const IMAGE: &str = r"(?m)^[\s-]*(?:image|repository):.*\bopenbao/openbao\b";
 /// The stanza of file storage, for `git grep` too.
 const FILE_STORAGE: &str = r#"^ *(storage|backend) +"file""#;
+/// The files that such programs take values from.
+const VALUES_OF_PROGRAM: &str = r"\.(j2|tpl|tftpl|tmpl|gotmpl|tf|ya?ml)$";
 const WORKLOAD: &str = "^kind: *(Deployment|StatefulSet)";
 /// The way for a server that baoctl cannot change in place.
 const BY_COPY: &str = "Install OpenBao's chart beside it, without data. Stop the server, copy its data directory, and type \
                        `baoctl restore --from-directory COPY`: `baoctl docs rescue` has the steps";
 
-/// Explains a repository in which nothing that baoctl follows installs the release.
-pub fn explain(checkout: &Checkout, release: &Release, others: &[Installer<'_>]) -> Error {
-    let why = find_reason(checkout, release, others);
-    Error::Refused(why.unwrap_or_else(|| {
-        format!(
-            "{} has no configuration of release {} in namespace {}: no HelmRelease, Application, chart, kustomization, \
-             helmfile or call of helm installs it, and no values file has server.standalone.config. Check \
-             --release, --namespace and --repo",
-            checkout.root().display(),
-            release.name,
-            release.namespace
-        )
-    }))
+/// Refuses a repository without a trace of the release.
+pub fn refuse_empty(checkout: &Checkout, release: &Release) -> Error {
+    Error::Refused(format!(
+        "{} has no configuration of release {} in namespace {}: no HelmRelease, Application, chart, kustomization, \
+         helmfile or call of helm installs it, and no values file has server.standalone.config. Check \
+         --release, --namespace and --repo",
+        checkout.root().display(),
+        release.name,
+        release.namespace
+    ))
+}
+
+/// Refuses an installer whose values baoctl cannot read or write.
+pub fn refuse_installer(installer: &Installer<'_>, release: &Release) -> Error {
+    let what = match installer.unread.join(", ") {
+        none if none.is_empty() => "without a file of values".to_owned(),
+        unread => format!(
+            "with values that baoctl cannot read, because they are missing, encrypted or a template: {unread}"
+        ),
+    };
+    let why = format!("{} installs the release {what}", installer.place);
+    Error::Refused(ask_for_values(&why, release))
 }
 
 /// Finds what makes a server in the repository instead.
@@ -87,27 +98,43 @@ fn name_others(release: &Release, others: &[Installer<'_>]) -> Option<String> {
     })
 }
 
+/// Finds the first line that fits, in the files that `git grep` finds. Returns its file and its place.
+fn find_line(
+    checkout: &Checkout,
+    rough: &str,
+    is_it: impl Fn(&Path, &str) -> bool,
+) -> Option<(PathBuf, String)> {
+    checkout.files_matching(rough).into_iter().find_map(|file| {
+        let line = checkout
+            .read(&file)?
+            .lines()
+            .position(|it| is_it(&file, it))?
+            + 1;
+        let place = format!("{}:{line}", file.display());
+        Some((file, place))
+    })
+}
+
 /// Finds a program that installs the chart, and gives the values to set there.
 fn find_program(checkout: &Checkout, release: &Release) -> Option<String> {
-    checkout
-        .files_matching("(chart|helm_release).*openbao")
-        .iter()
-        .find_map(|file| {
-            let ends_with = |ending: &&str| file.extension().is_some_and(|it| it == *ending);
-            let (name, _, pattern) = PROGRAMS.iter().find(|it| it.1.iter().any(ends_with))?;
-            let line = checkout
-                .read(file)?
-                .lines()
-                .position(|it| matches(pattern, it))?
-                + 1;
-            let place = format!("{}:{line}", Path::display(file));
-            Some(ask_for_values(
-                &format!(
-                    "{place} installs the chart with {name}, whose files baoctl does not change"
-                ),
-                release,
-            ))
-        })
+    let program = |file: &Path| {
+        let ending = file.extension()?.to_str()?;
+        PROGRAMS.iter().find(|it| it.1.contains(&ending))
+    };
+    let installs = |file: &Path, line: &str| program(file).is_some_and(|it| matches(it.2, line));
+    let (file, place) = find_line(checkout, "(chart|helm_release).*openbao", installs)?;
+    let name = program(&file)?.0;
+    let is_storage = |file: &Path, line: &str| {
+        matches(VALUES_OF_PROGRAM, &file.to_string_lossy()) && matches(FILE_STORAGE, line)
+    };
+    let storage = find_line(checkout, FILE_STORAGE, is_storage);
+    let storage = storage.map_or_else(String::new, |it| {
+        format!(". File storage is configured in {}", it.1)
+    });
+    let why = format!(
+        "{place} installs the chart with {name}, whose files baoctl does not change{storage}"
+    );
+    Some(ask_for_values(&why, release))
 }
 
 /// Adds the values that put the release on Raft to the reason why baoctl does not write them.
@@ -149,23 +176,23 @@ fn find_template(
     path: &str,
     pattern: &str,
 ) -> Option<String> {
-    let files = checkout.files_matching(pattern);
-    let mut templates = files
-        .iter()
-        .filter(|it| matches(path, &it.to_string_lossy()));
-    templates.find_map(|file| {
-        let text = checkout.read(file)?;
-        let line = text.lines().position(|it| matches(pattern, it))? + 1;
-        let why = format!(
-            "{}:{line} has the server in a template of a chart, which baoctl does not change",
-            file.display()
-        );
-        Some(if matches(r"(?m)^kind: *(HelmRelease|Application)\b", &text) {
+    let is_it =
+        |file: &Path, line: &str| matches(path, &file.to_string_lossy()) && matches(pattern, line);
+    let (file, place) = find_line(checkout, pattern, is_it)?;
+    let why =
+        format!("{place} has the server in a template of a chart, which baoctl does not change");
+    Some(
+        if matches(
+            r"(?m)^kind: *(HelmRelease|Application)\b",
+            &checkout.read(&file)?,
+        ) {
             ask_for_values(&why, release)
         } else {
-            format!("{why}. {BY_COPY}. While it serves, `baoctl migrate-vault --vault NAME --release NEW` does that with a shorter outage")
-        })
-    })
+            format!(
+                "{why}. {BY_COPY}. While it serves, `baoctl migrate-vault --vault NAME --release NEW` does that with a shorter outage"
+            )
+        },
+    )
 }
 
 /// Describes an object that runs a server on file storage without the chart.

@@ -16,6 +16,8 @@ use crate::gitops::text::yaml::Key;
 pub enum Rank {
     /// An object of Flux, Argo CD, kustomize or helmfile.
     Declared,
+    /// Such an object in a template of one of the repository's charts.
+    Templated,
     /// A call of `helm` in a script.
     Scripted,
     /// A chart of the repository that nothing is known to install.

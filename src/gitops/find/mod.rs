@@ -3,6 +3,7 @@
 pub mod applied;
 pub mod chart;
 pub mod checkout;
+pub mod choice;
 pub mod cluster;
 pub mod declared;
 pub mod document;

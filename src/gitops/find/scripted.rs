@@ -11,9 +11,8 @@ use super::installer::{Installer, Rank};
 use crate::gitops::text::dollar;
 
 /// Flags of `helm` with a value that says nothing about the release.
-const OTHER_FLAGS: [&str; 14] = [
+const OTHER_FLAGS: [&str; 13] = [
     "--version",
-    "--repo",
     "--timeout",
     "--kube-context",
     "--kubeconfig",
@@ -95,6 +94,7 @@ fn read_call<'a>(
     };
     let mut words = words.skip_while(|it| !is_helm(it)).skip(1);
     let (mut plain, mut namespace, mut files, mut set) = (Vec::new(), None, Vec::new(), Vec::new());
+    let mut has_repository = false;
     while let Some(word) = words.next() {
         let (flag, own) = word
             .split_once('=')
@@ -103,6 +103,7 @@ fn read_call<'a>(
         match flag {
             "-n" | "--namespace" => namespace = value(),
             "-f" | "--values" => files.extend(value()),
+            "--repo" => has_repository = value().is_some(),
             "--dry-run" => return None,
             _ if flag.starts_with("--set") => set.extend(value()),
             _ if OTHER_FLAGS.contains(&flag) => drop(value()),
@@ -115,7 +116,7 @@ fn read_call<'a>(
     };
     let directory: PathBuf = file.parent()?.to_owned();
     // With `--repo` a name is no directory.
-    let chart = if command.contains("--repo") {
+    let chart = if has_repository {
         Chart::named(chart)
     } else {
         Chart::find(checkout, chart, &directory)

@@ -1,18 +1,17 @@
-//! Finds the values that configure the release.
+//! The values that configure the release.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-use super::applied::find_applied;
-use super::chart::{CHART_CONFIG, Chart};
+use super::chart::CHART_CONFIG;
 use super::checkout::Checkout;
 use super::document::Document;
+use super::foreign;
 use super::installer::{Installer, Rank};
-use super::location::{Location, MODES, is_of};
+use super::location::{Location, MODES};
 use super::variables::with_defaults;
-use super::{declared, foreign, scripted};
 use crate::gitops::text::dollar;
 use crate::gitops::text::shell::matches;
 use crate::gitops::text::yaml::{Key, get};
@@ -46,219 +45,6 @@ pub struct Values<'a> {
     replicas: Option<String>,
 }
 
-/// An installer with the place in which it would be changed.
-type Candidate<'a> = (Installer<'a>, Location<'a>);
-
-/// Finds the values that configure the release. It refuses none, and several.
-pub fn find<'a>(checkout: &'a Checkout, release: &Release) -> Result<Values<'a>> {
-    let mut all = declared::find_all(checkout);
-    if !all
-        .iter()
-        .any(|it| it.rank == Rank::Declared && it.installs(release))
-    {
-        all.extend(scripted::find_all(checkout));
-    }
-    all.retain(|it| !is_of_tests(&it.file));
-    all.retain(|it| !it.is_of_other && makes_server(&it.merge(it.overlays.iter())));
-    // What installs a chart or a file under another name says that it is not this release's.
-    let is_other = |it: &&Installer<'_>| it.rank == Rank::Declared && !it.installs(release);
-    let others: Vec<&Installer<'_>> = all.iter().filter(is_other).collect();
-    let is_taken = |location: &Location<'_>| {
-        others
-            .iter()
-            .any(|it| it.layers.iter().any(|it| it.is(location)))
-    };
-    let is_own = |it: &&Installer<'_>| {
-        it.installs(release) && !(it.rank == Rank::Chart && it.layers.iter().any(is_taken))
-    };
-    let mut own: Vec<&Installer<'a>> = all.iter().filter(is_own).collect();
-    // A script may name its files in a way that baoctl cannot follow.
-    own.retain(|it| it.rank == Rank::Declared || !list_candidates(it).is_empty());
-    let rank = own.iter().map(|it| it.rank).min();
-    own.retain(|it| Some(it.rank) == rank);
-    let mut found: Vec<Candidate<'a>> = own.iter().flat_map(|it| list_candidates(it)).collect();
-    if own.is_empty() {
-        let guess = |is_it: fn(&Location<'_>) -> bool| -> Vec<Candidate<'a>> {
-            let found = checkout
-                .documents
-                .iter()
-                .flat_map(|it| search(checkout, it, release, is_it));
-            found
-                .filter(|it| !is_taken(&it.1) && !is_of_tests(&it.0.file))
-                .collect()
-        };
-        found = guess(has_config);
-        // Whatever else is known about the release counts more than the name of a file.
-        if found.is_empty()
-            && all.is_empty()
-            && foreign::find_reason(checkout, release, &all).is_none()
-        {
-            found = guess(is_named_after_chart);
-        }
-    }
-    if found.is_empty() {
-        let first = own.first().copied().or(all.iter().find(is_own));
-        return Err(match first {
-            Some(it) => ask_for_values(it, release),
-            None => foreign::explain(checkout, release, &all),
-        });
-    }
-    let applied = checkout
-        .clusters
-        .own
-        .as_ref()
-        .map(|it| find_applied(checkout, it));
-    let applied = applied.filter(|files| found.iter().any(|it| files.contains(&it.0.file)));
-    let (installer, location) = choose(checkout, release, found, applied.as_ref())?;
-    let mut values = Values::new(checkout, release, (installer, location), applied)?;
-    values.replicas = find_variable(checkout, &values);
-    values.check_mode(release)?;
-    values.check_patches(checkout)?;
-    Ok(values)
-}
-
-/// True for a file of a chart's tests. A directory `test` alone may be that of a cluster.
-fn is_of_tests(file: &Path) -> bool {
-    matches(
-        r"(^|/)tests?/(unit|acceptance|fixtures)/",
-        &file.to_string_lossy(),
-    )
-}
-
-/// False for values that install the injector alone.
-fn makes_server(values: &Value) -> bool {
-    let is_off = |value: &Value| value == false || value == "false";
-    let server = &values["server"];
-    let addresses = ["global", "injector"].into_iter().flat_map(|part| {
-        ["externalBaoAddr", "externalVaultAddr"]
-            .map(|it| values[part][it].as_str().unwrap_or_default())
-    });
-    let has_mode = ["ha", "dev"].iter().any(|it| is_on(&server[it]["enabled"]));
-    !is_off(&server["enabled"])
-        && (has_mode || !is_off(&server["standalone"]["enabled"]))
-        && addresses.into_iter().all(str::is_empty)
-}
-
-/// Returns the places of an installer that the change may belong to.
-fn list_candidates<'a>(installer: &Installer<'a>) -> Vec<Candidate<'a>> {
-    let mut found: Vec<&Location<'a>> = installer
-        .overlays
-        .iter()
-        .filter(|it| has_config(it))
-        .collect();
-    // A copy of the chart has its defaults first.
-    let is_copy = installer.chart.directory.is_some() && installer.chart.key.is_none();
-    let layers = &installer.layers[usize::from(is_copy && installer.layers.len() > 1)..];
-    // No later place may override the change.
-    let last = layers.iter().rfind(|it| it.sets_mode());
-    let last = last.or_else(|| layers.iter().rfind(|it| it.content["server"].is_object()));
-    if found.is_empty() || layers.iter().any(has_config) {
-        found.extend(last.or(layers.last()).or(installer.empty.as_ref()));
-    }
-    found
-        .into_iter()
-        .map(|it| (installer.clone(), it.clone()))
-        .collect()
-}
-
-fn has_config(location: &Location<'_>) -> bool {
-    find_config(&location.content["server"]).is_some()
-}
-
-/// True for values of a server in a file that has the chart's name in its path.
-fn is_named_after_chart(location: &Location<'_>) -> bool {
-    let (document, server) = (location.document, &location.content["server"]);
-    matches("(?i)openbao", &document.file.to_string_lossy())
-        && document.kind().is_empty()
-        && ["standalone", "dataStorage"]
-            .iter()
-            .any(|it| server[it].is_object())
-        && makes_server(&location.content)
-}
-
-/// Returns the places of a document that look like a server's values, whatever reads them.
-fn search<'a>(
-    checkout: &'a Checkout,
-    document: &'a Document,
-    release: &Release,
-    is_it: fn(&Location<'_>) -> bool,
-) -> Vec<Candidate<'a>> {
-    let found = Location::all(document).filter(|_| is_of(document, release));
-    let found = found.filter(is_it);
-    let candidate = |location: Location<'a>| {
-        let mut installer = Installer::new(
-            checkout,
-            Chart::upstream(),
-            &document.file,
-            location.place(),
-        );
-        installer.rank = Rank::Guessed;
-        installer.layers.push(location.clone());
-        (installer, location)
-    };
-    found.map(candidate).collect()
-}
-
-/// Returns the candidate of the release's cluster, and refuses several.
-fn choose<'a>(
-    checkout: &Checkout,
-    release: &Release,
-    mut found: Vec<Candidate<'a>>,
-    applied: Option<&BTreeSet<PathBuf>>,
-) -> Result<Candidate<'a>> {
-    let is_applied = |file: &Path| applied.is_some_and(|it| it.contains(file));
-    let preferences: [&dyn Fn(&Candidate<'_>) -> bool; 5] = [
-        &|it| checkout.clusters.is_own(&it.1.document.file),
-        &|it| checkout.clusters.is_own(&it.0.file),
-        &|it| is_applied(&it.1.document.file),
-        &|it| is_applied(&it.0.file),
-        // Vault's chart is the release's only by its name.
-        &|it| it.0.name.is_some() || it.0.chart.name == Chart::upstream().name,
-    ];
-    for is_preferred in preferences {
-        if found.iter().any(is_preferred) {
-            found.retain(is_preferred);
-        }
-    }
-    let places: BTreeSet<String> = found
-        .iter()
-        .map(|it| it.1.place_of(&["server".into()]))
-        .collect();
-    match found.pop() {
-        Some(last) if found.iter().all(|it| it.1.is(&last.1)) => Ok(last),
-        _ => Err(Error::Refused(format!(
-            "the configuration of release {} is in several places: {}. Name the directory of its \
-             cluster with --cluster-dir, or there the one file that counts. If one of these files is a patch, move the configuration into the file that it patches",
-            release.name,
-            Vec::from_iter(places).join(", ")
-        ))),
-    }
-}
-
-/// Refuses an installer whose values baoctl cannot read or write.
-fn ask_for_values(installer: &Installer<'_>, release: &Release) -> Error {
-    let what = match installer.unread.join(", ") {
-        none if none.is_empty() => "without a file of values".to_owned(),
-        unread => format!(
-            "with values that baoctl cannot read, because they are missing, encrypted or a template: {unread}"
-        ),
-    };
-    let why = format!("{} installs the release {what}", installer.place);
-    Error::Refused(foreign::ask_for_values(&why, release))
-}
-
-/// Returns the values in a rendered object that have a server's configuration.
-pub fn find_in<'a>(
-    checkout: &'a Checkout,
-    document: &'a Document,
-    release: &Release,
-) -> Result<Vec<Values<'a>>> {
-    let found = search(checkout, document, release, has_config).into_iter();
-    found
-        .map(|it| Values::new(checkout, release, it, None))
-        .collect()
-}
-
 /// Returns the configuration that the chart gives the server; `None` if that is its default.
 fn written_config(server: &Value) -> Option<String> {
     let ha = &server["ha"];
@@ -274,10 +60,11 @@ fn written_config(server: &Value) -> Option<String> {
 }
 
 impl<'a> Values<'a> {
-    fn new(
+    /// Merges the values of an installer that is changed at this place.
+    pub(super) fn new(
         checkout: &Checkout,
         release: &Release,
-        (mut installer, location): Candidate<'a>,
+        (mut installer, location): (Installer<'a>, Location<'a>),
         applied: Option<BTreeSet<PathBuf>>,
     ) -> Result<Self> {
         // Of several files for the same place one is given, but a cluster has all its patches.
@@ -294,7 +81,7 @@ impl<'a> Values<'a> {
             Some(text) => text,
             // The configuration may be there.
             None if !installer.unread.is_empty() => {
-                return Err(ask_for_values(&installer, release));
+                return Err(foreign::refuse_installer(&installer, release));
             }
             None => {
                 let storage = if is_on(&server["ha"]["enabled"]) {
@@ -336,6 +123,14 @@ impl<'a> Values<'a> {
             applied,
             replicas: None,
         })
+    }
+
+    /// Refuses values that cannot be changed to Raft.
+    pub(super) fn check(mut self, checkout: &Checkout, release: &Release) -> Result<Self> {
+        self.replicas = find_variable(checkout, &self);
+        self.check_mode(release)?;
+        self.check_patches(checkout)?;
+        Ok(self)
     }
 
     /// Returns the server's values.

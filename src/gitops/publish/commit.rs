@@ -39,7 +39,7 @@ pub fn commit(root: &Path, change: &Change, branch: &Branch) -> Result<String> {
 /// The working tree, its index and its branch stay as they are, so a killed process leaves nothing
 /// half done.
 fn create(root: &Path, change: &Change, branch: &Branch) -> Result<()> {
-    let directory = tempfile::tempdir().map_err(file_error("create", Path::new("a directory")))?;
+    let directory = crate::files::create_scratch()?;
     let index = directory.path().join("index");
     let run = |arguments: &[&str]| git_with_index(root, &index, arguments);
     run(&["read-tree", "HEAD"])?;

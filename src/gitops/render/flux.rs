@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use serde_json::{Map, Value, json};
 use tempfile::TempDir;
@@ -39,7 +40,7 @@ pub type Rendered = BTreeMap<String, (Kustomization, Result<Vec<String>>)>;
 /// A copy of a repository, outside of its working tree.
 pub struct Tree {
     /// Removed at the end.
-    _directory: TempDir,
+    _directory: Arc<TempDir>,
     /// The whole repository, and the part that was checked out.
     top: PathBuf,
     root: PathBuf,
@@ -67,8 +68,7 @@ impl Tree {
         let Some(program) = PROGRAMS.into_iter().find(is_installed) else {
             return Ok(None);
         };
-        let directory = tempfile::tempdir();
-        let directory = directory.map_err(file_error("create", Path::new("a directory")))?;
+        let directory = crate::files::create_scratch()?;
         let top = directory.path().canonicalize();
         let top = top.map_err(file_error("read", directory.path()))?;
         let whole = git(checkout.root(), &["rev-parse", "--show-toplevel"])?;

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use crate::files::{self, file_error};
+use crate::files;
 use crate::gitops::find::checkout::Checkout;
 use crate::gitops::find::document::{Document, split};
 use crate::gitops::find::values::Values;
@@ -38,7 +38,7 @@ pub fn check_chart(
         }
         (None, None) => return Ok(Some("the repository does not have the chart".to_owned())),
     };
-    let directory = tempfile::tempdir().map_err(file_error("create", Path::new("a directory")))?;
+    let directory = files::create_scratch()?;
     let file = directory.path().join("values.json");
     files::write_private(&file, values.to_string().as_bytes())?;
     let (file, namespace) = (

@@ -3,6 +3,7 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::rc::Rc;
 
 use regex::{Captures, Regex};
 use tree_sitter::{Node, Parser, Tree};
@@ -18,17 +19,22 @@ const SIMPLE: [&str; 4] = [
     "test_command",
 ];
 
-/// True if a text has the pattern. Callers ask for each line of a repository, so it is compiled once.
-pub fn matches(pattern: &str, text: &str) -> bool {
+/// Compiles a pattern once: callers ask for each document, or each line, of a repository.
+pub fn compile(pattern: &str) -> Option<Rc<Regex>> {
     thread_local! {
-        static COMPILED: RefCell<BTreeMap<String, Option<Regex>>> = RefCell::default();
+        static COMPILED: RefCell<BTreeMap<String, Option<Rc<Regex>>>> = RefCell::default();
     }
     COMPILED.with_borrow_mut(|all| {
-        let compiled = all
-            .entry(pattern.to_owned())
-            .or_insert_with(|| Regex::new(pattern).ok());
-        compiled.as_ref().is_some_and(|it| it.is_match(text))
+        let compiled = all.entry(pattern.to_owned());
+        compiled
+            .or_insert_with(|| Regex::new(pattern).ok().map(Rc::new))
+            .clone()
     })
+}
+
+/// True if a text has the pattern.
+pub fn matches(pattern: &str, text: &str) -> bool {
+    compile(pattern).is_some_and(|it| it.is_match(text))
 }
 
 /// A parsed script.
