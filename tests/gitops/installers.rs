@@ -358,6 +358,26 @@ fn application_in_a_template_is_followed_to_its_files_and_never_edited() {
 }
 
 #[test]
+fn defaults_of_a_vendored_subchart_stay_as_they_are() {
+    let defaults =
+        "server:\n  standalone:\n    config: |\n      storage \"file\" { path = \"/data\" }\n";
+    let files = [
+        ("all/Chart.yaml", "name: all\n"),
+        ("all/values.yaml", "openbao: {injector: {enabled: false}}\n"),
+        ("all/charts/openbao/Chart.yaml", "name: openbao\n"),
+        ("all/charts/openbao/values.yaml", defaults),
+    ];
+    Repository::of(&files).assert_moves(&["all/values.yaml"], &[UNKNOWN_INSTALLER]);
+    let release = "kind: HelmRelease\n{{ include \"rest\" . }}\n  storage \"file\" {}\n";
+    let files = [
+        &files[..],
+        &[("apps/openbao/templates/release.yaml", release)],
+    ]
+    .concat();
+    Repository::of(&files).preview(&[], 2, &["templates/release.yaml:3", "replicas: 3"]);
+}
+
+#[test]
 fn template_of_values_is_named_beside_the_program_that_reads_it() {
     let files = [
         (

@@ -93,7 +93,19 @@ impl Chart {
                 .map(str::to_owned);
             Some(Self { key, ..of(it)? })
         });
-        let chart = depends.or_else(|| of(own).filter(|_| is_copy(directory)))?;
+        // Helm installs a subchart without an entry too.
+        let unlisted = NAMES
+            .into_iter()
+            .find(|it| is_copy(&directory.join("charts").join(it)));
+        let unlisted = unlisted.and_then(|it| {
+            Some(Self {
+                key: Some(it.to_owned()),
+                ..Self::named(it)?
+            })
+        });
+        let chart = depends
+            .or(unlisted)
+            .or_else(|| of(own).filter(|_| is_copy(directory)))?;
         let directory = Some(directory.to_owned());
         Some(Self { directory, ..chart })
     }

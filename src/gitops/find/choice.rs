@@ -78,6 +78,12 @@ fn find_candidates<'a>(checkout: &'a Checkout, release: &Release) -> Result<Vec<
     own.retain(|it| it.rank <= Rank::Templated || !list_candidates(it).is_empty());
     let rank = own.iter().map(|it| it.rank).min();
     own.retain(|it| Some(it.rank) == rank);
+    // It would override a chart's values, and says more than the documentation.
+    if rank.is_none_or(|it| it >= Rank::Chart)
+        && let Some(why) = foreign::find_storage_in_template(checkout, release)
+    {
+        return Err(Error::Refused(why));
+    }
     let guess = |is_it: fn(&Location<'_>) -> bool| -> Vec<Candidate<'a>> {
         let found = checkout.documents.iter();
         let found = found.flat_map(|it| search(checkout, it, release, is_it));

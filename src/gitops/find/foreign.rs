@@ -81,6 +81,12 @@ pub fn find_reason(
         .or_else(|| find_template(checkout, release, "openbao/templates/", WORKLOAD))
 }
 
+/// Finds file storage in a template that has the server's name in its path.
+pub fn find_storage_in_template(checkout: &Checkout, release: &Release) -> Option<String> {
+    let path = "openbao.*/templates/|(^|/)templates/.*openbao";
+    find_template(checkout, release, path, FILE_STORAGE)
+}
+
 /// Names the releases of servers that the repository has instead.
 fn name_others(release: &Release, others: &[Installer<'_>]) -> Option<String> {
     let flags = |it: &Installer<'_>| {
