@@ -76,7 +76,7 @@ test-servers:
 
 ## The core of what runs on a real Kubernetes cluster, and on hosts. Starts the cluster of tests/cluster, unless BAOCTL_E2E_KUBECONFIG
 ## names another. One case alone: `make e2e ARGS=migrate_raft_with_path_probe`. SKIP leaves cases out.
-e2e: bao
+e2e: bao helm
 	cargo test --locked --no-run --test e2e --test host --test kubernetes_lock
 ifndef ARGS
 	tests/host/image
@@ -85,7 +85,7 @@ endif
 ifndef BAOCTL_E2E_KUBECONFIG
 	tests/cluster/cluster up
 endif
-	cargo test --locked --test e2e -- $(ARGS) $(SKIP:%=--skip %)
+	BAOCTL_HELM=$(abspath $(HELM)) cargo test --locked --test e2e -- $(ARGS) $(SKIP:%=--skip %)
 ifndef ARGS
 	BAOCTL_E2E_KUBECONFIG=$(or $(BAOCTL_E2E_KUBECONFIG),$(abspath .cache/cluster/run/admin.kubeconfig)) \
 	  cargo test --locked --test kubernetes_lock

@@ -246,16 +246,18 @@ fn verify(
             before.location.place()
         )));
     }
-    let doubt = match (before.installer.rank, before.installer.unread.join(", ")) {
-        (_, unread) if !unread.is_empty() => {
+    let is_guessed = !is_rendered && matches!(before.installer.rank, Rank::Guessed | Rank::Chart);
+    let doubt = match before.installer.unread.join(", ") {
+        unread if !unread.is_empty() => {
             format!("it also has values that baoctl cannot read: {unread}")
         }
         _ if is_rendered && chart.is_none() => return Ok(None),
-        (rank, _) => match helm::check_chart(changed, &after, release, chart)? {
-            // The chart does not show that these values are the release's.
-            _ if !is_rendered && matches!(rank, Rank::Guessed | Rank::Chart) => {
-                "it cannot tell what installs these values".to_owned()
+        _ => match helm::check_chart(changed, &after, release, chart)? {
+            None if is_guessed => {
+                "it cannot tell what installs these values, although the chart makes Raft of them"
+                    .to_owned()
             }
+            Some(_) if is_guessed => "it cannot tell what installs these values".to_owned(),
             None => return Ok(None),
             Some(why) => format!("{why}. `baoctl land --render-chart CHART` renders it"),
         },

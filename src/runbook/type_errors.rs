@@ -34,7 +34,7 @@ pub(super) fn find_type_errors(text: &str, first: TypeError) -> Vec<TypeError> {
     let is_cut = text.len() > MAX_BYTES || parts.found.len() >= MAX_ERRORS;
     if let Some((_, last)) = parts.found.last_mut().filter(|_| is_cut) {
         *last = format!(
-            "{last}. More errors may follow: the limit is {MAX_ERRORS}, and one in a runbook of over {} KiB",
+            "{last} (more errors may follow: the limit is {MAX_ERRORS}, and one in a runbook of over {} KiB)",
             MAX_BYTES >> 10
         );
     }

@@ -378,7 +378,7 @@ fn defaults_of_a_vendored_subchart_stay_as_they_are() {
 }
 
 #[test]
-fn template_of_values_is_named_beside_the_program_that_reads_it() {
+fn values_are_named_beside_the_program_that_reads_them() {
     let files = [
         (
             "tasks.yml",
@@ -386,7 +386,49 @@ fn template_of_values_is_named_beside_the_program_that_reads_it() {
         ),
         ("values.yaml.j2", "config: |\n  storage \"file\" {}\n"),
     ];
-    Repository::of(&files).preview(&[], 2, &["tasks.yml:2", "configured in values.yaml.j2:2"]);
+    Repository::of(&files).preview(&[], 2, &["tasks.yml:2", "values are in values.yaml.j2:2"]);
+    for name in ["$config/apps/bao.yaml", "${path.module}/../apps/bao.yaml"] {
+        let terraform = format!("chart = \"openbao\"\nfiles = [\"{name}\"]\n");
+        let files = [
+            ("infra/main.tf", &*terraform),
+            ("apps/bao.yaml", "ui: {}\nserver: {}\n"),
+        ];
+        Repository::of(&files).preview(&[], 2, &["main.tf:1", "values are in apps/bao.yaml:2"]);
+    }
+}
+
+#[test]
+fn separate_servers_on_file_storage_are_refused() {
+    let values = "server:\n  ha:\n    enabled: true\n    config: |\n      storage \"file\" { path = \"/data\" }\n";
+    let files = [
+        ("values.yaml", values),
+        ("up.sh", "helm install openbao bao/openbao -f values.yaml\n"),
+    ];
+    Repository::of(&files).preview(&[], 2, &["values.yaml:2: server.ha with file storage"]);
+}
+
+#[test]
+fn script_that_unseals_the_first_member_alone_is_named() {
+    let repository = Repository::of(&[
+        (
+            "openbao/values.yaml",
+            "server:\n  dataStorage: {size: 1Gi}\n",
+        ),
+        ("one.sh", "kubectl exec openbao-0 -- bao operator unseal\n"),
+        (
+            "all.sh",
+            "for it in openbao-0 openbao-1; do kubectl exec $it -- bao operator unseal; done\n",
+        ),
+    ]);
+    let said = |more: &[&str]| {
+        String::from_utf8(repository.land(&[&["--dry-run"], more].concat()).stderr).unwrap()
+    };
+    let three = said(&[]);
+    assert!(
+        three.contains("one.sh unseals openbao-0 alone") && !three.contains("all.sh"),
+        "{three}"
+    );
+    assert!(!said(&["--voters=1"]).contains("one.sh"));
 }
 
 #[test]

@@ -96,6 +96,17 @@ pub fn use_leader(checkout: &Checkout, release: &Release, found: &Values<'_>) ->
     }
     part.notes
         .extend(describe_extra_objects(checkout, release, found));
+    let first = format!("{}-0", found.fullname);
+    let scripts = checkout.other_files_with("operator unseal").into_iter();
+    let unseals_first = |file: &String| {
+        let text = checkout.read(file.as_ref()).unwrap_or_default();
+        text.contains(&first) && !text.contains(&format!("{}-1", found.fullname))
+    };
+    for file in scripts.filter(|it| has_followers && unseals_first(it)) {
+        part.notes.push(format!(
+            "{file} unseals {first} alone: repeat its command for each member"
+        ));
+    }
     Ok(part)
 }
 

@@ -7,6 +7,7 @@ use serde_json::Value;
 use crate::gitops::find::values::Values;
 use crate::gitops::text::shell::matches;
 use crate::gitops::{Error, Part, Release, Result};
+use crate::model::StorageKind;
 use crate::platform::kubernetes::change::is_on;
 
 /// Kinds of volume that each pod has for itself.
@@ -20,6 +21,18 @@ pub fn check(found: &Values<'_>, release: &Release) -> Result<Part> {
             "{}: the server has the stanza `{stanza}`, and baoctl migrates only servers with a Shamir seal, and without \
              `initialize` and `ha_storage`. On OpenBao 2.6, `bao operator unseal -migrate` moves a server to a Shamir seal",
             found.place_of_stanza(stanza.split(' ').next().unwrap_or_default())
+        )));
+    }
+    let ha = &found.server()["ha"];
+    if is_on(&ha["enabled"])
+        && ha["replicas"] != 1
+        && found.config.storage == StorageKind::File.name()
+    {
+        return Err(Error::Refused(format!(
+            "{}: server.ha with file storage makes separate servers, each with data of its own, and the chart gives them no \
+             volume. Do not restart the one with your data: copy its data directory, and restore that into a new release by \
+             `baoctl restore --from-directory COPY`",
+            found.place_of(&["server".into(), "ha".into()])
         )));
     }
     let mut part = Part::default();

@@ -6,7 +6,7 @@ use super::chart::CHART_CONFIG;
 use super::checkout::Checkout;
 use super::document::Document;
 use super::installer::Installer;
-use crate::gitops::text::shell::matches;
+use crate::gitops::text::shell::{compile, matches};
 use crate::gitops::text::yaml::indent;
 use crate::gitops::{Error, Release};
 use crate::platform::RaftSwitch;
@@ -37,8 +37,8 @@ const PROGRAMS: [(&str, &[&str], &str); 4] = [
 const IMAGE: &str = r"(?m)^[\s-]*(?:image|repository):.*\bopenbao/openbao\b";
 /// The stanza of file storage, for `git grep` too.
 const FILE_STORAGE: &str = r#"^ *(storage|backend) +"file""#;
-/// The files that such programs take values from.
-const VALUES_OF_PROGRAM: &str = r"\.(j2|tpl|tftpl|tmpl|gotmpl|tf|ya?ml)$";
+/// The files in which such programs fill in values.
+const TEMPLATE: &str = r"\.(j2|tpl|tftpl|tmpl|gotmpl|tf|ya?ml)$";
 const WORKLOAD: &str = "^kind: *(Deployment|StatefulSet)";
 /// The way for a server that baoctl cannot change in place.
 const BY_COPY: &str = "Install OpenBao's chart beside it, without data. Stop the server, copy its data directory, and type \
@@ -130,17 +130,37 @@ fn find_program(checkout: &Checkout, release: &Release) -> Option<String> {
     let installs = |file: &Path, line: &str| program(file).is_some_and(|it| matches(it.2, line));
     let (file, place) = find_line(checkout, "(chart|helm_release).*openbao", installs)?;
     let name = program(&file)?.0;
-    let is_storage = |file: &Path, line: &str| {
-        matches(VALUES_OF_PROGRAM, &file.to_string_lossy()) && matches(FILE_STORAGE, line)
-    };
-    let storage = find_line(checkout, FILE_STORAGE, is_storage);
-    let storage = storage.map_or_else(String::new, |it| {
-        format!(". File storage is configured in {}", it.1)
-    });
+    let values = find_values_of(checkout, &file);
+    let values = values.map_or_else(String::new, |it| format!(". The values are in {it}"));
     let why = format!(
-        "{place} installs the chart with {name}, whose files baoctl does not change{storage}"
+        "{place} installs the chart with {name}, whose files baoctl does not change{values}"
     );
     Some(ask_for_values(&why, release))
+}
+
+/// Finds the file of values that a program names, or else a template with file storage.
+fn find_values_of(checkout: &Checkout, program: &Path) -> Option<String> {
+    let text = checkout.read(program)?;
+    let paths = compile(r"[\w./-]+\.ya?ml\b")?;
+    let named = paths.find_iter(&text).find_map(|it| {
+        // Its first directory may be a variable.
+        let names = [
+            Some(it.as_str()),
+            it.as_str().split_once('/').map(|it| it.1),
+        ];
+        let file = names
+            .into_iter()
+            .flatten()
+            .find_map(|it| checkout.find_file(it, program))?;
+        checkout
+            .document(&file)
+            .filter(|it| it.value["server"].is_object())
+    });
+    let is_storage = |file: &Path, line: &str| {
+        matches(TEMPLATE, &file.to_string_lossy()) && matches(FILE_STORAGE, line)
+    };
+    let named = named.map(|it| it.place_of(&["server".into()]));
+    named.or_else(|| Some(find_line(checkout, FILE_STORAGE, is_storage)?.1))
 }
 
 /// Adds the values that put the release on Raft to the reason why baoctl does not write them.
@@ -169,7 +189,7 @@ pub fn ask_for_values(why: &str, release: &Release) -> String {
         .unwrap_or_default();
     let values = indent(&serde_saphyr::to_string(&values).unwrap_or_default(), 2);
     format!(
-        "{why}. Migrate without --repo, and then set these values there, before its next run. If the release has a \
+        "{why}. Migrate without --repo, and then set these values there, before they are applied again. If the release has a \
          configuration of its own, take that of `helm get values {name} -n {}` after the migration:\n{values}",
         release.namespace
     )
