@@ -1,5 +1,5 @@
 # Two commands do all the set-up: `make rehearse` and `make test`.
-.PHONY: postgresql conda kustomize helm install dist fuzz rehearse check test test-crashes test-servers lint deny bench generated picture bao e2e e2e-full cluster-up cluster-down clean
+.PHONY: etcd postgresql conda kustomize helm install dist fuzz rehearse check test test-crashes test-servers lint deny bench generated picture bao e2e e2e-full cluster-up cluster-down clean
 
 BAO := .cache/bao/2.6.2/bao
 # Serves from `pebbledb`, which 2.6 does not have, and not from `file`.
@@ -7,6 +7,7 @@ NEWER_BAO := .cache/bao/2.7.2/bao
 KUSTOMIZE := .cache/kustomize/5.8.1/bin/kustomize
 HELM := .cache/helm/3.19.0/bin/helm
 POSTGRESQL := .cache/postgresql/17/bin/postgres
+ETCD := .cache/etcd/3.4.16/bin/etcdctl
 RATTLER := .cache/tools/rattler
 DENY_VERSION := 0.19.0
 DENY := .cache/tools/cargo-deny-$(DENY_VERSION)/bin/cargo-deny
@@ -64,7 +65,7 @@ check: kustomize helm
 	$(call CRASH_POINTS,8) cargo test --locked --lib --bins $(QUICK_TESTS:%=--test %) --test engine $(ARGS)
 
 ## Every test that needs no cluster. The crash tests need a processor, those on real servers mostly wait: they run side by side.
-test: bao kustomize helm postgresql
+test: bao kustomize helm postgresql etcd
 	cargo test --locked --no-run
 	$(MAKE) --no-print-directory --keep-going --output-sync=target -j2 test-crashes test-servers
 
@@ -151,6 +152,11 @@ helm: $(HELM)
 postgresql: $(POSTGRESQL)
 .cache/postgresql/%/bin/postgres:
 	$(MAKE) --no-print-directory conda INTO=$(abspath .cache/postgresql/$*) PACKAGES=postgresql=$*
+
+## Its `snapshot status` runs bbolt's own check, on the Raft stores that baoctl writes.
+etcd: $(ETCD)
+.cache/etcd/%/bin/etcdctl:
+	$(MAKE) --no-print-directory conda INTO=.cache/etcd/$* PACKAGES=etcd==$*
 
 ## Installs PACKAGES of conda-forge below INTO.
 conda: $(RATTLER)

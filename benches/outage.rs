@@ -1,9 +1,7 @@
-//! Measures the outage of each runbook in rehearsals on real servers.
+//! Measures the outage of each runbook on real servers, as a client that writes all the time sees it.
 //!
-//! The floor is `migrate-raft-fast` on a server with a single entry: the time that OpenBao itself
-//! needs to start, initialise, restore and elect a leader. `BIG=1` adds 100,000 entries, and
-//! `RUNS=20` repeats each rehearsal 20 times. The output tells how often the estimate was within 20
-//! %.
+//! `ENTRIES=5000,100000` names the sizes, `RUNS=20` repeats each run 20 times, and `RUNBOOKS` names
+//! others to compare with `operator-migrate`. `BIG=1` adds 100,000 and 1,000,000 entries.
 #![allow(
     missing_docs,
     clippy::expect_used,
@@ -14,19 +12,32 @@
 mod common;
 
 use std::collections::BTreeMap;
+use std::io::{Read, Write};
+use std::net::TcpStream;
 use std::process::Command;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread::sleep;
+use std::time::{Duration, Instant};
 
 use common::{Table, Target, median};
 use serde_json::Value;
+use tempfile::TempDir;
 
-const RUNBOOKS: [&str; 2] = ["migrate-raft-fast", "migrate-raft"];
-/// The entries of the server for the floor.
-const FLOOR: u64 = 1;
+const DIRECT: &str = "migrate-raft-direct";
+const RUNBOOKS: &str = "migrate-raft-direct,migrate-raft-fast,migrate-raft";
 /// The runbook to compare with.
 const BASELINE: &str = "operator-migrate";
+const CONSENT: [&str; 3] = ["--json", "--yes", "--confirm-outage=local"];
+/// The shortest pauses of OpenBao's Go client before its two retries.
+const RETRIES: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(2)];
 
 /// One outage, in seconds.
 struct Outage {
+    /// The longest time without an acknowledged write.
+    gap: f64,
+    /// Writes that failed for a client with two retries.
+    errors: usize,
+    /// The outage as `baoctl` has it, and its estimate.
     seconds: f64,
     estimate: f64,
     /// Seconds by action.
@@ -34,46 +45,41 @@ struct Outage {
 }
 
 fn main() {
-    let bao = common::bao();
-    let runs = std::env::var("RUNS").map_or(3, |runs| runs.parse().expect("RUNS is a number"));
-    let mut sizes = vec![5_000];
-    if std::env::var_os("BIG").is_some() {
-        sizes.push(100_000);
-    }
-    for entries in sizes {
-        let mut floor = Vec::new();
-        let mut of: Vec<(&str, Vec<Outage>)> = RUNBOOKS
-            .iter()
-            .chain(&[BASELINE])
-            .map(|book| (*book, Vec::new()))
-            .collect();
+    let setting = |name: &str, default: &str| std::env::var(name).unwrap_or(default.to_owned());
+    let runs: u32 = setting("RUNS", "3").parse().expect("RUNS is a number");
+    let is_big = std::env::var_os("BIG").is_some();
+    let sizes = setting(
+        "ENTRIES",
+        if is_big {
+            "5000,100000,1000000"
+        } else {
+            "5000"
+        },
+    );
+    let books = setting("RUNBOOKS", RUNBOOKS);
+    for entries in sizes.split(',') {
+        let source = Source::start(entries);
+        let books = books.split(',').chain([BASELINE]);
+        let mut of: BTreeMap<&str, Vec<Outage>> = books.map(|book| (book, Vec::new())).collect();
         // Alternates, so that a busy moment of the machine affects each.
         for _ in 0..runs {
-            floor.push(rehearse(&bao, RUNBOOKS[0], FLOOR).seconds);
             for (book, outages) in &mut of {
-                outages.push(rehearse(&bao, book, entries));
+                outages.push(source.migrate(book));
             }
         }
-        let floor = median(floor);
-        let middle = |book: &str| {
-            let (_, outages) = of
-                .iter()
-                .find(|(of, _)| *of == book)
-                .expect("the runbook ran");
-            median(outages.iter().map(|it| it.seconds))
-        };
-        let title = format!("outage, {entries} entries, s (floor {floor:.2})");
+        let title = format!("longest gap, {entries} entries, s, median of {runs}");
         let mut table = Table::new(&title, "baoctl", BASELINE);
-        let baseline = middle(BASELINE);
-        for book in RUNBOOKS {
-            let seconds = middle(book);
-            let target = (book == RUNBOOKS[0] && entries >= 100_000)
-                .then(|| Target::below(seconds / baseline, 0.5, "x"));
-            table.row(book, seconds, baseline, target);
+        let gap = |book: &str| median(of[book].iter().map(|it| it.gap));
+        for book in of.keys().copied().filter(|it| *it != BASELINE) {
+            let limit = match (book, entries) {
+                (DIRECT, "5000") => Some(0.3),
+                (DIRECT, "100000") => Some(0.1),
+                ("migrate-raft-fast", "100000") => Some(0.5),
+                _ => None,
+            };
+            let target = limit.map(|it| Target::below(gap(book) / gap(BASELINE), it, "x"));
+            table.row(book, gap(book), gap(BASELINE), target);
         }
-        let above = middle(RUNBOOKS[0]) - floor;
-        let target = (entries == 5_000).then(|| Target::below(above, 2.0, "s"));
-        table.row("fast, above the floor", above, baseline - floor, target);
         table.print();
         for (book, outages) in &of {
             print_details(book, outages);
@@ -83,18 +89,16 @@ fn main() {
 
 /// Prints the accuracy of the estimates, and the time of each action.
 fn print_details(book: &str, outages: &[Outage]) {
-    let near = outages
-        .iter()
-        .filter(|it| (it.estimate - it.seconds).abs() <= 0.2 * it.seconds)
-        .count();
+    let is_near = |it: &&Outage| (it.estimate - it.seconds).abs() <= 0.2 * it.seconds;
+    let near = outages.iter().filter(is_near).count();
     println!(
         "{book}: estimate within 20 % in {near} of {}",
         outages.len()
     );
     for it in outages {
         println!(
-            "  outage {:.2} s, estimate {:.2} s",
-            it.seconds, it.estimate
+            "  gap {:.2} s, outage {:.2} s, estimate {:.2} s, {} errors with two retries",
+            it.gap, it.seconds, it.estimate, it.errors
         );
     }
     let mut parts = BTreeMap::<&str, Vec<f64>>::new();
@@ -102,38 +106,136 @@ fn print_details(book: &str, outages: &[Outage]) {
         parts.entry(part).or_default().push(*took);
     }
     for (part, took) in parts {
-        println!("  {part:<20} {:>6.2} s", median(took));
+        println!("  {part:<28} {:>6.2} s", median(took));
     }
 }
 
-fn rehearse(bao: &std::path::Path, book: &str, entries: u64) -> Outage {
-    let directory = common::directory();
-    let said = Command::new(env!("CARGO_BIN_EXE_baoctl"))
-        .args(["rehearse", "--json", "--runbook", book])
-        .args(["--entries", &entries.to_string()])
-        .arg("--work-dir")
-        .arg(directory.path().join("work"))
-        .env("BAOCTL_BAO", bao)
-        .output()
-        .expect("baoctl runs");
-    let out = String::from_utf8_lossy(&said.stdout);
-    assert!(said.status.success(), "{book}: {out}");
-    let summary = out
-        .lines()
-        .filter_map(|line| serde_json::from_str::<Value>(line).ok())
-        .find(|event| event["event"] == "summary")
-        .expect("a summary");
-    let figure = |value: &Value| value.as_f64().expect("a figure");
-    let parts = summary["outage_parts"].as_array().expect("its parts");
-    let part = |it: &Value| {
-        (
-            it[0].as_str().unwrap_or_default().to_owned(),
-            figure(&it[1]),
-        )
-    };
-    Outage {
-        seconds: figure(&summary["outage_seconds"]),
-        estimate: figure(&summary["expected"]["seconds"]),
-        parts: parts.iter().map(part).collect(),
+/// A server on file storage, to which each run returns.
+struct Source(TempDir);
+
+impl Source {
+    fn start(entries: &str) -> Self {
+        let source = Self(common::directory());
+        source.run(&["rehearse", "--source-only", "--entries", entries]);
+        source
+    }
+
+    fn run(&self, words: &[&str]) -> String {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_baoctl"));
+        command.args(words).env("BAOCTL_BAO", common::bao());
+        let said = command
+            .arg("--work-dir")
+            .arg(self.0.path().join("work"))
+            .output();
+        let said = said.expect("baoctl runs");
+        assert!(said.status.success(), "{words:?}: {said:?}");
+        String::from_utf8_lossy(&said.stdout).into_owned()
+    }
+
+    fn read(&self, file: &str) -> Option<Value> {
+        serde_json::from_slice(&std::fs::read(self.0.path().join("work").join(file)).ok()?).ok()
+    }
+
+    fn migrate(&self, book: &str) -> Outage {
+        let port = &self.read("local.json").expect("the servers")["members"][0]["api_port"];
+        let keys = self.read("secrets/openbao-unseal.json").expect("the keys");
+        let client = Client {
+            address: format!("127.0.0.1:{port}"),
+            token: keys["root-token"].as_str().expect("a token"),
+            has_ended: AtomicBool::new(false),
+        };
+        let words = [&["migrate-raft", "--runbook", book][..], &CONSENT].concat();
+        let (out, gap, errors) = std::thread::scope(|threads| {
+            let gap = threads.spawn(|| client.measure_gap());
+            let errors = threads.spawn(|| client.count_errors());
+            let out = threads.spawn(|| self.run(&words)).join();
+            client.has_ended.store(true, Ordering::Relaxed);
+            (out, gap.join(), errors.join())
+        });
+        let out = out.expect("the run ends well");
+        self.run(&[&["rollback", "--lose-writes"][..], &CONSENT].concat());
+        let mut events = out
+            .lines()
+            .filter_map(|line| serde_json::from_str::<Value>(line).ok());
+        let summary = events
+            .find(|it| it["event"] == "summary")
+            .expect("a summary");
+        let figure = |value: &Value| value.as_f64().expect("a figure");
+        let parts = summary["outage_parts"].as_array().expect("its parts");
+        let part = |it: &Value| {
+            (
+                it[0].as_str().unwrap_or_default().to_owned(),
+                figure(&it[1]),
+            )
+        };
+        Outage {
+            gap: gap.expect("the client ends"),
+            errors: errors.expect("the client ends"),
+            seconds: figure(&summary["outage_seconds"]),
+            estimate: figure(&summary["expected"]["seconds"]),
+            parts: parts.iter().map(part).collect(),
+        }
+    }
+}
+
+impl Drop for Source {
+    fn drop(&mut self) {
+        for member in 0..3 {
+            let process = self.read(&format!("nodes/openbao-{member}/process.json"));
+            if let Some(id) = process.and_then(|it| it["pid"].as_u64()) {
+                let _ = Command::new("kill").arg(id.to_string()).status();
+            }
+        }
+    }
+}
+
+/// Writes to the first member until the run has ended.
+struct Client<'a> {
+    address: String,
+    token: &'a str,
+    has_ended: AtomicBool,
+}
+
+impl Client<'_> {
+    /// Pauses, and returns false once the run has ended.
+    fn continues(&self) -> bool {
+        sleep(Duration::from_millis(25));
+        !self.has_ended.load(Ordering::Relaxed)
+    }
+
+    /// Returns true if the write is acknowledged.
+    fn write(&self, name: &str) -> bool {
+        let (token, mut answer) = (self.token, String::new());
+        let request = format!(
+            "PUT /v1/cubbyhole/{name} HTTP/1.0\r\nX-Vault-Token: {token}\r\nContent-Length: 7\r\n\r\n{{\"n\":1}}"
+        );
+        let sent = TcpStream::connect(&self.address).and_then(|mut stream| {
+            stream.write_all(request.as_bytes())?;
+            stream.read_to_string(&mut answer)
+        });
+        sent.is_ok() && answer.starts_with("HTTP/1.0 204")
+    }
+
+    fn measure_gap(&self) -> f64 {
+        let (mut last, mut longest) = (Instant::now(), Duration::ZERO);
+        while self.continues() {
+            if self.write("gap") {
+                longest = longest.max(last.elapsed());
+                last = Instant::now();
+            }
+        }
+        longest.max(last.elapsed()).as_secs_f64()
+    }
+
+    fn count_errors(&self) -> usize {
+        let mut errors = 0;
+        while self.continues() {
+            let retry = |pause: &Duration| {
+                sleep(*pause);
+                self.write("retried")
+            };
+            errors += usize::from(!self.write("retried") && !RETRIES.iter().any(retry));
+        }
+        errors
     }
 }

@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=../docs/runbook.schema.json
 #
 # Moves the server of one machine from file storage to one Raft voter: a systemd unit or a container.
-# `bao operator migrate` writes the data to a Raft store beside it while the server is stopped. So the server never
-# runs empty, and a script that unseals it at its start finds the data that its key opens.
+# baoctl writes the data as a Raft store beside it, as in migrate-raft-direct.yaml. So the server never runs empty, and a
+# script that unseals it at its start finds the data that its key opens.
 version: 1
 name: migrate-host
 title: File storage to Raft on the same machine
@@ -16,11 +16,12 @@ steps:
       - back-up: {}
 
   - id: test-keys
-    title: Test the unseal keys with a trial restore, and preview the switch
+    title: Test the unseal keys and a written store, and preview the switch
     rollback: nothing to undo, only the scratch node was changed
     actions:
       - read-keys: {}
       - trial-restore: {}
+      - trial-store: {}
       - preview-switch: {}
 
   - id: switch
@@ -32,14 +33,14 @@ steps:
       - stop-other-cluster: {}
       - seal-source: {}
       - write-migration-lock: {}
-      - copy-sealed-data: {}
+      - copy-sealed-data: {include-raft-tls: true}
       - switch-to-raft: {}
 
   - id: migrate
-    title: Migrate the data to a Raft store and unseal it with the old keys
+    title: Write the data as a Raft store and unseal it with the old keys
     rollback: possible until `baoctl cleanup`; loses what clients write after the unseal (`--export` saves it)
     actions:
-      - operator-migrate: {}
+      - write-store: {}
       - replace-source: {}
       - await-storage: {storage: raft}
       - unseal: {members: first, key: old}

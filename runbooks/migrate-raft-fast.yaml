@@ -39,7 +39,7 @@ steps:
       - stop-other-cluster: {}
       - seal-source: {}
       - write-migration-lock: {}
-      - copy-sealed-data: {}
+      - copy-sealed-data: {include-raft-tls: true}
       - switch-to-raft: {replicas: 1}
       - replace-source: {}
       - await-storage: {storage: raft}

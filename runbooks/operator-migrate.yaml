@@ -2,7 +2,7 @@
 #
 # Moves a server on file storage to Raft. `bao operator migrate` writes the data to a Raft store on the
 # same volume, without a temporary cluster and a restore. The followers join with the old keys.
-# With few entries this route has the shortest outage; with many, migrate-raft-fast.yaml has.
+# Its outage grows faster with the entries than those of the other runbooks.
 version: 1
 name: operator-migrate
 title: File storage to Raft with `bao operator migrate`, offline

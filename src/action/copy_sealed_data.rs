@@ -55,6 +55,7 @@ impl Action for CopySealedData {
     }
 
     fn estimate(&self, estimate: &mut EstimateBuilder) {
+        estimate.has_raft_tls = self.include_raft_tls;
         let timings = estimate.timings;
         estimate.add(0.0, timings.manifest + timings.copy + timings.convert);
     }

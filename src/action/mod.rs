@@ -45,9 +45,11 @@ mod suspend_automation;
 mod switch_to_raft;
 mod sync_clients;
 mod trial_restore;
+mod trial_store;
 mod unseal;
 pub mod write_migration_lock;
 mod write_repository;
+mod write_store;
 
 use std::time::Duration;
 
@@ -93,6 +95,8 @@ impl ActionSpec {
                 replicas: replicas.unwrap_or(voters),
             }),
             Self::AddMembers {} => Box::new(add_members::AddMembers),
+            Self::TrialStore {} => Box::new(trial_store::TrialStore),
+            Self::WriteStore {} => Box::new(write_store::WriteStore),
             Self::OperatorMigrate {} => Box::new(operator_migrate::OperatorMigrate),
             Self::ReplaceSource {} => Box::new(replace_source::ReplaceSource),
             Self::AwaitStorage { storage } => Box::new(await_storage::AwaitStorage { storage }),

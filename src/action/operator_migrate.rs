@@ -10,7 +10,7 @@ use super::support::parity::exact::check_migrated_store;
 use super::support::release::{check_automation_is_suspended, check_release_is_on_raft};
 use super::support::run_files::SealedCopyFiles;
 use super::support::sealed_copy::ensure_sealed_copy;
-use super::support::source::{check_source_is_unchanged, take_source_off_raft};
+use super::support::source::{check_source_is_unchanged, discard_new_store};
 use crate::model::Unit;
 
 /// See [`super::ActionSpec::OperatorMigrate`].
@@ -115,11 +115,6 @@ impl Action for OperatorMigrate {
     }
 
     async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
-        let first = ctx.first()?;
-        ctx.platform.discard_migration(&first, &armed).await?;
-        take_source_off_raft(ctx, &armed).await?;
-        Ok(format!(
-            "{first} has no Raft files, except those moved aside"
-        ))
+        discard_new_store(ctx, &armed).await
     }
 }

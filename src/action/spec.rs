@@ -70,6 +70,10 @@ pub enum ActionSpec {
     AddMembers {},
     /// Stops the source and migrates its data to Raft with `bao operator migrate`.
     OperatorMigrate {},
+    /// Starts a scratch node on a Raft store that is written of a copy.
+    TrialStore {},
+    /// Writes the sealed copy as the Raft store of the first member.
+    WriteStore {},
     /// Stops the source and starts the first member on Raft.
     ReplaceSource {},
     /// Waits until every member reports this storage, and starts members that are down.
@@ -282,6 +286,8 @@ impl ActionSpec {
             Self::PrepareSnapshot {} => ("prepare-snapshot", Read),
             Self::SwitchToRaft { .. } => ("switch-to-raft", Outage),
             Self::AddMembers {} => (ADD_MEMBERS, Change),
+            Self::TrialStore {} => ("trial-store", Change),
+            Self::WriteStore {} => ("write-store", Outage),
             Self::OperatorMigrate {} => ("operator-migrate", Outage),
             Self::ReplaceSource {} => ("replace-source", Outage),
             Self::AwaitStorage { .. } => ("await-storage", Change),

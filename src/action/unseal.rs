@@ -158,6 +158,7 @@ impl Action for Unseal {
             (Key::Temporary, Members::Followers) => FOLLOWERS,
             (Key::Temporary | Key::New, _) => timings.lead,
             (Key::Old, _) if estimate.members > 1 => timings.reopen + ELECTION,
+            (Key::Old, _) if estimate.has_raft_tls => timings.lead,
             (Key::Old, _) => timings.reopen,
         };
         estimate.add(server, 0.0);

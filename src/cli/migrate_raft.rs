@@ -26,7 +26,7 @@ Examples:
   baoctl migrate-raft --context prod -n vault --until test-keys
 
   # The shortest outage: one member serves first, two join later
-  baoctl migrate-raft --context prod -n vault --runbook migrate-raft-fast
+  baoctl migrate-raft --context prod -n vault --runbook migrate-raft-direct
 
   # One member instead of three, on a cluster with a single node; `baoctl scale` adds others later
   baoctl migrate-raft --context prod -n vault --voters 1

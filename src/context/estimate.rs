@@ -36,6 +36,9 @@ pub struct Timings {
     /// Two more unseals and starts if child namespaces are moved, otherwise nothing.
     #[serde(default)]
     pub namespaces: f64,
+    /// Writing a Raft store and putting it in place, if that was tried.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub store: Option<f64>,
 }
 
 impl Timings {
@@ -62,6 +65,8 @@ pub struct EstimateBuilder {
     pub server: f64,
     /// Time of baoctl.
     pub ours: f64,
+    /// True if the data gets a Raft TLS keyring. A single voter then waits for no election.
+    pub(crate) has_raft_tls: bool,
     position: Position,
 }
 
@@ -80,6 +85,7 @@ impl EstimateBuilder {
             members: 1,
             server: 0.0,
             ours: 0.0,
+            has_raft_tls: false,
             position: Position::Before,
         }
     }

@@ -82,7 +82,7 @@ facts! {
     SealedCopy: "sealed-copy" from "copy-sealed-data` or `prepare-snapshot",
     TemporaryCluster: "temporary-cluster" from "unseal",
     VoterProcesses: "voter-processes" from "unseal",
-    RestoredVoters: "restored-voters" from "restore` or `operator-migrate",
+    RestoredVoters: "restored-voters" from "restore`, `operator-migrate` or `write-store",
     NewCluster: "new-cluster" from "unseal",
     LostData: "lost-data" from "list-lost-data",
     SuspendedReconcilers: "suspended-reconcilers" from "resume-automation",
@@ -94,7 +94,7 @@ facts! {
     MatchingConfiguration: "matching-configuration" from "compare-configuration",
     CommandResult: "command-result" from "command",
     EntryComparison: "entry-comparison" from "compare-entries",
-    ExactCopy: "exact-copy" from "restore` or `operator-migrate",
+    ExactCopy: "exact-copy" from "restore`, `operator-migrate` or `write-store",
     LaterChanges: "later-changes" from "compare-entries",
 }
 

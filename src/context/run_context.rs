@@ -44,7 +44,7 @@ pub enum ChildNamespaces {
 }
 
 /// Kinds of action that bring the source's data into the new cluster.
-pub const DATA_ACTIONS: [&str; 2] = ["restore", "operator-migrate"];
+pub const DATA_ACTIONS: [&str; 3] = ["restore", "operator-migrate", "write-store"];
 
 /// The file in the run's directory with the snapshot that was converted from a data directory.
 pub const CONVERTED_DIRECTORY: &str = "directory.snap";

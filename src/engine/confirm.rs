@@ -82,6 +82,10 @@ impl Engine {
             consequences.extend(warn_of_outage(&self.context(&step.actions[0]), seconds).await);
             let checks = fact::<Checks>(&state).map(|it| it.0).unwrap_or_default();
             let warnings = checks.iter().filter(|it| it.status == CheckStatus::Warn);
+            let faster = crate::operation::faster_runbook(&self.plan.name).filter(|_| !is_down);
+            consequences.extend(
+                faster.map(|it| format!("a run with `--runbook {it}` has a shorter outage")),
+            );
             consequences.extend(warnings.map(|it| format!("warning of {}: {}", it.id, it.message)));
         }
         let downgrade = fact::<Source>(&state).and_then(|it| it.downgrade);

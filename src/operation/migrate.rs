@@ -64,5 +64,5 @@ impl Operation for Migrate {
 
 /// Returns a built-in runbook with a shorter outage than the named one.
 pub(crate) fn faster_runbook(name: &str) -> Option<&'static str> {
-    (name == COMMAND.runbook).then_some("migrate-raft-fast")
+    (name == COMMAND.runbook).then_some("migrate-raft-direct")
 }

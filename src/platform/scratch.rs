@@ -6,7 +6,8 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 
-use super::{RaftSwitch, Result};
+use super::volumes::NO_WRITTEN_STORE;
+use super::{Error, RaftSwitch, Result};
 use crate::bao::{Keys, Node};
 use crate::journal::Armed;
 use crate::model::Meter;
@@ -32,17 +33,31 @@ pub trait ScratchServer: Send + Sync {
     /// It has `raw_storage_endpoint` and the unauthenticated `sys/generate-root`. A leftover one is
     /// discarded first. `version` is that of [`super::RaftSwitch::version`].
     async fn start_scratch(&self, version: Option<&str>, armed: &Armed) -> Result<Arc<dyn Node>>;
+    /// Starts such a server on a store that it writes of a snapshot.
+    ///
+    /// It also returns the seconds that it took to write the store and to put it in place.
+    #[doc(hidden)]
+    async fn start_scratch_on(
+        &self,
+        _snapshot: &Path,
+        _version: Option<&str>,
+        _: &Armed,
+    ) -> Result<(Arc<dyn Node>, f64)> {
+        Err(Error::Refused(NO_WRITTEN_STORE.to_owned()))
+    }
     /// Removes the scratch server with its data.
     async fn discard_scratch(&self, armed: &Armed) -> Result<()>;
     /// Lets empty members, as the switch will make them, form a cluster on these nodes, and removes
     /// them.
     ///
-    /// `None` where the platform has no such trial apart from its scratch server.
+    /// `None` where the platform has no such trial apart from its scratch server. With
+    /// `runs_migrate` the outage has `bao operator migrate`.
     #[doc(hidden)]
     async fn try_target(
         &self,
         _: &RaftSwitch,
         _nodes: &[String],
+        _runs_migrate: bool,
         _: &dyn Meter,
         _: &Armed,
     ) -> Result<Option<TriedTarget>> {

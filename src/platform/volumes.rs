@@ -7,11 +7,13 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 
-use super::Result;
+use super::{Error, Result};
 use crate::files::remove_file;
 use crate::journal::Armed;
 use crate::model::Meter;
-use crate::storage::{Digest, DigestList, SavedStore, SnapshotReader, SourceState};
+use crate::storage::{Digest, DigestList, SavedStore, SnapshotReader, SourceState, StoreVoter};
+
+pub(super) const NO_WRITTEN_STORE: &str = "this platform takes no written Raft store";
 
 /// The contents of a member's data volume.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -123,7 +125,27 @@ pub trait Volumes: Send + Sync {
         meter: &dyn Meter,
         armed: &Armed,
     ) -> Result<()>;
-    /// Ends a running `bao operator migrate` and removes its unfinished output.
+    /// Returns the id and the address that the member has on Raft, after the switch.
+    #[doc(hidden)]
+    async fn identify_voter(&self, _member: &str) -> Result<StoreVoter> {
+        Err(Error::Refused(NO_WRITTEN_STORE.to_owned()))
+    }
+    /// Makes a file the member's `vault.db`, whole or not at all. The file may be gone afterwards.
+    ///
+    /// Other Raft files move aside under `label` first: the server would replay their log over the
+    /// store. The member must not run on Raft. A server on the old storage may be stopped.
+    #[doc(hidden)]
+    async fn place_raft_store(
+        &self,
+        _member: &str,
+        _store: &Path,
+        _label: &str,
+        _: &dyn Meter,
+        _: &Armed,
+    ) -> Result<()> {
+        Err(Error::Refused(NO_WRITTEN_STORE.to_owned()))
+    }
+    /// Ends a running `bao operator migrate`, and removes its output or an unfinished store.
     async fn discard_migration(&self, member: &str, armed: &Armed) -> Result<()>;
 
     /// Hashes every file on the volume but Raft's, by path. Empty if the volume does not exist.

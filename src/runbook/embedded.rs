@@ -11,7 +11,7 @@ use super::model::Runbook;
 use crate::journal::RunbookText;
 
 /// The built-in runbooks, as name and YAML.
-pub const EMBEDDED: [(&str, &str); 9] = [
+pub const EMBEDDED: [(&str, &str); 10] = [
     (
         "migrate-raft",
         include_str!("../../runbooks/migrate-raft.yaml"),
@@ -39,6 +39,10 @@ pub const EMBEDDED: [(&str, &str); 9] = [
     ),
     ("scale", include_str!("../../runbooks/scale.yaml")),
     ("join-host", include_str!("../../runbooks/join-host.yaml")),
+    (
+        "migrate-raft-direct",
+        include_str!("../../runbooks/migrate-raft-direct.yaml"),
+    ),
 ];
 
 /// A runbook with its text and its file.

@@ -15,7 +15,7 @@ use crate::model::StorageKind;
 /// A runbook has one of each, or none of them if it moves no data.
 const ONE_OF: [&str; 2] = [
     "seal-source or prepare-snapshot or add-members or join-cluster",
-    "restore or operator-migrate or store-keys or add-members or join-cluster",
+    "restore or operator-migrate or write-store or store-keys or add-members or join-cluster",
 ];
 
 /// A second one has nothing left to do, or does harm.
@@ -165,6 +165,19 @@ impl ActionSpec {
                 FollowUp("unseal: {key: old}", "the data would stay sealed"),
                 FollowUp("compare-entries", "missing entries would go unnoticed"),
             ],
+            Self::TrialStore {} => &[
+                Prerequisite("trial-restore", "the store gets its Raft TLS keyring"),
+                Deadline("seal-source", "clients would wait for it"),
+                FollowUp("write-store", "only that needs this trial"),
+            ],
+            Self::WriteStore {} => &[
+                Prerequisite("trial-store", "the server's version may not read such a store"),
+                Prerequisite("copy-sealed-data", "the data must be sealed and copied first"),
+                Prerequisite("switch-to-raft", "the store names the member as the release does"),
+                FollowUp("replace-source", "the server must start on the store"),
+                FollowUp("unseal: {key: old}", "the data would stay sealed"),
+                FollowUp("compare-entries", "missing entries would go unnoticed"),
+            ],
             Self::ReplaceSource {} => &[
                 Prerequisite("seal-source", "only a sealed source can be replaced"),
                 Prerequisite("switch-to-raft", "the server would start on file storage again"),
@@ -190,7 +203,7 @@ impl ActionSpec {
                 FollowUp("list-lost-data", "missing data would go unnoticed"),
             ],
             Self::Join {} | Self::AwaitVoters { .. } => &[
-                Prerequisite("init or operator-migrate or add-members", "there is no cluster before that"),
+                Prerequisite("init or operator-migrate or write-store or add-members", "there is no cluster before that"),
             ],
             Self::JoinCluster {} => &[
                 Prerequisite("preflight", "the server must be empty, and the cluster within reach"),
@@ -205,7 +218,7 @@ impl ActionSpec {
                 FollowUp("restore", "a temporary cluster must not serve clients"),
             ],
             Self::Unseal { key: Key::Old, .. } => &[
-                Prerequisite("restore or operator-migrate", "the old key opens only the old data"),
+                Prerequisite("restore or operator-migrate or write-store", "the old key opens only the old data"),
                 Deadline("resume-automation", "a Job could initialise the sealed server"),
             ],
             Self::Unseal { key: Key::New, .. } => &[
@@ -264,12 +277,12 @@ impl ActionSpec {
                 Prerequisite("compare-entries", "clients would get data that is not compared"),
             ],
             Self::WriteRepository {} => &[
-                Prerequisite("restore or operator-migrate or store-keys or add-members",
+                Prerequisite("restore or operator-migrate or write-store or store-keys or add-members",
                     "a merge would start an empty cluster"),
             ],
             Self::ResumeAutomation {} => &[
                 Prerequisite("suspend-automation", "nothing is suspended before that"),
-                Prerequisite("restore or operator-migrate or store-keys or add-members",
+                Prerequisite("restore or operator-migrate or write-store or store-keys or add-members",
                     "a Job could initialise the empty server"),
             ],
         }

@@ -7,6 +7,7 @@
 //! - [`shamir`]: combines and splits these shares
 //! - [`convert`]: data directory to snapshot, and snapshot to snapshot
 //! - [`raft_store`]: the store of a stopped Raft server to snapshot
+//! - `store_writer`: snapshot to such a store
 //! - [`parity`]: compares the converted source with a snapshot of the new cluster
 //!
 //! All functions block; call them on a thread of their own. To cancel one, let its
@@ -27,6 +28,7 @@ pub mod parity;
 pub mod raft_store;
 pub mod shamir;
 pub mod snapshot;
+mod store_writer;
 #[cfg(test)]
 mod testing;
 
@@ -48,3 +50,5 @@ pub use snapshot::{
     Diff, Inspection, SnapshotDigests, SnapshotReader, Verified, diff_entries, inspect,
     read_raft_tls, verify,
 };
+#[doc(hidden)]
+pub use store_writer::{StoreVoter, write_store};

@@ -15,24 +15,24 @@ use super::error::StorageError;
 use super::snapshot::{Meta, Written, entry_length, write};
 use crate::files::file_error;
 
-const DATA: &[u8] = b"data";
-const CONFIG: &[u8] = b"config";
+pub(super) const DATA: &[u8] = b"data";
+pub(super) const CONFIG: &[u8] = b"config";
 /// The entries of `config` with the last Raft index that is in the store, and with the members.
-const LAST_INDEX: &[u8] = b"latest_indexes";
-const MEMBERS: &[u8] = b"latest_config";
+pub(super) const LAST_INDEX: &[u8] = b"latest_indexes";
+pub(super) const MEMBERS: &[u8] = b"latest_config";
 
-const MAGIC: u64 = 0xed0c_daed;
-const VERSION: u64 = 2;
+pub(super) const MAGIC: u64 = 0xed0c_daed;
+pub(super) const VERSION: u64 = 2;
 /// Length of a page's header, of its elements, and of a bucket's header.
-const HEADER: usize = 16;
+pub(super) const HEADER: usize = 16;
 /// Length of the fields that the checksum of a meta page covers.
 const CHECKED: usize = 56;
 /// Sizes of a page, which are those of the server's memory.
 const PAGE_SIZES: [u64; 5] = [4 << 10, 8 << 10, 16 << 10, 32 << 10, 64 << 10];
-const BRANCH: u64 = 1;
-const LEAF: u64 = 2;
+pub(super) const BRANCH: u64 = 1;
+pub(super) const LEAF: u64 = 2;
 /// The flag of a bucket among the elements of a leaf.
-const BUCKET: u64 = 1;
+pub(super) const BUCKET: u64 = 1;
 /// More levels than any tree has.
 const MAX_DEPTH: usize = 64;
 
@@ -109,22 +109,29 @@ pub fn list_store(store: &Path) -> Result<DigestList, StorageError> {
 
 /// The last Raft index in a store.
 #[derive(Message)]
-struct IndexValue {
+pub(super) struct IndexValue {
+    #[prost(uint64, tag = "1")]
+    pub term: u64,
     #[prost(uint64, tag = "2")]
-    index: u64,
+    pub index: u64,
 }
 
 /// The members that a store knows.
 #[derive(Message)]
-struct ConfigurationValue {
+pub(super) struct ConfigurationValue {
+    #[prost(uint64, tag = "1")]
+    pub index: u64,
     #[prost(message, repeated, tag = "2")]
-    servers: Vec<Server>,
+    pub servers: Vec<Server>,
 }
 
+/// A member. Without its first field it is a voter.
 #[derive(Message)]
-struct Server {
+pub(super) struct Server {
     #[prost(string, tag = "2")]
-    id: String,
+    pub id: String,
+    #[prost(string, tag = "3")]
+    pub address: String,
 }
 
 /// An open file of pages.
@@ -284,7 +291,7 @@ fn parse_meta(meta: &[u8]) -> Option<(u64, u64, u64)> {
 }
 
 /// Returns the FNV-1a hash.
-fn checksum(bytes: &[u8]) -> u64 {
+pub(super) fn checksum(bytes: &[u8]) -> u64 {
     let add = |sum: u64, byte: &u8| (sum ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
     bytes.iter().fold(0xcbf2_9ce4_8422_2325, add)
 }

@@ -63,6 +63,14 @@ pub const CORE: &[Case] = &[
 /// Other releases and faults.
 pub const FULL: &[Case] = &[
     (
+        "full_direct_route_keeps_each_acknowledged_write",
+        crate::direct::full_direct_route_keeps_each_acknowledged_write,
+    ),
+    (
+        "full_direct_route_is_rolled_back_then_killed_in_each_step",
+        crate::direct::full_direct_route_is_rolled_back_then_killed_in_each_step,
+    ),
+    (
         "full_image_without_tar_is_refused_by_the_checks",
         crate::other_systems::full_image_without_tar_is_refused_by_the_checks,
     ),

@@ -10,6 +10,7 @@ mod behaviour;
 mod cases;
 mod client;
 mod cluster;
+mod direct;
 mod drivers;
 mod faults;
 mod flux;

@@ -24,6 +24,7 @@ pub fn full_custom_runbook_rolls_back_after_max_outage() -> Figures {
     assert!(seen["outage"].as_f64() > Some(5.0), "{seen}");
     assert!(seen["entries"].as_u64() >= Some(300), "{seen}");
     assert_eq!(seen["drift"], Value::Null);
+    release.run(&release.with_consent(&["rollback"])).expect(0);
 
     let fast = include_str!("../../runbooks/migrate-raft-fast.yaml");
     let before = "\n  - id: restore\n";

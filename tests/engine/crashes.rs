@@ -95,7 +95,12 @@ fn runbook_without_move_namespaces_refuses_child_namespaces() {
 
 #[test]
 fn rescue_of_a_stopped_server_resumes_after_crash_at_any_point() {
-    for runbook in ["migrate-raft", "migrate-raft-fast", "operator-migrate"] {
+    for runbook in [
+        "migrate-raft",
+        "migrate-raft-fast",
+        "migrate-raft-direct",
+        "operator-migrate",
+    ] {
         crash_everywhere(Scenario::of(runbook, ONE).upgraded(), "", 3);
     }
 }
@@ -107,6 +112,11 @@ fn rescue_beside_another_cluster_resumes_after_crash_at_any_point() {
         let scenario = Scenario::of(runbook, ONE).replaced();
         crash_everywhere(scenario, "started: stash-unseal-key", 5);
     }
+}
+
+#[test]
+fn migrate_raft_direct_resumes_after_crash_at_any_point() {
+    crash_everywhere(Scenario::of("migrate-raft-direct", ONE), "", 1);
 }
 
 #[test]

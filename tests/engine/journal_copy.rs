@@ -17,7 +17,12 @@ use baoctl::journal::{self, JournalCopy, JournalCopyError, Record};
 use baoctl::model::Impact;
 use baoctl::runbook::Loaded;
 
-const RUNBOOKS: [&str; 3] = ["migrate-raft", "migrate-raft-fast", "operator-migrate"];
+const RUNBOOKS: [&str; 4] = [
+    "migrate-raft",
+    "migrate-raft-fast",
+    "migrate-raft-direct",
+    "operator-migrate",
+];
 const ONE: Shares = (1, 1);
 
 /// The state of the copy in the cluster, which all processes share.

@@ -168,6 +168,7 @@ fn clients_are_served_although_any_call_of_the_rollback_fails_for_good() {
         ("migrate-raft", "finish"),
         ("operator-migrate", "switch"),
         ("operator-migrate", "migrate"),
+        ("migrate-raft-direct", "migrate"),
         ("reseed", "finish"),
     ] {
         let faults = Arc::new(Faults::count_records());

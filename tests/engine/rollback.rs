@@ -9,7 +9,12 @@ use crate::scripted::{
 use baoctl::engine::{Error, RollbackOptions, RunOutcome};
 use baoctl::journal::{Mark, Record};
 
-const RUNBOOKS: [&str; 3] = ["migrate-raft", "migrate-raft-fast", "operator-migrate"];
+const RUNBOOKS: [&str; 4] = [
+    "migrate-raft",
+    "migrate-raft-fast",
+    "migrate-raft-direct",
+    "operator-migrate",
+];
 const ONE: Shares = (1, 1);
 
 /// Options that accept the loss of what clients wrote.
@@ -216,7 +221,11 @@ fn rollback_refuses_cluster_unsealed_by_others() {
             let faults = Arc::new(Faults::none());
             assert!(Lab::new(runbook, ONE).process(&faults).await.is_finished());
             let points = faults.points();
-            let brings = ["started: restore", "started: operator-migrate"];
+            let brings = [
+                "started: restore",
+                "started: operator-migrate",
+                "started: write-store",
+            ];
             let sent = points
                 .iter()
                 .position(|it| brings.iter().any(|what| it.ends_with(what)));

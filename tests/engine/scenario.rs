@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use crate::scripted::{Faults, Lab, Mishap, Shares, in_virtual_time};
 
-pub const RUNBOOKS: [&str; 4] = [
+pub const RUNBOOKS: [&str; 5] = [
     "migrate-raft",
     "migrate-raft-fast",
+    "migrate-raft-direct",
     "operator-migrate",
     "reseed",
 ];

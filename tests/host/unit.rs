@@ -176,6 +176,15 @@ fn full_unit_that_was_switched_to_raft_without_its_data_gets_it_back() {
     assert_eq!(kept.trim(), "kept");
 }
 
+/// It is the way for a server that does not read a written store.
+#[test]
+fn full_unit_moves_by_operator_migrate_too() {
+    let host = Container::host("offline");
+    run(&host.command(&[&MIGRATE[..], &["--runbook=operator-migrate", "--voters=1"]].concat()));
+    assert_serves(&host, "raft");
+    assert_old_data_is_whole(&host);
+}
+
 #[test]
 fn run_that_is_killed_in_each_step_ends_like_an_undisturbed_one() {
     let host = Container::host("killed");

@@ -9,6 +9,7 @@
 #[path = "../behaviour/mod.rs"]
 mod behaviour;
 mod cleanup;
+mod direct;
 mod exact;
 mod faults;
 mod inputs;

@@ -71,6 +71,11 @@ fn migrate_raft_fast_can_be_rolled_back_and_repeated_after_each_step() {
 }
 
 #[test]
+fn migrate_raft_direct_can_be_rolled_back_and_repeated_after_each_step() {
+    roll_back_and_repeat_after_each_step("migrate-raft-direct");
+}
+
+#[test]
 fn operator_migrate_can_be_rolled_back_and_repeated_after_each_step() {
     roll_back_and_repeat_after_each_step("operator-migrate");
 }

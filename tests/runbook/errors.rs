@@ -288,13 +288,7 @@ fn dangerous_orders_of_move_namespaces_are_refused() {
             "- move-namespaces: {rewind-to: init}",
             "- move-namespaces: {}",
         )],
-        &[
-            ("- switch-to-raft: {replicas: 1}", "- switch-to-raft: {}"),
-            (
-                "copy-sealed-data: {}",
-                "copy-sealed-data: {include-raft-tls: true}",
-            ),
-        ],
+        &[("- switch-to-raft: {replicas: 1}", "- switch-to-raft: {}")],
     ];
     let found: Vec<String> = cases
         .iter()
@@ -398,11 +392,23 @@ fn runbook_with_numbers_of_its_own_refuses_other_voters() {
 
 #[test]
 fn restore_into_one_member_needs_no_raft_tls_keyring() {
-    let bare = FAST.replace(
-        "copy-sealed-data: {}",
-        "copy-sealed-data: {include-raft-tls: false}",
-    );
-    assert!(parse(&bare).is_ok());
+    let bare = FAST.replace("include-raft-tls: true", "include-raft-tls: false");
+    assert!(bare != FAST && parse(&bare).is_ok());
+}
+
+#[test]
+fn written_store_needs_its_trial_before_the_outage() {
+    let direct = Loaded::named("migrate-raft-direct").unwrap().text;
+    let (trial, write) = ("      - trial-store: {}\n", "      - write-store: {}\n");
+    let without = direct.replace(trial, "");
+    let late = without.replace(write, &format!("{trial}{write}"));
+    for (text, words) in [
+        (without, "needs `trial-store` before it"),
+        (late, "must come before `seal-source`"),
+    ] {
+        let error = parse(&text).unwrap_err().to_string();
+        assert!(error.contains(words), "{error}");
+    }
 }
 
 #[test]

@@ -121,3 +121,13 @@ pub async fn take_source_off_raft(ctx: &Context, armed: &Armed) -> Result<()> {
     }
     Ok(())
 }
+
+/// Removes an unfinished store from the source's volume, and moves a finished one aside.
+pub async fn discard_new_store(ctx: &Context, armed: &Armed) -> Result<String> {
+    let first = ctx.first()?;
+    ctx.platform.discard_migration(&first, armed).await?;
+    take_source_off_raft(ctx, armed).await?;
+    Ok(format!(
+        "{first} has no Raft files, except those moved aside"
+    ))
+}

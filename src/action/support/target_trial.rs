@@ -24,7 +24,13 @@ pub(in crate::action) async fn try_target(
     let meter = ctx.meter.as_ref();
     let Some(tried) = ctx
         .platform
-        .try_target(&switch, nodes, meter, armed)
+        .try_target(
+            &switch,
+            nodes,
+            has_action(ctx, "operator-migrate"),
+            meter,
+            armed,
+        )
         .await?
     else {
         return Ok(evidence);
@@ -38,7 +44,11 @@ pub(in crate::action) async fn try_target(
 
 /// True if `open-ports` will make the trial: a second member may be unable to join before it.
 pub(in crate::action) fn waits_for_open_ports(ctx: &Context) -> bool {
+    ctx.replicas > 1 && has_action(ctx, "open-ports")
+}
+
+fn has_action(ctx: &Context, kind: &str) -> bool {
     let text = ctx.state.header().map_or("", |it| &it.runbook.text);
     let mut lines = text.lines().filter_map(|it| it.split('#').next());
-    ctx.replicas > 1 && lines.any(|it| it.contains("open-ports:"))
+    lines.any(|it| it.contains(&format!("{kind}:")))
 }

@@ -128,13 +128,7 @@ async fn restore_on_scratch_node(
         timings.namespaces = 2.0 * (timings.start + timings.reopen);
     }
 
-    let cluster_id = node.seal_status().await?.cluster_id.unwrap_or_default();
-    ensure!(
-        cluster_id == source.cluster_id,
-        "the scratch node reports cluster {cluster_id}, the source {}: the copy is from another \
-         cluster",
-        source.cluster_id
-    );
+    check_cluster_id(node, &source).await?;
     // A token that is not root has a lease, and the copy has no leases: the server refuses it. With
     // the leases the node would act on them.
     let needed = node.seal_status().await?.t;
@@ -165,10 +159,22 @@ async fn restore_on_scratch_node(
     Ok((trial, timings))
 }
 
+/// Refuses a scratch node that does not serve the source's data.
+pub async fn check_cluster_id(node: &dyn Node, source: &Source) -> Result<()> {
+    let cluster_id = node.seal_status().await?.cluster_id.unwrap_or_default();
+    ensure!(
+        cluster_id == source.cluster_id,
+        "the scratch node reports cluster {cluster_id}, the source {}: the copy is from another \
+         cluster",
+        source.cluster_id
+    );
+    Ok(())
+}
+
 /// Converts the data into an inert snapshot.
 ///
 /// Returns digests of the entries that bind keys and data, and the keys of all entries.
-async fn convert_inert_copy(
+pub async fn convert_inert_copy(
     ctx: &Context,
     data: TrialData,
     out: PathBuf,
@@ -204,7 +210,8 @@ async fn convert_inert_copy(
     .await
 }
 
-async fn await_scratch_leader(ctx: &Context, node: &dyn Node) -> Result<()> {
+/// Waits until the scratch node is active.
+pub async fn await_scratch_leader(ctx: &Context, node: &dyn Node) -> Result<()> {
     let observe = async || {
         Ok(match node.health().await? {
             Health::Active => Readiness::Ready(()),

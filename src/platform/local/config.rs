@@ -8,6 +8,7 @@ use super::topology::{Member, Topology};
 use crate::model::StorageKind;
 use crate::platform::config::quote;
 use crate::platform::{AUTOPILOT_INTERVAL, RaftSwitch};
+use crate::storage::StoreVoter;
 
 const API_ADDR: &str = "api_addr = ";
 
@@ -53,6 +54,15 @@ pub(in crate::platform) struct RaftMember {
     pub cluster_address: String,
     pub max_entry_size: Option<u64>,
     pub performance_multiplier: u32,
+}
+
+impl From<RaftMember> for StoreVoter {
+    fn from(member: RaftMember) -> Self {
+        Self {
+            id: member.node_id,
+            address: member.cluster_address,
+        }
+    }
 }
 
 impl RaftMember {

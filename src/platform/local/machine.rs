@@ -56,12 +56,16 @@ pub(in crate::platform) trait Machine: Send + Sync + Sized {
     async fn start_own_scratch(&self) -> Result<Arc<dyn Node>> {
         servers::start_own_scratch(self).await
     }
+    /// Starts that process on a store of a snapshot. Also returns the seconds of writing it.
+    async fn start_own_scratch_on(&self, snapshot: &Path) -> Result<(Arc<dyn Node>, f64)> {
+        servers::start_own_scratch_on(self, snapshot).await
+    }
     /// Stops that process, and removes the directory of the scratch server.
     async fn discard_own_scratch(&self) -> Result<()> {
         servers::discard_own_scratch(self).await
     }
-    /// Tries `bao operator migrate` beside a member's data.
-    async fn try_migrate(&self, member: &str, identity: &RaftMember) -> Result<()> {
+    /// Tries new files beside a member's data, and with an identity `bao operator migrate` too.
+    async fn try_migrate(&self, member: &str, identity: Option<&RaftMember>) -> Result<()> {
         migrate::try_migrate(self, member, identity).await
     }
     /// Returns a file with the owner and the label that new files of a member's server need.

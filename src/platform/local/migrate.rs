@@ -48,10 +48,12 @@ pub(super) async fn migrate(
 }
 
 /// Migrates one made-up entry as [`migrate`] will the data: same program, identity and place.
+///
+/// Without an identity it only tries the place.
 pub(super) async fn try_migrate(
     machine: &impl Machine,
     member: &str,
-    identity: &RaftMember,
+    identity: Option<&RaftMember>,
 ) -> Result<()> {
     let node = machine.files(member)?;
     let directory = node.migration().join(Uuid::new_v4().to_string());
@@ -65,9 +67,11 @@ pub(super) async fn try_migrate(
         files::create_private_directory(&data.join("core"))?;
         let entry = crate::storage::data_dir::encode(b"trial");
         files::write_private(&data.join("core/_trial"), &entry)?;
-        link_data_dir(&data, &source)?;
-        let text = config::migrate_to_raft(identity, &source, &output);
-        run(&machine.program(), &directory, &text, &SilentMeter).await?;
+        if let Some(identity) = identity {
+            link_data_dir(&data, &source)?;
+            let text = config::migrate_to_raft(identity, &source, &output);
+            run(&machine.program(), &directory, &text, &SilentMeter).await?;
+        }
         Ok::<_, Error>(files::copy_owner(&machine.owner_model(member)?, &output)?)
     };
     let tried = tried.await;

@@ -2,22 +2,25 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Instant;
 
 use async_trait::async_trait;
 
-use super::config;
+use super::config::{self, RaftMember};
 use super::layout::{NodeFiles, SCRATCH};
 use super::machine::{Machine, Service};
 use super::own_process::OwnProcess;
 use super::platform::LocalPlatform;
 use super::process;
-use super::volume::move_raft_aside;
+use super::relay::blocking;
+use super::volume::{RAFT, move_raft_aside};
 use crate::bao::{HttpNode, Keys, Node};
 use crate::files;
 use crate::journal::Armed;
 use crate::model::SilentMeter;
 use crate::platform::{Instance, Result, ScratchServer, Servers};
 use crate::storage::barrier::offline::{EntryEdits, StoredCopy};
+use crate::storage::write_store;
 
 #[async_trait]
 impl<T: Machine> Servers for T {
@@ -89,6 +92,16 @@ impl ScratchServer for LocalPlatform {
         start_own_scratch(self).await
     }
 
+    async fn start_scratch_on(
+        &self,
+        snapshot: &Path,
+        _: Option<&str>,
+        armed: &Armed,
+    ) -> Result<(Arc<dyn Node>, f64)> {
+        self.discard_scratch(armed).await?;
+        self.start_own_scratch_on(snapshot).await
+    }
+
     async fn discard_scratch(&self, _: &Armed) -> Result<()> {
         discard_own_scratch(self).await
     }
@@ -113,6 +126,28 @@ pub(super) async fn start_own_scratch(machine: &impl Machine) -> Result<Arc<dyn 
     server.start().await?;
     server.await_api(&api).await?;
     Ok(Arc::new(api))
+}
+
+/// Starts that process on a store of a snapshot. Also returns the seconds of writing it.
+pub(super) async fn start_own_scratch_on(
+    machine: &impl Machine,
+    snapshot: &Path,
+) -> Result<(Arc<dyn Node>, f64)> {
+    let (data, began) = (
+        NodeFiles::new(machine.directory(), SCRATCH).data(),
+        Instant::now(),
+    );
+    files::create_private_directory(&data)?;
+    let (snapshot, voter) = (
+        snapshot.to_owned(),
+        RaftMember::new(&machine.scratch()?, None).into(),
+    );
+    blocking(&SilentMeter, move |_| {
+        Ok(write_store(&snapshot, &voter, &data.join(RAFT[0]))?)
+    })
+    .await?;
+    let seconds = began.elapsed().as_secs_f64();
+    Ok((start_own_scratch(machine).await?, seconds))
 }
 
 /// Stops that process, and removes the directory of the scratch server.

@@ -14,7 +14,7 @@ use crate::files::{self, file_error};
 use crate::journal::Armed;
 use crate::model::{Meter, SilentMeter};
 use crate::platform::{Error, Result, Volume, Volumes};
-use crate::storage::{self, Digest, DigestList, SavedStore, SourceState};
+use crate::storage::{self, Digest, DigestList, SavedStore, SourceState, StoreVoter};
 
 /// The Raft files in a data directory: the state, and a directory with log and snapshots.
 pub(super) const RAFT: [&str; 2] = ["vault.db", "raft"];
@@ -132,6 +132,36 @@ impl<T: Machine> Volumes for T {
         migrate(self, member, label, meter).await
     }
 
+    async fn identify_voter(&self, member: &str) -> Result<StoreVoter> {
+        Ok(self.raft_member(member)?.into())
+    }
+
+    async fn place_raft_store(
+        &self,
+        member: &str,
+        store: &Path,
+        label: &str,
+        meter: &dyn Meter,
+        _armed: &Armed,
+    ) -> Result<()> {
+        self.service(member)?.stop().await?;
+        let (node, owner) = (self.files(member)?, self.owner_model(member)?);
+        let (data, directory, store) = (node.data(), node.migration(), store.to_owned());
+        let label = label.to_owned();
+        blocking(meter, move |_| {
+            files::remove_directory(&directory)?;
+            files::create_private_directory(&directory)?;
+            let (staged, place) = (directory.join(RAFT[0]), data.join(RAFT[0]));
+            move_to_volume(&store, &staged)?;
+            files::copy_owner(&owner, &staged)?;
+            move_raft_aside(&data, &label)?;
+            fs::rename(&staged, place).map_err(file_error("move", &staged))?;
+            files::sync_directory(&data)?;
+            Ok(files::remove_directory(&directory)?)
+        })
+        .await
+    }
+
     async fn discard_migration(&self, member: &str, _armed: &Armed) -> Result<()> {
         Ok(files::remove_directory(&self.files(member)?.migration())?)
     }
@@ -157,6 +187,22 @@ impl<T: Machine> Volumes for T {
         })
         .await
     }
+}
+
+/// Moves a file, or copies it to another file system and reads the copy back.
+fn move_to_volume(from: &Path, to: &Path) -> Result<()> {
+    if fs::rename(from, to).is_ok() {
+        return Ok(());
+    }
+    let copied = fs::copy(from, to).and_then(|_| fs::File::open(to)?.sync_all());
+    copied.map_err(file_error("write", to))?;
+    if files::hash_file(from)? != files::hash_file(to)? {
+        return Err(Error::Refused(format!(
+            "{} differs from what baoctl wrote",
+            to.display()
+        )));
+    }
+    Ok(())
 }
 
 /// Finds out what a data volume contains.

@@ -17,6 +17,7 @@ use baoctl::platform::{
     SwitchPlan, Volume, Volumes,
 };
 use baoctl::storage::{Digest, DigestList, SavedStore, SourceState};
+use baoctl::storage::{StoreVoter, save_store};
 use jiff::Timestamp;
 use secrecy::ExposeSecret;
 use tokio::time::Instant;
@@ -401,6 +402,46 @@ impl Volumes for ScriptedPlatform {
         .await
     }
 
+    async fn identify_voter(&self, member: &str) -> Result<StoreVoter> {
+        let (id, address) = (member.to_owned(), format!("https://{member}:8201"));
+        self.read(|_| StoreVoter { id, address }).await
+    }
+
+    async fn place_raft_store(
+        &self,
+        member: &str,
+        store: &Path,
+        label: &str,
+        _: &dyn Meter,
+        _: &Armed,
+    ) -> Result<()> {
+        let snapshot = store.with_added_extension("snap");
+        save_store(store, &snapshot)?;
+        let entries = Arc::new(data_dir::unpack(&snapshot)?);
+        fs::remove_file(snapshot).unwrap();
+        self.act("send the store", |world| {
+            world.member_mut(member).migrating = true;
+            Ok(())
+        })
+        .await?;
+        self.act("put the written store in place", |world| {
+            if world
+                .server(member)
+                .is_some_and(|it| it.storage == StorageKind::Raft)
+            {
+                world.violation(format!("a store put in place under {member}"));
+            }
+            let group = Some(world.found(member));
+            let member = world.member_mut(member);
+            member.migrating = false;
+            if let Some(files) = member.raft.replace(RaftFiles { group, entries }) {
+                member.aside.push((label.to_owned(), files));
+            }
+            Ok(())
+        })
+        .await
+    }
+
     async fn volume_files(&self, member: &str, _: &dyn Meter) -> Result<BTreeMap<String, Digest>> {
         assert_eq!(member, MEMBERS[0]);
         self.read(|world| data_dir::digests(&world.data)).await
@@ -556,6 +597,30 @@ impl ScratchServer for ScriptedPlatform {
         })
         .await?;
         self.node(SCRATCH)
+    }
+
+    async fn start_scratch_on(
+        &self,
+        snapshot: &Path,
+        _: Option<&str>,
+        armed: &Armed,
+    ) -> Result<(Arc<dyn Node>, f64)> {
+        self.discard_scratch(armed).await?;
+        let entries = Arc::new(data_dir::unpack(snapshot)?);
+        self.act("start scratch on a store", |world| {
+            let group = Some(world.found(SCRATCH));
+            let raft = Some(RaftFiles { group, entries });
+            world.members.insert(
+                SCRATCH.to_owned(),
+                Member {
+                    raft,
+                    ..Member::default()
+                },
+            );
+            world.start(SCRATCH).map_err(Error::Refused)
+        })
+        .await?;
+        Ok((self.node(SCRATCH)?, 0.0))
     }
 
     async fn discard_scratch(&self, _: &Armed) -> Result<()> {

@@ -11,6 +11,7 @@ use crate::action::support::run_files::{SealedCopyFiles, open_run_file};
 use crate::files::remove_file;
 use crate::storage::changes::Changes;
 use crate::storage::key::TEMP_SUFFIX;
+use crate::storage::raft_store::list_store;
 use crate::storage::snapshot::{RAFT_TLS, SnapshotDigests, merge_digests};
 use crate::storage::{DigestReader, DigestSource, SnapshotReader};
 
@@ -27,6 +28,15 @@ pub async fn check_migrated_store(ctx: &Context, member: &str) -> Result<ExactCo
         .await?;
     let check = prepare_check(ctx, format!("the new store of {member}"))?;
     blocking(move || check(&mut entries.digests())).await
+}
+
+/// Refuses a store on this machine unless it has exactly the source's entries.
+pub async fn check_written_store(ctx: &Context, store: &Path) -> Result<ExactCopy> {
+    let (check, store) = (
+        prepare_check(ctx, store.display().to_string())?,
+        store.to_owned(),
+    );
+    blocking(move || check(&mut list_store(&store)?.digests())).await
 }
 
 /// Refuses the snapshot to restore unless it has exactly the source's entries.

@@ -61,11 +61,24 @@ impl ScratchServer for HostPlatform {
         self.start_trial(&config.with_text(text)?).await
     }
 
+    /// Runs the server's program alone: `start_scratch` has tried its set-up.
+    async fn start_scratch_on(
+        &self,
+        snapshot: &Path,
+        _: Option<&str>,
+        armed: &Armed,
+    ) -> Result<(Arc<dyn Node>, f64)> {
+        self.discard_scratch(armed).await?;
+        self.version().await?;
+        self.start_own_scratch_on(snapshot).await
+    }
+
     /// Tries the writes of the outage. The scratch server was the target itself.
     async fn try_target(
         &self,
         switch: &RaftSwitch,
         _nodes: &[String],
+        runs_migrate: bool,
         _: &dyn Meter,
         _: &Armed,
     ) -> Result<Option<TriedTarget>> {
@@ -87,8 +100,14 @@ impl ScratchServer for HostPlatform {
         // A server without data gets a snapshot instead.
         if self.volume(name).await?.file_data {
             let member = config.with_text(text)?.raft_member(name)?;
-            self.try_migrate(name, &member).await?;
-            tried.push("`bao operator migrate`".to_owned());
+            self.try_migrate(name, runs_migrate.then_some(&member))
+                .await?;
+            let what = if runs_migrate {
+                "`bao operator migrate`"
+            } else {
+                "new files beside the data"
+            };
+            tried.push(what.to_owned());
         }
         Ok(Some(TriedTarget {
             summary: format!("tried {}", tried.join(", ")),

@@ -4,12 +4,13 @@
 //! port-forward reaches.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use k8s_openapi::api::apps::v1::StatefulSet;
-use k8s_openapi::api::core::v1::{ConfigMap, Pod};
+use k8s_openapi::api::core::v1::{ConfigMap, Container, Pod};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
@@ -17,18 +18,25 @@ use super::placement::attach_seconds;
 use super::probe::{image_of_version, server_of, template_image};
 use super::status::{self, instance_of};
 use crate::bao::{HttpNode, Node};
+use crate::files::remove_file;
 use crate::journal::Armed;
-use crate::model::Meter;
+use crate::model::{Meter, SilentMeter};
 use crate::platform::kubernetes::KubernetesPlatform;
+use crate::platform::kubernetes::api::exec::Shell;
 use crate::platform::kubernetes::api::labels::labels;
 use crate::platform::kubernetes::api::objects::from_json;
-use crate::platform::kubernetes::volume::access::VolumeAccess;
+use crate::platform::kubernetes::volume::access::{DataDirectory, VolumeAccess};
 use crate::platform::kubernetes::volume::migrator::{MIGRATOR_STARTS, POD_SECONDS};
+use crate::platform::kubernetes::volume::written_store::upload;
 use crate::platform::{Error, RaftSwitch, Result, ScratchServer, TriedTarget};
+use crate::storage::{StoreVoter, write_store};
 
 /// The name of the pod and of its `ConfigMap`.
 pub(crate) const NAME: &str = "baoctl-scratch";
 pub(crate) const CONTAINER: &str = "server";
+/// The container that receives a written store, and its script.
+const RECEIVER: &str = "store";
+const AWAIT_STORE: &str = "until [ -e /tmp/received ]; do sleep 0.2 2>/dev/null || sleep 1; done";
 const PORT: u16 = 8200;
 /// Time for the server to answer. Its image may have to be pulled.
 const START_TIMEOUT: Duration = Duration::from_mins(3);
@@ -58,20 +66,33 @@ storage "raft" {
 #[async_trait]
 impl ScratchServer for KubernetesPlatform {
     async fn start_scratch(&self, version: Option<&str>, armed: &Armed) -> Result<Arc<dyn Node>> {
-        self.discard_scratch(armed).await?;
-        let set = self.stateful_set().await?;
-        let release = &self.options.release;
-        let map: ConfigMap = from_json(json!({
-            "metadata": {"name": NAME, "labels": labels(release)},
-            "data": {"config.hcl": CONFIG}
-        }))?;
-        let mut pod = server_pod(&set, NAME, NAME, &labels(release))?;
-        for server in pod.spec.iter_mut().flat_map(|it| &mut it.containers) {
-            server.image = Some(image_of_version(template_image(&set), version));
-        }
-        self.cluster.create(&map, armed).await?;
-        self.cluster.create(&pod, armed).await?;
+        self.create_scratch(version, false, armed).await?;
         Ok(Arc::new(self.await_server(NAME, PORT).await?))
+    }
+
+    async fn start_scratch_on(
+        &self,
+        snapshot: &Path,
+        version: Option<&str>,
+        armed: &Armed,
+    ) -> Result<(Arc<dyn Node>, f64)> {
+        self.create_scratch(version, true, armed).await?;
+        let data = self.await_receiver().await?;
+        let (began, store) = (Instant::now(), snapshot.with_added_extension("db"));
+        let voter = StoreVoter {
+            id: "scratch".to_owned(),
+            address: "127.0.0.1:8201".to_owned(),
+        };
+        let (from, to) = (snapshot.to_owned(), store.clone());
+        let written = tokio::task::spawn_blocking(move || write_store(&from, &voter, &to)).await;
+        written.map_err(|error| Error::Refused(format!("a background task failed: {error}")))??;
+        let sent = upload(&data, &store, "trial", &SilentMeter, armed).await;
+        remove_file(&store)?;
+        sent?;
+        let seconds = began.elapsed().as_secs_f64();
+        // The container may end before it has answered. The server's start shows the effect.
+        let _ = data.shell.run(": > /tmp/received", &[]).await;
+        Ok((Arc::new(self.await_server(NAME, PORT).await?), seconds))
     }
 
     async fn discard_scratch(&self, armed: &Armed) -> Result<()> {
@@ -84,6 +105,7 @@ impl ScratchServer for KubernetesPlatform {
         &self,
         switch: &RaftSwitch,
         nodes: &[String],
+        _runs_migrate: bool,
         meter: &dyn Meter,
         armed: &Armed,
     ) -> Result<Option<TriedTarget>> {
@@ -105,6 +127,63 @@ impl ScratchServer for KubernetesPlatform {
 }
 
 impl KubernetesPlatform {
+    /// Creates the pod. With `awaits_store` its server starts once it has received a store.
+    async fn create_scratch(
+        &self,
+        version: Option<&str>,
+        awaits_store: bool,
+        armed: &Armed,
+    ) -> Result<()> {
+        self.discard_scratch(armed).await?;
+        let set = self.stateful_set().await?;
+        let release = &self.options.release;
+        let map: ConfigMap = from_json(json!({
+            "metadata": {"name": NAME, "labels": labels(release)},
+            "data": {"config.hcl": CONFIG}
+        }))?;
+        let mut pod = server_pod(&set, NAME, NAME, &labels(release))?;
+        let spec = pod.spec.get_or_insert_default();
+        for server in &mut spec.containers {
+            server.image = Some(image_of_version(template_image(&set), version));
+            spec.init_containers = awaits_store.then(|| {
+                vec![Container {
+                    name: RECEIVER.to_owned(),
+                    image: self.options.helper_image.clone().or(server.image.clone()),
+                    command: Some(["sh", "-c", AWAIT_STORE].map(str::to_owned).into()),
+                    ..server.clone()
+                }]
+            });
+        }
+        self.cluster.create(&map, armed).await?;
+        self.cluster.create(&pod, armed).await?;
+        Ok(())
+    }
+
+    /// Waits for the container that receives a store, and opens the data directory in it.
+    async fn await_receiver(&self) -> Result<DataDirectory> {
+        let end = Instant::now() + START_TIMEOUT;
+        while self
+            .pod(NAME)
+            .await?
+            .and_then(|pod| instance_of(&pod, RECEIVER))
+            .is_none()
+        {
+            if Instant::now() >= end {
+                return Err(Error::DidNotStart {
+                    member: NAME.to_owned(),
+                    why: format!("its container `{RECEIVER}` does not run"),
+                    log: status::explain_pod(&self.cluster, NAME, RECEIVER).await,
+                });
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+        let shell = Shell::new(&self.cluster, NAME, RECEIVER);
+        Ok(DataDirectory {
+            shell,
+            path: "/scratch/data".to_owned(),
+        })
+    }
+
     /// Waits until the server in a pod of [`server_pod`] answers.
     pub(crate) async fn await_server(&self, name: &str, port: u16) -> Result<HttpNode> {
         let node = self.plain_node(name, port)?;

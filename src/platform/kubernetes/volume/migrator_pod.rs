@@ -125,22 +125,20 @@ impl MigrationPod<'_> {
             quote(&format!("{directory}/source")),
             quote(&format!("{directory}/store")),
             quote(self.member),
-            quote(&self.address()),
+            quote(&find_address(self.template, self.member, self.service)),
         )
     }
+}
 
-    /// Returns the address at which the other members find this one.
-    ///
-    /// The server does not change it later.
-    fn address(&self) -> String {
-        let given = server_in(self.template).and_then(|server| {
-            let address = first_env(server, &CLUSTER_ADDRESS).filter(|it| is_member_address(it))?;
-            Some(with_pod_name(server, &address).replace(POD_NAME, self.member))
-        });
-        given
-            .filter(|it| !it.contains("$("))
-            .unwrap_or_else(|| format!("https://{}.{}:8201", self.member, self.service))
-    }
+/// Returns the address at which the other members find one. Its server does not change it later.
+pub(super) fn find_address(template: &PodTemplateSpec, member: &str, service: &str) -> String {
+    let given = server_in(template).and_then(|server| {
+        let address = first_env(server, &CLUSTER_ADDRESS).filter(|it| is_member_address(it))?;
+        Some(with_pod_name(server, &address).replace(POD_NAME, member))
+    });
+    given
+        .filter(|it| !it.contains("$("))
+        .unwrap_or_else(|| format!("https://{member}.{service}:8201"))
 }
 
 /// Keeps the pod on the node of the server's pod, where the volume is.
@@ -364,11 +362,7 @@ mod tests {
             let mut template = template.clone();
             let server = &mut template.spec.as_mut().unwrap().containers[0];
             server.env.as_mut().unwrap()[1].value = Some(bad.to_owned());
-            let address = MigrationPod {
-                template: &template,
-                ..migration
-            }
-            .address();
+            let address = find_address(&template, "bao-0", "headless");
             assert_eq!(address, "https://bao-0.headless:8201", "{bad}");
         }
     }

@@ -10,6 +10,7 @@ pub mod migrator_pod;
 pub mod pebbledb;
 mod raft_store;
 pub mod tar_stream;
+pub(super) mod written_store;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -28,7 +29,7 @@ use crate::platform::kubernetes::api::exec::ScriptExit;
 use crate::platform::migration::{MigrationLog, PARALLEL};
 use crate::platform::{Error, Result, Servers, Volume, Volumes};
 use crate::storage::key::parent_directories;
-use crate::storage::{Digest, DigestList, SavedStore, SourceState};
+use crate::storage::{Digest, DigestList, SavedStore, SourceState, StoreVoter};
 
 const OBSERVE: &str = include_str!("scripts/observe.sh");
 /// Lists the files of file storage.
@@ -205,6 +206,30 @@ impl Volumes for KubernetesPlatform {
     ) -> Result<()> {
         // Pods are large, and so is a future that holds some.
         Box::pin(self.migrate(member, label, meter, armed)).await
+    }
+
+    async fn identify_voter(&self, member: &str) -> Result<StoreVoter> {
+        let template = self.stateful_set().await?.spec.unwrap_or_default().template;
+        Ok(StoreVoter {
+            id: member.to_owned(),
+            address: migrator_pod::find_address(&template, member, &self.layout.service),
+        })
+    }
+
+    /// Writes from within the sealed source's pod, which saves the start of another.
+    async fn place_raft_store(
+        &self,
+        member: &str,
+        store: &Path,
+        label: &str,
+        meter: &dyn Meter,
+        armed: &Armed,
+    ) -> Result<()> {
+        self.layout.ordinal(member)?;
+        let data = require_data(member, self.volumes.open(member).await?)?;
+        written_store::upload(&data, store, label, meter, armed).await?;
+        // A helper pod that stays would keep the volume on its node.
+        self.volumes.remove_helper(member).await
     }
 
     async fn discard_migration(&self, member: &str, armed: &Armed) -> Result<()> {

@@ -1,0 +1,93 @@
+# yaml-language-server: $schema=../docs/runbook.schema.json
+#
+# Moves a server on file storage to Raft with the shortest outage. baoctl writes the Raft store of the
+# first member itself, so there is no temporary cluster and no restore. The format of that store is
+# internal to OpenBao: the server's own version opens one before the outage.
+version: 1
+name: migrate-raft-direct
+title: File storage to Raft by a written store
+replicas: 3
+steps:
+  - id: backup
+    title: Check everything and back up the live data
+    rollback: nothing to undo, the server is unchanged
+    manual: [back-up-volume]
+    actions:
+      - preflight: {}
+      - back-up: {}
+      - list-clients: {}
+
+  - id: test-keys
+    title: Test the unseal keys and a written store, and preview the switch
+    rollback: removes the run's NetworkPolicy, if it added one; the server is unchanged
+    actions:
+      - read-keys: {}
+      - trial-restore: {}
+      - trial-store: {}
+      - preview-switch: {}
+      - open-ports: {}
+      - back-up-volume: {}
+
+  - id: switch
+    title: Seal the source, copy its data and switch the release to one Raft member
+    rollback: possible until `baoctl cleanup`, without data loss
+    actions:
+      - preview-switch: {replicas: 1}
+      - prepare-followers: {}
+      - open-ports: {}
+      - suspend-automation: {}
+      - route-to-first: {}
+      - stash-unseal-key: {}
+      - stop-other-cluster: {}
+      - seal-source: {}
+      - write-migration-lock: {}
+      - copy-sealed-data: {include-raft-tls: true}
+      - switch-to-raft: {replicas: 1}
+
+  - id: migrate
+    title: Write the data as a Raft store and unseal it with the old keys
+    rollback: possible until `baoctl cleanup`; loses what clients write after the unseal (`--export` saves it)
+    actions:
+      - write-store: {}
+      - replace-source: {}
+      - await-storage: {storage: raft}
+      - unseal: {members: first, key: old}
+      - return-unseal-key: {}
+      - delete-temporary-keys: {}
+
+  - id: join
+    title: Start every member and join it to the leader
+    rollback: possible until `baoctl cleanup`; loses what clients write after the unseal (`--export` saves it)
+    actions:
+      - switch-to-raft: {}
+      - await-storage: {storage: raft}
+      - join: {}
+
+  - id: unseal
+    title: Unseal every member and wait until all of them vote
+    rollback: possible until `baoctl cleanup`; loses what clients write after the unseal (`--export` saves it)
+    actions:
+      - unseal: {members: followers, key: old}
+      - route-to-all: {}
+      - await-voters: {}
+
+  - id: verify
+    title: Compare every entry on every voter with the source
+    rollback: possible until `baoctl cleanup`; loses what clients write after the unseal (`--export` saves it)
+    manual: [check-clients]
+    actions:
+      - await-voters: {}
+      - compare-configuration: {}
+      - compare-entries: {}
+      - sync-clients: {}
+
+  - id: finish
+    title: Resume the suspended Jobs, test the backup Jobs, and with --repo commit the change to Git
+    rollback: possible until `baoctl cleanup`; loses what clients write after the unseal (`--export` saves it)
+    manual: [update-git]
+    actions:
+      - resume-automation: {}
+      - run-backup-jobs: {}
+      - verify-backups: {}
+      - write-repository: {}
+      - check-guard-rails: {}

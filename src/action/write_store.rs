@@ -1,0 +1,110 @@
+//! Writes the sealed copy as the Raft store of the first member, which starts on it.
+//!
+//! The store is compared with the source before it gets to the volume, so no server ever finds one
+//! that is incomplete.
+
+use super::prelude::*;
+use super::support::parity::exact::check_written_store;
+use super::support::release::{check_automation_is_suspended, check_release_is_on_raft};
+use super::support::run_files::SealedCopyFiles;
+use super::support::sealed_copy::ensure_sealed_copy;
+use super::support::source::{check_source_is_unchanged, discard_new_store};
+use crate::files::remove_file;
+use crate::storage;
+
+/// See [`super::ActionSpec::WriteStore`].
+pub struct WriteStore;
+
+/// The store in the run's directory, until it is in place.
+const STORE: &str = "final.db";
+
+fn evidence(ctx: &Context, written: &RestoredVoters) -> Evidence {
+    let entries = ctx.find::<SealedCopy>().map_or(0, |copied| copied.entries);
+    let first = written.sealed.join(", ");
+    Evidence::new(format!(
+        "{entries} entries written to the Raft storage of {first}"
+    ))
+    .with(written)
+}
+
+/// Stops the member if something has restarted it since the switch: it runs on an empty store.
+async fn stop_if_empty(ctx: &Context, member: &str, armed: &Armed) -> Result<()> {
+    let is_empty =
+        |it: crate::bao::SealStatus| it.storage_type == StorageKind::Raft.name() && !it.initialized;
+    if ctx.platform.instance(member).await?.is_some()
+        && ctx.node(member)?.seal_status().await.is_ok_and(is_empty)
+    {
+        ctx.platform.stop_server(member, armed).await?;
+    }
+    Ok(())
+}
+
+#[async_trait]
+impl Action for WriteStore {
+    fn title(&self, ctx: &Context) -> String {
+        let first = ctx.first().unwrap_or_default();
+        format!("write the data as the Raft store of {first}")
+    }
+
+    async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
+        let (first, store) = (ctx.first()?, ctx.file(STORE));
+        let store = store.display();
+        Ok(calls![
+            "{first}: GET sys/seal-status; compare the data directory with the sealed copy",
+            "write {store}, read it again, and compare every entry with the sealed source",
+            "{first}: move other Raft files aside, and put the store in place as vault.db",
+        ])
+    }
+
+    async fn observe(&self, ctx: &Context) -> Result<Observation> {
+        let written = ctx.find::<RestoredVoters>();
+        Ok(Observation::from_evidence(
+            written.map(|it| evidence(ctx, &it)),
+        ))
+    }
+
+    fn estimate(&self, estimate: &mut EstimateBuilder) {
+        let timings = estimate.timings;
+        let writing = timings.store.unwrap_or(timings.copy);
+        estimate.add(0.0, timings.manifest + writing + timings.convert / 2.0);
+    }
+
+    async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
+        let (first, store) = (ctx.first()?, ctx.file(STORE));
+        check_automation_is_suspended(ctx).await?;
+        check_release_is_on_raft(ctx).await?;
+        stop_if_empty(ctx, &first, &armed).await?;
+        let write = async {
+            ensure_sealed_copy(ctx).await?;
+            let voter = ctx.platform.identify_voter(&first).await?;
+            let (snapshot, out) = (SealedCopyFiles::of(ctx).snapshot, store.clone());
+            blocking(move || storage::write_store(&snapshot, &voter, &out)).await?;
+            check_written_store(ctx, &store).await
+        };
+        // Both only read the volume, and clients wait.
+        let (unchanged, exact) = tokio::join!(check_source_is_unchanged(ctx), write);
+        let exact = unchanged.and(exact)?;
+        let (run, meter) = (ctx.run.to_string(), ctx.meter.as_ref());
+        ctx.platform
+            .place_raft_store(&first, &store, &run, meter, &armed)
+            .await?;
+        remove_file(&store)?;
+        let written = RestoredVoters {
+            sealed: vec![first],
+            absent: Vec::new(),
+        };
+        Ok(evidence(ctx, &written).with(&exact).into())
+    }
+
+    fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {
+        let first = ctx.first()?;
+        Ok(calls![
+            "{first}: remove an unfinished store; stop; move its Raft files aside"
+        ])
+    }
+
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+        remove_file(&ctx.file(STORE))?;
+        discard_new_store(ctx, &armed).await
+    }
+}

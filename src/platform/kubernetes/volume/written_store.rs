@@ -1,0 +1,57 @@
+//! Copies a written Raft store to a volume.
+
+use std::path::Path;
+
+use sha2::{Digest as _, Sha256};
+use tokio::io::AsyncReadExt;
+
+use super::access::DataDirectory;
+use crate::files::file_error;
+use crate::journal::Armed;
+use crate::model::{Meter, Unit};
+use crate::platform::Result;
+
+const APPEND: &str = include_str!("scripts/append_store.sh");
+const PLACE: &str = concat!(
+    include_str!("scripts/check_store.sh"),
+    // That script exits if there is nothing to move.
+    "(\n",
+    include_str!("scripts/move_raft_aside.sh"),
+    ")\n",
+    include_str!("scripts/move_store_in.sh")
+);
+/// Bytes for one call, which has a minute.
+const CHUNK: u64 = 8 << 20;
+
+/// Puts a store in place, whole or not at all. Other Raft files move aside under `label`.
+pub(crate) async fn upload(
+    data: &DataDirectory,
+    store: &Path,
+    label: &str,
+    meter: &dyn Meter,
+    armed: &Armed,
+) -> Result<()> {
+    let mut file = tokio::fs::File::open(store)
+        .await
+        .map_err(file_error("open", store))?;
+    let (mut sum, mut sent, mut chunk) = (Sha256::new(), 0, Vec::new());
+    loop {
+        chunk.clear();
+        let read = (&mut file).take(CHUNK).read_to_end(&mut chunk).await;
+        let length = read.map_err(file_error("read", store))?;
+        if length == 0 {
+            let sum = hex::encode(sum.finalize());
+            return data.change(PLACE, &[label, &sum], b"", armed).await;
+        }
+        sum.update(&chunk);
+        data.change(
+            APPEND,
+            &[&sent.to_string(), &length.to_string()],
+            &chunk,
+            armed,
+        )
+        .await?;
+        meter.advance(Unit::Bytes, length as u64);
+        sent += length;
+    }
+}

@@ -1,0 +1,180 @@
+//! Migration by a written store, on real servers.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::Cursor;
+use std::path::Path;
+use std::process::Command;
+
+use baoctl::model::SilentMeter;
+use baoctl::storage::{
+    self, ConvertOptions, DataSource, ReadOptions, SnapshotReader, SourceState, StoreVoter,
+};
+use serde_json::{Value, json};
+
+use crate::exact::{call, wrapped_source};
+use crate::target::{
+    MIGRATE, ROLLBACK, TestTarget, assert_back, assert_compared, assert_compared_on, assert_whole,
+};
+use crate::work;
+
+const DIRECT: &str = "migrate-raft-direct";
+const SINGLE: [&str; 5] = ["--json", "--runbook", DIRECT, "--voters", "1"];
+const ETCDCTL: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/.cache/etcd/3.4.16/bin/etcdctl"
+);
+
+type Entries = BTreeMap<String, Vec<u8>>;
+
+/// True if the check of bbolt, which this command runs, finds no fault.
+fn passes_check_of_bbolt(store: &Path) -> bool {
+    let status = Command::new(ETCDCTL)
+        .args(["snapshot", "status"])
+        .arg(store)
+        .output();
+    status.expect("`make etcd` gets it").status.success()
+}
+
+fn write_store(entries: &Entries, directory: &Path) -> std::path::PathBuf {
+    let mut tar = tar::Builder::new(Vec::new());
+    for (key, value) in entries {
+        let (mut header, file) = (tar::Header::new_gnu(), storage::data_dir::encode(value));
+        header.set_size(file.len() as u64);
+        tar.append_data(&mut header, storage::key::key_to_path(key).unwrap(), &*file)
+            .unwrap();
+    }
+    let (snapshot, store) = (directory.join("in.snap"), directory.join("vault.db"));
+    let source = DataSource::Tar(Box::new(Cursor::new(tar.into_inner().unwrap())));
+    let options = ConvertOptions::new(ReadOptions::new(SourceState::Sealed), directory);
+    storage::convert_data(source, &snapshot, &options, &SilentMeter).unwrap();
+    let voter = StoreVoter {
+        id: "one".to_owned(),
+        address: "https://one:8201".to_owned(),
+    };
+    storage::write_store(&snapshot, &voter, &store).unwrap();
+    store
+}
+
+#[test]
+fn written_store_of_any_shape_passes_the_check_of_bbolt_and_has_its_entries() {
+    let long = format!("{}/", "d".repeat(200)).repeat(12);
+    // One leaf; values around the size of a page; keys of which one or two fill a branch; four levels.
+    let mut shapes = vec![
+        (0, "", 1),
+        (300, "", 4000),
+        (40, "", 70_000),
+        (9000, &long[..201], 1500),
+    ];
+    shapes.extend((1..8).flat_map(|count| [(count, &*long, 10), (count, &long[..1608], 3000)]));
+    for (count, prefix, size) in shapes {
+        let entry = |it: usize| {
+            (
+                format!("logical/{prefix}{it}"),
+                it.to_le_bytes().repeat(size / 8 + it % 17 + 1),
+            )
+        };
+        let mut entries: Entries = (0..count).map(entry).collect();
+        entries.extend(["core/keyring", "core/seal-config"].map(|it| (it.to_owned(), vec![1])));
+        let directory = tempfile::tempdir().unwrap();
+        let store = write_store(&entries, directory.path());
+        assert!(passes_check_of_bbolt(&store), "{count} of {size}");
+
+        let (back, mut found) = (directory.path().join("out.snap"), Entries::new());
+        let saved = storage::save_store(&store, &back).unwrap().unwrap();
+        assert_eq!(saved.members, ["one"]);
+        let mut reader = SnapshotReader::open(&back).unwrap();
+        while let Some((key, value)) = reader.next_entry().unwrap() {
+            found.insert(key.to_owned(), value.to_owned());
+        }
+        assert!(found == entries, "{count} of {size}");
+
+        // The check can fail: the list of free pages now names one that is in use.
+        let mut bytes = fs::read(&store).unwrap();
+        (bytes[2 * 4096 + 10], bytes[2 * 4096 + 16]) = (1, 3);
+        fs::write(&store, bytes).unwrap();
+        assert!(!passes_check_of_bbolt(&store));
+    }
+}
+
+/// Trap 82: the server would replay the log of the abandoned attempt.
+#[test]
+fn raft_log_of_an_earlier_attempt_does_not_change_the_written_store() {
+    let target = TestTarget::with_source(&["--entries=50"]);
+    let write = |value: &str| call(&target, "POST", "legacy/kept", &json!({"v": value}));
+    write("right");
+    target.run(&[&MIGRATE[..], &SINGLE].concat()).expect_code(0);
+    write("abandoned");
+    target
+        .run(&[&ROLLBACK[..], &["--lose-writes"]].concat())
+        .expect_code(0);
+
+    target
+        .run(&[&MIGRATE[..], &SINGLE, &["--until=switch"]].concat())
+        .expect_code(9);
+    let data = target.work().join("nodes/openbao-0/data");
+    let mut logs = fs::read_dir(&data)
+        .unwrap()
+        .map(|it| it.unwrap().path().join("raft"));
+    fs::rename(
+        logs.find(|it| it.join("raft.db").exists()).unwrap(),
+        data.join("raft"),
+    )
+    .unwrap();
+    assert_compared_on(&target.finish(), 1);
+    assert_eq!(
+        call(&target, "GET", "legacy/kept", &Value::Null)["data"]["v"],
+        "right"
+    );
+}
+
+#[test]
+fn server_that_does_not_read_a_written_store_is_sent_to_another_runbook_before_the_outage() {
+    let ignores_store =
+        r#"case "$2" in *scratch*) rm -f "$(dirname "${2#*=}")/data/vault.db";; esac"#;
+    let target = wrapped_source(&work::bao(), ignores_store, &[]);
+    let output = target.run(&[&MIGRATE[..], &SINGLE[1..]].concat());
+    output
+        .expect_code(1)
+        .expect_words(&["finds no data in it", "--runbook operator-migrate"]);
+    target.assert_data("openbao-0");
+    target.run(&ROLLBACK).expect_code(0);
+    assert_back(&target);
+    let offline = ["--json", "--runbook=operator-migrate", "--voters=1"];
+    assert_compared_on(&target.run(&[&MIGRATE[..], &offline].concat()).summary(), 1);
+}
+
+/// Removing entries makes the server merge the pages that baoctl wrote.
+#[test]
+fn cluster_on_a_written_store_serves_after_its_data_was_removed() {
+    let target = TestTarget::with_source(&["--entries=1500"]);
+    assert_compared(&target.migrate(DIRECT, "finish").summary());
+    target.assert_data(&target.leader());
+    call(&target, "DELETE", "sys/mounts/secret", &Value::Null);
+    call(&target, "POST", "legacy/later", &json!({"v": 1}));
+    assert_eq!(
+        call(&target, "GET", "legacy/later", &Value::Null)["data"]["v"],
+        1
+    );
+    let copy = target.path("copy.db");
+    crate::target::signal(target.pid("openbao-0"), crate::target::SIGKILL);
+    fs::copy(target.work().join("nodes/openbao-0/data/vault.db"), &copy).unwrap();
+    assert!(passes_check_of_bbolt(&copy));
+}
+
+#[test]
+fn pebbledb_of_2_7_moves_by_a_written_store() {
+    let target = TestTarget::new();
+    let bao = crate::pebbledb::bao();
+    let words = [
+        "rehearse",
+        "--json",
+        "--entries=200",
+        "--source=pebbledb",
+        "--runbook",
+        DIRECT,
+        "--bao",
+    ];
+    let output = target.run(&[&words[..], &[bao.to_str().unwrap()]].concat());
+    assert_whole(&output.expect_code(0).summary());
+}
