@@ -2,6 +2,7 @@
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use serde_json::Value;
 
@@ -64,9 +65,11 @@ pub fn assert_ends(words: &[impl AsRef<str>], code: i32, texts: &[&str]) -> Stri
     said
 }
 
-/// Returns a name that no other process uses.
+/// Returns a name that no other test uses.
 pub fn unique(name: &str) -> String {
-    format!("baoctl-test-{name}-{}", std::process::id())
+    static COUNT: AtomicUsize = AtomicUsize::new(0);
+    let number = COUNT.fetch_add(1, Ordering::Relaxed);
+    format!("baoctl-test-{name}-{}-{number}", std::process::id())
 }
 
 /// A process that is killed when it is dropped.
