@@ -221,12 +221,20 @@ fn identify(process: &sysinfo::Process) -> Option<Running> {
 /// True if the process is still the recorded server: by number, start and command line.
 fn is_running(running: Running, node: &NodeFiles) -> bool {
     let pid = Pid::from_u32(running.pid);
-    read_processes(ProcessesToUpdate::Some(&[pid])).is_some_and(|system| {
-        system.process(pid).is_some_and(|process| {
-            // While a process ends it has no command line, but still its ports.
-            let is_server = process.cmd().is_empty() || is_server_of(process, node);
-            is_server && identify(process) == Some(running)
-        })
+    let has_command_line = || {
+        let system = read_processes(ProcessesToUpdate::Some(&[pid]))?;
+        let process = system
+            .process(pid)
+            .filter(|it| identify(it) == Some(running))?;
+        // While a process ends it has no command line, but still its ports.
+        Some(process.cmd().is_empty() || is_server_of(process, node))
+    };
+    // During its `exec`, a process may show the command line of its parent, or parts of two.
+    has_command_line().is_some_and(|is_server| {
+        is_server || {
+            std::thread::sleep(Duration::from_millis(100));
+            has_command_line() == Some(true)
+        }
     })
 }
 
