@@ -13,7 +13,7 @@ use uuid::Uuid;
 
 use super::prelude::*;
 use super::support::entry_paths::SOURCE_PATHS;
-use super::support::run_files::JOB_SNAPSHOT;
+use super::support::run_files::{JOB_SNAPSHOT, STORE_SNAPSHOT, WRITTEN_STORE};
 use super::support::voters::observe_voters;
 use crate::files::remove_file;
 
@@ -43,6 +43,8 @@ pub const COPIES: [&str; 11] = [
     "final.snap",
     JOB_SNAPSHOT,
 ];
+/// Copies that only a killed process leaves.
+const STORES: [&str; 3] = [STORE_SNAPSHOT, "trial-store.snap.db", WRITTEN_STORE];
 /// Lists of the entries in those copies.
 const LISTS: [&str; 4] = [
     "final.snap.values",
@@ -220,8 +222,8 @@ impl Action for RemoveLeftovers {
 }
 
 fn list_copies(ctx: &Context) -> Vec<PathBuf> {
-    let names = COPIES.into_iter().chain(LISTS);
-    let paths = names.map(|name| ctx.file(name));
+    let names = COPIES.into_iter().chain(STORES).chain(LISTS);
+    let paths = names.flat_map(|name| [ctx.file(name), ctx.file(&format!("{name}.temp"))]);
     paths.filter(|path| path.is_file()).collect()
 }
 

@@ -6,7 +6,7 @@
 //! source: `bao` also exits with 0 when a signal ends it halfway.
 
 use super::prelude::*;
-use super::support::parity::exact::check_migrated_store;
+use super::support::parity::exact::{check_migrated_store, check_store_has_not_served};
 use super::support::release::{check_automation_is_suspended, check_release_is_on_raft};
 use super::support::run_files::SealedCopyFiles;
 use super::support::sealed_copy::ensure_sealed_copy;
@@ -83,6 +83,7 @@ impl Action for OperatorMigrate {
         if !SealedCopyFiles::of(ctx).are_complete(&copied) {
             ensure_sealed_copy(ctx).await?;
         }
+        check_store_has_not_served(ctx).await?;
         ctx.meter.total(Unit::Entries, copied.entries);
         let (run, meter) = (ctx.run.to_string(), ctx.meter.as_ref());
         ctx.platform

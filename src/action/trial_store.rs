@@ -2,6 +2,7 @@
 
 use super::prelude::*;
 use super::support::cluster::unseal_node;
+use super::support::run_files::STORE_SNAPSHOT;
 use super::support::stopwatch::Stopwatch;
 use super::support::trial::{
     TrialData, await_scratch_leader, check_cluster_id, convert_inert_copy, raft_tls_of,
@@ -12,8 +13,6 @@ use crate::storage::{ReadOptions, SourceState};
 /// See [`super::ActionSpec::TrialStore`].
 pub struct TrialStore;
 
-const SNAPSHOT: &str = "trial-store.snap";
-
 fn evidence(timings: &Timings) -> Evidence {
     Evidence::new("the server leads on it with the old key, cluster id as on the source")
         .with(timings)
@@ -21,7 +20,7 @@ fn evidence(timings: &Timings) -> Evidence {
 
 /// Unseals a scratch node on a store of the backup, and measures that.
 async fn open_store(ctx: &Context, armed: &Armed) -> Result<Timings> {
-    let (source, snapshot) = (ctx.fact::<Source>()?, ctx.file(SNAPSHOT));
+    let (source, snapshot) = (ctx.fact::<Source>()?, ctx.file(STORE_SNAPSHOT));
     let data = TrialData::Archive {
         tar: ctx.fact::<Backup>()?.archive,
         options: ReadOptions::new(SourceState::Live),
@@ -72,7 +71,7 @@ impl Action for TrialStore {
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
         let opened = open_store(ctx, &armed).await;
         ctx.platform.discard_scratch(&armed).await?;
-        remove_file(&ctx.file(SNAPSHOT))?;
+        remove_file(&ctx.file(STORE_SNAPSHOT))?;
         match opened {
             Ok(timings) => Ok(evidence(&timings).into()),
             Err(error) if error.is_transient() => Err(error),
@@ -89,7 +88,6 @@ impl Action for TrialStore {
     }
 
     async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
-        remove_file(&ctx.file(SNAPSHOT))?;
         ctx.platform.discard_scratch(&armed).await?;
         Ok("no scratch node is left".to_owned())
     }

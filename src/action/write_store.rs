@@ -4,9 +4,9 @@
 //! that is incomplete.
 
 use super::prelude::*;
-use super::support::parity::exact::check_written_store;
+use super::support::parity::exact::{check_store_has_not_served, check_written_store};
 use super::support::release::{check_automation_is_suspended, check_release_is_on_raft};
-use super::support::run_files::SealedCopyFiles;
+use super::support::run_files::{SealedCopyFiles, WRITTEN_STORE};
 use super::support::sealed_copy::ensure_sealed_copy;
 use super::support::source::{check_source_is_unchanged, discard_new_store};
 use crate::files::remove_file;
@@ -14,9 +14,6 @@ use crate::storage;
 
 /// See [`super::ActionSpec::WriteStore`].
 pub struct WriteStore;
-
-/// The store in the run's directory, until it is in place.
-const STORE: &str = "final.db";
 
 fn evidence(ctx: &Context, written: &RestoredVoters) -> Evidence {
     let entries = ctx.find::<SealedCopy>().map_or(0, |copied| copied.entries);
@@ -47,7 +44,7 @@ impl Action for WriteStore {
     }
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
-        let (first, store) = (ctx.first()?, ctx.file(STORE));
+        let (first, store) = (ctx.first()?, ctx.file(WRITTEN_STORE));
         let store = store.display();
         Ok(calls![
             "{first}: GET sys/seal-status; compare the data directory with the sealed copy",
@@ -70,12 +67,13 @@ impl Action for WriteStore {
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
-        let (first, store) = (ctx.first()?, ctx.file(STORE));
+        let (first, store) = (ctx.first()?, ctx.file(WRITTEN_STORE));
         check_automation_is_suspended(ctx).await?;
         check_release_is_on_raft(ctx).await?;
         stop_if_empty(ctx, &first, &armed).await?;
         let write = async {
             ensure_sealed_copy(ctx).await?;
+            check_store_has_not_served(ctx).await?;
             let voter = ctx.platform.identify_voter(&first).await?;
             let (snapshot, out) = (SealedCopyFiles::of(ctx).snapshot, store.clone());
             blocking(move || storage::write_store(&snapshot, &voter, &out)).await?;
@@ -89,6 +87,8 @@ impl Action for WriteStore {
             .place_raft_store(&first, &store, &run, meter, &armed)
             .await?;
         remove_file(&store)?;
+        // One that started meanwhile has opened other files.
+        stop_if_empty(ctx, &first, &armed).await?;
         let written = RestoredVoters {
             sealed: vec![first],
             absent: Vec::new(),
@@ -104,7 +104,6 @@ impl Action for WriteStore {
     }
 
     async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
-        remove_file(&ctx.file(STORE))?;
         discard_new_store(ctx, &armed).await
     }
 }

@@ -36,7 +36,7 @@ pub(super) fn list_checksums(state: &State) -> Vec<(String, String)> {
             add("final.manifest, of the sealed data", sum);
         }
         let sum = format!("SHA-256 {}", copy.sha256);
-        add("final.snap, made of that data for the restore", sum);
+        add("final.snap, made of that data for Raft", sum);
     }
     if let Some(keys) = fact::<KeysFingerprint>(state) {
         add("fingerprint of the keys in this run", keys.fingerprint);

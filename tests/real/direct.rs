@@ -128,6 +128,60 @@ fn raft_log_of_an_earlier_attempt_does_not_change_the_written_store() {
     );
 }
 
+/// The journal loses the result of the action, as after a kill, and the server serves for a while.
+#[test]
+fn store_that_served_while_the_run_was_dead_is_not_replaced() {
+    for (runbook, action) in [
+        (DIRECT, "write-store"),
+        ("operator-migrate", "operator-migrate"),
+    ] {
+        let target = TestTarget::with_source(&["--entries=50"]);
+        let keys = target.keys_file(&target.token());
+        let run = [
+            "--runbook",
+            runbook,
+            "--voters=1",
+            "--until=migrate",
+            "--keys-file",
+            &keys,
+        ];
+        target.run(&[&MIGRATE[..], &run].concat()).expect_code(0);
+        call(&target, "POST", "legacy/late", &json!({"v": 1}));
+        let pid = target.pid("openbao-0");
+        crate::target::signal(pid, crate::target::SIGKILL);
+        crate::target::soon("its end", || !work::lives(pid.unsigned_abs()));
+        let journal = fs::read_to_string(target.journal()).unwrap();
+        let is_intent =
+            |it: &str| it.contains("\"intent\"") && it.contains(&format!("\"kind\":\"{action}\""));
+        let lines: Vec<&str> = journal.split_inclusive('\n').collect();
+        let kept = lines.iter().position(|it| is_intent(it)).unwrap();
+        fs::write(target.journal(), lines[..=kept].concat()).unwrap();
+
+        let store = target.work().join("nodes/openbao-0/data/vault.db");
+        let before = fs::read(&store).unwrap();
+        target
+            .run(&crate::target::RESUME)
+            .expect_code(1)
+            .expect_words(&["clients may have written"]);
+        target
+            .run(&ROLLBACK)
+            .expect_code(5)
+            .expect_words(&["--lose-writes"]);
+        assert!(fs::read(&store).unwrap() == before);
+
+        let leftover = target.work().join("run/final.db.temp");
+        fs::write(&leftover, "half").unwrap();
+        target
+            .run(&[&ROLLBACK[..], &["--lose-writes"]].concat())
+            .expect_code(0);
+        assert_back(&target);
+        target
+            .run(&["cleanup", "--grace=0s", "--yes", "--confirm-outage=local"])
+            .expect_code(0);
+        assert!(!leftover.exists());
+    }
+}
+
 #[test]
 fn server_that_does_not_read_a_written_store_is_sent_to_another_runbook_before_the_outage() {
     let ignores_store =

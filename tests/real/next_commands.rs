@@ -118,7 +118,7 @@ fn suggested_faster_runbook_keeps_voters_and_keys() {
     let failed = target.run(&[&RESUME[..], &["--json", "--max-outage", "1ms"]].concat());
     type_command(&find_next(&failed, " report "), "").expect_code(0);
     let flags = format!("{CONSENT} --json");
-    let refused = type_command(&find_next(&failed, "migrate-raft-fast"), &flags);
+    let refused = type_command(&find_next(&failed, "migrate-raft-direct"), &flags);
     let longer = find_next(refused.expect_code(5), "TIME").replace(" TIME", " 1h");
     let summary = type_command(&longer, &flags).expect_code(0).summary();
     assert_eq!(summary["compared"], json!(["openbao-0"]));

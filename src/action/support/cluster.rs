@@ -325,7 +325,16 @@ pub async fn observe_client_writes(ctx: &Context) -> Result<Option<String>> {
             )));
         }
     }
-    Ok(None)
+    let is_offline = ["write-store", "operator-migrate"]
+        .iter()
+        .any(|it| ctx.state.count_intents(it) > 0);
+    if !is_offline || ctx.state.is_rolling_back() {
+        return Ok(None);
+    }
+    // A store that cannot be read must not keep the source from serving. It is moved aside, and stays.
+    Ok(super::parity::exact::find_served_store(ctx)
+        .await
+        .unwrap_or_default())
 }
 
 /// Refuses a member whose volume has Raft files: a server on Raft would use them.

@@ -7,6 +7,10 @@ use crate::action::prelude::*;
 
 /// The snapshot of a backup Job, while it is verified.
 pub const JOB_SNAPSHOT: &str = "job.snap";
+/// The snapshot of `trial-store`. A platform may write its store beside it, with `.db` added.
+pub const STORE_SNAPSHOT: &str = "trial-store.snap";
+/// The store of `write-store`, until it is in place.
+pub const WRITTEN_STORE: &str = "final.db";
 
 /// Paths of the sealed copy, its manifest and its digests.
 pub struct SealedCopyFiles {

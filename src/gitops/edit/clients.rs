@@ -82,7 +82,7 @@ pub fn use_leader(checkout: &Checkout, release: &Release, found: &Values<'_>) ->
         match use_of(checkout, document) {
             Use::Reads => part.edits.extend(edits),
             Use::Unseals if has_followers && !edits.is_empty() => {
-                part.notes.push(unseals(document.place(0)))
+                part.notes.push(unseals(document.place(0)));
             }
             _ => {}
         }

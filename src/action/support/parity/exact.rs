@@ -39,6 +39,46 @@ pub async fn check_written_store(ctx: &Context, store: &Path) -> Result<ExactCop
     blocking(move || check(&mut list_store(&store)?.digests())).await
 }
 
+/// Returns why the store of the stopped first member may have writes of clients, if it may.
+///
+/// While no process of the run watched, something may have started and unsealed a server on it. Only
+/// that adds or alters entries.
+pub async fn find_served_store(ctx: &Context) -> Result<Option<String>> {
+    let (first, files) = (ctx.first()?, SealedCopyFiles::of(ctx));
+    if ctx.platform.instance(&first).await?.is_some()
+        || !ctx.platform.volume(&first).await?.raft_files
+    {
+        return Ok(None);
+    }
+    let (scratch, meter) = (ctx.file(CLUSTER_SNAPSHOT), ctx.meter.as_ref());
+    let entries = match ctx.platform.list_raft_store(&first, &scratch, meter).await {
+        Err(error) if error.is_transient() => return Err(error.into()),
+        // An interrupted move may have left `raft/` alone.
+        entries => entries.unwrap_or_default(),
+    };
+    let has_keyring = ctx.fact::<SealedCopy>()?.grafted;
+    blocking(move || -> Result<_> {
+        let mut count = 0;
+        merge_digests(&mut open_list(&files.values)?, &mut entries.digests(), &mut |key, source, found| {
+            count += usize::from(found.is_some() && found != source && !(has_keyring && key == RAFT_TLS));
+        })?;
+        Ok((count > 0).then(|| format!("{first} was unsealed on its new store, and clients may have written: {count} entries are new or changed")))
+    })
+    .await
+}
+
+/// Refuses to replace a store of an earlier attempt that may have served clients.
+pub async fn check_store_has_not_served(ctx: &Context) -> Result<()> {
+    if ctx.earlier_intents() > 0
+        && let Some(why) = find_served_store(ctx).await?
+    {
+        bail!(
+            "{why}. The store stays as it is. Start and unseal the server, then `baoctl rollback --export FILE` saves those writes"
+        );
+    }
+    Ok(())
+}
+
 /// Refuses the snapshot to restore unless it has exactly the source's entries.
 ///
 /// A server checks the sums in a snapshot before it replaces its store with the entries.
