@@ -162,7 +162,7 @@ impl Source {
             .expect("a summary");
         let figure = |value: &Value| value.as_f64().expect("a figure");
         let parts = summary["outage_parts"].as_array().expect("its parts");
-        let part = |it: &Value| {
+        let read_part = |it: &Value| {
             (
                 it[0].as_str().unwrap_or_default().to_owned(),
                 figure(&it[1]),
@@ -173,7 +173,7 @@ impl Source {
             errors: errors.expect("the client ends"),
             seconds: figure(&summary["outage_seconds"]),
             estimate: figure(&summary["expected"]["seconds"]),
-            parts: parts.iter().map(part).collect(),
+            parts: parts.iter().map(read_part).collect(),
         }
     }
 }
