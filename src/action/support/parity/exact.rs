@@ -56,15 +56,21 @@ pub async fn find_served_store(ctx: &Context) -> Result<Option<String>> {
         // An interrupted move may have left `raft/` alone.
         entries => entries.unwrap_or_default(),
     };
-    let has_keyring = ctx.fact::<SealedCopy>()?.grafted;
-    blocking(move || -> Result<_> {
-        let mut count = 0;
-        merge_digests(&mut open_list(&files.values)?, &mut entries.digests(), &mut |key, source, found| {
-            count += usize::from(found.is_some() && found != source && !(has_keyring && key == RAFT_TLS));
+    let is_compared = choose_compared(ctx)?;
+    let count = blocking(move || -> Result<usize> {
+        let (mut source, mut count) = (open_list(&files.values)?, 0);
+        merge_digests(&mut source, &mut entries.digests(), &mut |key, old, new| {
+            count += usize::from(new.is_some() && new != old && is_compared(key));
         })?;
-        Ok((count > 0).then(|| format!("{first} was unsealed on its new store, and clients may have written: {count} entries are new or changed")))
+        Ok(count)
     })
-    .await
+    .await?;
+    Ok((count > 0).then(|| {
+        format!(
+            "{first} was unsealed on its new store, and clients may have written: {count} entries \
+             are new or changed"
+        )
+    }))
 }
 
 /// Refuses to replace a store of an earlier attempt that may have served clients.
@@ -88,16 +94,22 @@ pub async fn check_converted_snapshot(ctx: &Context) -> Result<ExactCopy> {
     blocking(move || check(&mut SnapshotDigests(SnapshotReader::open(&path)?))).await
 }
 
+/// Returns the test for the keys that a copy must have as the source has them.
+fn choose_compared(ctx: &Context) -> Result<impl Fn(&str) -> bool + use<>> {
+    let filter = ctx.fact::<Source>()?.entry_filter();
+    let has_keyring = ctx.fact::<SealedCopy>()?.grafted;
+    Ok(move |key: &str| filter.keeps(key) && !(has_keyring && key == RAFT_TLS))
+}
+
 /// Returns the comparison with the source, for a thread that may block.
 fn prepare_check(
     ctx: &Context,
     name: String,
 ) -> Result<impl FnOnce(&mut dyn DigestSource) -> Result<ExactCopy> + use<>> {
     let (files, copied) = (SealedCopyFiles::of(ctx), ctx.fact::<SealedCopy>()?);
-    let filter = ctx.fact::<Source>()?.entry_filter();
+    let compared = choose_compared(ctx)?;
     let mounts = mount_paths(&ctx.find::<Configuration>().unwrap_or_default());
     Ok(move |found: &mut dyn DigestSource| {
-        let compared = |key: &str| filter.keeps(key) && !(copied.grafted && key == RAFT_TLS);
         let mut compare = || {
             if copied.manifest_digest.is_some()
                 && let Some(key) = find_unconverted(&files, &compared)?
