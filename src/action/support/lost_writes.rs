@@ -60,11 +60,12 @@ pub async fn check_no_other_members(ctx: &Context) -> Result<()> {
     }
     let (first, token) = (ctx.first()?, current_keys(ctx).await?.token);
     let own = ctx.platform.node_id(&first)?;
-    let Ok(states) = ctx.node(&first)?.autopilot_state(&token).await else {
+    // Autopilot lists a member for some seconds after it was removed.
+    let Ok(peers) = ctx.node(&first)?.raft_configuration(&token).await else {
         return check_no_known_members(ctx, &first, &own).await;
     };
     // One that is down serves again later.
-    let others = states.into_values().map(|it| it.id);
+    let others = peers.servers.into_iter().map(|it| it.node_id);
     let others: Vec<String> = others.filter(|id| *id != own).collect();
     ensure!(
         others.is_empty(),
