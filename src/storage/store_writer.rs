@@ -1,7 +1,7 @@
 //! Writes a snapshot as the store of a Raft server, the file `vault.db`, in one pass.
 //!
-//! The server takes the file for its latest snapshot, and needs nothing beside it. The crates for
-//! bbolt hold a whole transaction in memory; this holds one key for each page.
+//! The server takes the file for its latest snapshot, and needs nothing beside it. The writer
+//! holds one key for each page in memory.
 
 use std::fs::File;
 use std::io::{self, Write};
