@@ -1,5 +1,5 @@
 # Two commands do all the set-up: `make rehearse` and `make test`.
-.PHONY: etcd postgresql conda kustomize helm install dist fuzz rehearse check test test-crashes test-servers lint deny bench generated picture bao e2e e2e-full cluster-up cluster-down clean
+.PHONY: moto etcd postgresql conda kustomize helm install dist fuzz rehearse check test test-crashes test-servers lint deny bench generated picture bao e2e e2e-full cluster-up cluster-down clean
 
 BAO := .cache/bao/2.6.2/bao
 # Serves from `pebbledb`, which 2.6 does not have, and not from `file`.
@@ -8,6 +8,7 @@ KUSTOMIZE := .cache/kustomize/5.8.1/bin/kustomize
 HELM := .cache/helm/3.19.0/bin/helm
 POSTGRESQL := .cache/postgresql/17/bin/postgres
 ETCD := .cache/etcd/3.4.16/bin/etcdctl
+MOTO := .cache/moto/5.2.7/moto
 RATTLER := .cache/tools/rattler
 DENY_VERSION := 0.19.0
 DENY := .cache/tools/cargo-deny-$(DENY_VERSION)/bin/cargo-deny
@@ -65,7 +66,7 @@ check: kustomize helm
 	$(call CRASH_POINTS,8) cargo test --locked --lib --bins $(QUICK_TESTS:%=--test %) --test engine $(ARGS)
 
 ## Every test that needs no cluster. The crash tests need a processor, those on real servers mostly wait: they run side by side.
-test: bao kustomize helm postgresql etcd
+test: bao kustomize helm postgresql etcd moto
 	cargo test --locked --no-run
 	$(MAKE) --no-print-directory --keep-going --output-sync=target -j2 test-crashes test-servers
 
@@ -157,6 +158,11 @@ postgresql: $(POSTGRESQL)
 etcd: $(ETCD)
 .cache/etcd/%/bin/etcdctl:
 	$(MAKE) --no-print-directory conda INTO=.cache/etcd/$* PACKAGES=etcd==$*
+
+## Stands in for AWS KMS on the loopback.
+moto: $(MOTO)
+.cache/moto/%/moto:
+	python3 -m pip install --quiet --only-binary :all: --target .cache/moto/$* moto==$* flask flask-cors
 
 ## Installs PACKAGES of conda-forge below INTO.
 conda: $(RATTLER)

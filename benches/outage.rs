@@ -1,7 +1,8 @@
 //! Measures the outage of each runbook on real servers, as a client that writes all the time sees it.
 //!
 //! `ENTRIES=5000,100000` names the sizes, `RUNS=20` repeats each run 20 times, and `RUNBOOKS` names
-//! others to compare with `operator-migrate`. `BIG=1` adds 100,000 and 1,000,000 entries.
+//! others to compare with `operator-migrate`. `BIG=1` adds 100,000 and 1,000,000 entries; the
+//! latter are compared with the former, and only by the direct route.
 #![allow(
     missing_docs,
     clippy::expect_used,
@@ -40,6 +41,8 @@ struct Outage {
     /// The outage as `baoctl` has it, and its estimate.
     seconds: f64,
     estimate: f64,
+    /// The largest resident memory of `baoctl` in the run, in MiB.
+    peak_mib: f64,
     /// Seconds by action.
     parts: BTreeMap<String, f64>,
 }
@@ -57,8 +60,13 @@ fn main() {
         },
     );
     let books = setting("RUNBOOKS", RUNBOOKS);
+    let mut of_100_000 = None;
     for entries in sizes.split(',') {
         let source = Source::start(entries);
+        if let Some(smaller) = of_100_000.filter(|_| entries == "1000000") {
+            print_growth(source.migrate(DIRECT), smaller);
+            continue;
+        }
         let books = books.split(',').chain([BASELINE]);
         let mut of: BTreeMap<&str, Vec<Outage>> = books.map(|book| (book, Vec::new())).collect();
         // Alternates, so that a busy moment of the machine affects each.
@@ -81,10 +89,32 @@ fn main() {
             table.row(book, gap(book), gap(BASELINE), target);
         }
         table.print();
+        if entries == "100000" && of.contains_key(DIRECT) {
+            of_100_000 = Some((gap(DIRECT), median(of[DIRECT].iter().map(|it| it.peak_mib))));
+        }
         for (book, outages) in &of {
             print_details(book, outages);
         }
     }
+}
+
+/// Prints an outage with 1,000,000 entries beside the gap and the peak with a tenth of them.
+fn print_growth(outage: Outage, (gap, peak_mib): (f64, f64)) {
+    let mut table = Table::new(DIRECT, "1,000,000 entries", "100,000");
+    table.row(
+        "longest gap, s",
+        outage.gap,
+        gap,
+        Some(Target::below(outage.gap / gap, 12.0, "x")),
+    );
+    table.row(
+        "peak memory, MiB",
+        outage.peak_mib,
+        peak_mib,
+        Some(Target::below(outage.peak_mib, 256.0, "MiB")),
+    );
+    table.print();
+    print_details(DIRECT, &[outage]);
 }
 
 /// Prints the accuracy of the estimates, and the time of each action.
@@ -136,6 +166,28 @@ impl Source {
         serde_json::from_slice(&std::fs::read(self.0.path().join("work").join(file)).ok()?).ok()
     }
 
+    /// Returns the largest peak of a `baoctl` on this source, in MiB. That of the kernel includes its servers.
+    fn measure_peak(&self, has_ended: &AtomicBool) -> f64 {
+        let (directory, mut peak) = (self.0.path().to_string_lossy(), 0.0_f64);
+        let read = |process: std::fs::DirEntry| {
+            let read = |name: &str| std::fs::read_to_string(process.path().join(name)).ok();
+            read("cmdline").filter(|it| it.contains("migrate-raft") && it.contains(&*directory))?;
+            read("status")?
+                .split_once("VmHWM:")?
+                .1
+                .split_whitespace()
+                .next()?
+                .parse::<f64>()
+                .ok()
+        };
+        while !has_ended.load(Ordering::Relaxed) {
+            let processes = std::fs::read_dir("/proc").into_iter().flatten().flatten();
+            peak = processes.filter_map(read).fold(peak, f64::max);
+            sleep(Duration::from_millis(250));
+        }
+        peak / 1024.0
+    }
+
     fn migrate(&self, book: &str) -> Outage {
         let port = &self.read("local.json").expect("the servers")["members"][0]["api_port"];
         let keys = self.read("secrets/openbao-unseal.json").expect("the keys");
@@ -145,12 +197,13 @@ impl Source {
             has_ended: AtomicBool::new(false),
         };
         let words = [&["migrate-raft", "--runbook", book][..], &CONSENT].concat();
-        let (out, gap, errors) = std::thread::scope(|threads| {
+        let (out, gap, errors, peak_mib) = std::thread::scope(|threads| {
+            let peak = threads.spawn(|| self.measure_peak(&client.has_ended));
             let gap = threads.spawn(|| client.measure_gap());
             let errors = threads.spawn(|| client.count_errors());
             let out = threads.spawn(|| self.run(&words)).join();
             client.has_ended.store(true, Ordering::Relaxed);
-            (out, gap.join(), errors.join())
+            (out, gap.join(), errors.join(), peak.join())
         });
         let out = out.expect("the run ends well");
         self.run(&[&["rollback", "--lose-writes"][..], &CONSENT].concat());
@@ -171,6 +224,7 @@ impl Source {
         Outage {
             gap: gap.expect("the client ends"),
             errors: errors.expect("the client ends"),
+            peak_mib: peak_mib.expect("the measurement ends"),
             seconds: figure(&summary["outage_seconds"]),
             estimate: figure(&summary["expected"]["seconds"]),
             parts: parts.iter().map(read_part).collect(),

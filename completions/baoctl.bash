@@ -565,7 +565,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__docs)
-            opts="-h --help rehearse kubernetes hosts vault gitops rescue when-it-stops roll-back roll-back-by-hand clean-up scale restore reseed runbooks keys checks limits compatibility policy rbac"
+            opts="-h --help rehearse kubernetes hosts auto-unseal vault gitops rescue when-it-stops roll-back roll-back-by-hand clean-up scale restore reseed runbooks keys checks limits compatibility policy rbac"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1515,13 +1515,17 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__rehearse)
-            opts="-q -v -h --entries --large --namespaces --shares --threshold --source --data-dir --from-snapshot --cluster-id --keys-file --keys-command --keys-fd --ask-keys --runbook --voters --work-dir --bao --keep --discard --source-only --from --until --max-outage --json --quiet --verbose --help"
+            opts="-q -v -h --entries --large --namespaces --seal --shares --threshold --source --data-dir --from-snapshot --cluster-id --keys-file --keys-command --keys-fd --ask-keys --runbook --voters --work-dir --bao --keep --discard --source-only --from --until --max-outage --json --quiet --verbose --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
             fi
             case "${prev}" in
                 --entries)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --seal)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;

@@ -584,6 +584,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -s q -l quiet -d 'P
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -s v -l verbose -d 'Print each call and more details'
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l entries -d 'Create at least this many entries' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l seal -d 'Let the servers unseal themselves by the `seal` stanza in this file. They contact that seal, and get no variables' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l shares -d 'Number of unseal shares' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l threshold -d 'Number of shares needed to unseal' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l source -d 'Storage of the source. pebbledb needs `bao` 2.7' -r -f -a "file\t''
@@ -602,7 +603,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l from -d 'Firs
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, which takes about another minute' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l large -d 'Add a value that exceeds Raft\'s default limit of 1 MiB'
-complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l namespaces -d 'Add child namespaces. They need --runbook migrate-raft-fast'
+complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l namespaces -d 'Add child namespaces. They need --runbook migrate-raft-direct or migrate-raft-fast'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l keep -d 'Keep the servers running at the end'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l discard -d 'Remove the earlier rehearsal in the directory first, even if it is not finished'

@@ -16,7 +16,7 @@ steps:
       - back-up: {}
 
   - id: test-keys
-    title: Test the unseal keys and a written store, and preview the switch
+    title: Test the keys or the seal and a written store, and preview the switch
     rollback: nothing to undo, only the scratch node was changed
     actions:
       - read-keys: {}
@@ -37,7 +37,7 @@ steps:
       - switch-to-raft: {}
 
   - id: migrate
-    title: Write the data as a Raft store and unseal it with the old keys
+    title: Write the data as a Raft store, start on it and unseal
     rollback: possible until `baoctl cleanup`; loses what clients write after the unseal (`--export` saves it)
     actions:
       - write-store: {}

@@ -18,7 +18,7 @@ steps:
       - list-clients: {}
 
   - id: test-keys
-    title: Test the unseal keys and a written store, and preview the switch
+    title: Test the keys or the seal and a written store, and preview the switch
     rollback: removes the run's NetworkPolicy, if it added one; the server is unchanged
     actions:
       - read-keys: {}
@@ -45,7 +45,7 @@ steps:
       - switch-to-raft: {replicas: 1}
 
   - id: migrate
-    title: Write the data as a Raft store and unseal it with the old keys
+    title: Write the data as a Raft store, start on it and unseal
     rollback: possible until `baoctl cleanup`; loses what clients write after the unseal (`--export` saves it)
     actions:
       - write-store: {}

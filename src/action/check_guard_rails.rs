@@ -18,6 +18,10 @@ async fn check_voters(ctx: &Context) -> Result<Finding> {
     let Some(leader) = active_member(ctx).await? else {
         bail!("no member leads");
     };
+    ensure!(
+        !ctx.lacks_token().await?,
+        "the list of voters needs a token"
+    );
     let token = current_keys(ctx).await?.token;
     let servers = ctx.node(&leader)?.raft_configuration(&token).await?.servers;
     let voters = servers.iter().filter(|it| it.voter).count();

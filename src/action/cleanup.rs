@@ -74,11 +74,14 @@ async fn find_service_obstacle(ctx: &Context) -> Result<Option<String>> {
             return Ok(Some(format!("{member} is down ({hint})")));
         }
         let status = ctx.node(&member)?.seal_status().await?;
-        let found = status.cluster_id.unwrap_or_default();
+        let found = status.cluster_id.clone().unwrap_or_default();
         let problem = if status.storage_type != "raft" {
             format!("is on {} storage", status.storage_type)
         } else if status.sealed {
-            format!("is sealed ({})", ctx.platform.unseal_hint(&member)?)
+            format!(
+                "is sealed ({})",
+                crate::platform::describe_unseal(ctx.platform.as_ref(), &member, &status)?
+            )
         } else if found != expected {
             format!("is in cluster {found}, not in {expected}")
         } else {

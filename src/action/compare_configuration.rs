@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::prelude::*;
+use super::support::auto_unseal::skip_without_token;
 use super::support::cluster::{can_read, start_cluster};
 use super::support::configuration::{find_differences, read_configuration};
 
@@ -23,6 +24,13 @@ impl Action for CompareConfiguration {
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
+        if let Some(skipped) = skip_without_token(ctx).await? {
+            return Ok(skipped);
+        }
+        if ctx.auto_seal().is_some() && ctx.find::<Configuration>().is_none() {
+            let why = "left out: the source did not show them, and only its seal opens them";
+            return Ok(Observation::NotApplicable(why.to_owned()));
+        }
         Ok(Observation::from_evidence(ctx.find().map(
             |same: MatchingConfiguration| {
                 let members = same.members.join(", ");

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::prelude::*;
+use super::support::auto_unseal::skip_without_token;
 use super::support::cluster::{start_and_unseal, start_cluster};
 use super::support::cluster_copy::list_leader_entries;
 use super::support::parity::replication::{StoreDigests, check_replication};
@@ -58,6 +59,9 @@ impl Action for CompareEntries {
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
+        if let Some(skipped) = skip_without_token(ctx).await? {
+            return Ok(skipped);
+        }
         Ok(Observation::from_evidence(
             ctx.find().as_ref().map(evidence),
         ))

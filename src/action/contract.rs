@@ -73,6 +73,12 @@ pub trait Action: Send + Sync {
         false
     }
 
+    /// Returns that for this run: a server that unseals itself serves as soon as it starts.
+    #[doc(hidden)]
+    fn serves_clients_in(&self, _: &Context) -> bool {
+        self.serves_clients()
+    }
+
     /// Acts. It consumes the token, so nothing it started may continue after its end.
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome>;
 

@@ -91,7 +91,9 @@ fn evidence(copied: &SealedCopy) -> Evidence {
 ///
 /// A server that is written to does that every few minutes.
 async fn is_only_resaved(ctx: &Context, trial: &TrialResult, changed: &[&str]) -> Result<bool> {
-    Ok(is_keyring_resave(changed) && can_old_keys_open(ctx, trial).await? == Some(true))
+    // The seal has opened the root key, which is the same and opens each keyring.
+    Ok(is_keyring_resave(changed)
+        && (ctx.auto_seal().is_some() || can_old_keys_open(ctx, trial).await? == Some(true)))
 }
 
 /// Repeats the trial with the sealed copy. Its Raft TLS keyring and its age stay the first one's.
@@ -101,7 +103,7 @@ async fn repeat_trial_restore(
     copied: &SealedCopy,
     armed: &Armed,
 ) -> Result<TrialResult> {
-    let (files, raft_tls) = (SealedCopyFiles::of(ctx), Some(raft_tls_of(trial)?));
+    let (files, raft_tls) = (SealedCopyFiles::of(ctx), raft_tls_of(trial)?);
     let data = if ctx.origin().is_on_raft() {
         TrialData::Snapshot {
             snapshot: Snapshot {
@@ -121,14 +123,14 @@ async fn repeat_trial_restore(
         }
     };
     let repeated = run_trial_restore(ctx, data, Timings::default(), armed).await;
-    let (repeated, _) = repeated.map_err(|error| {
+    let repeated = repeated.map_err(|error| {
         Error::refused(format!(
             "the trial restore of the sealed copy failed: {error}. {ROLLBACK_HINT}"
         ))
     })?;
     Ok(TrialResult {
-        seal_material: repeated.seal_material,
-        decrypted: repeated.decrypted,
+        seal_material: repeated.result.seal_material,
+        decrypted: repeated.result.decrypted,
         ..trial.clone()
     })
 }

@@ -10,7 +10,7 @@ use super::support::parity::exact::{check_migrated_store, check_store_has_not_se
 use super::support::release::{check_automation_is_suspended, check_release_is_on_raft};
 use super::support::run_files::SealedCopyFiles;
 use super::support::sealed_copy::ensure_sealed_copy;
-use super::support::source::{check_source_is_unchanged, discard_new_store};
+use super::support::source::{check_source_is_unchanged, describe_new_store, discard_new_store};
 use crate::model::Unit;
 
 /// See [`super::ActionSpec::OperatorMigrate`].
@@ -22,15 +22,7 @@ const START: f64 = 1.4;
 const ENTRIES_PER_SECOND: f64 = 3_600.0;
 /// Time to read the new store through a helper pod, as a part of the time to write it.
 const REMOTE_READ: f64 = 0.5;
-
-fn evidence(ctx: &Context, migrated: &RestoredVoters) -> Evidence {
-    let entries = ctx.find::<SealedCopy>().map_or(0, |copied| copied.entries);
-    let first = migrated.sealed.join(", ");
-    Evidence::new(format!(
-        "{entries} entries migrated into the Raft storage of {first}"
-    ))
-    .with(migrated)
-}
+const MIGRATED: &str = "migrated into";
 
 #[async_trait]
 impl Action for OperatorMigrate {
@@ -53,10 +45,10 @@ impl Action for OperatorMigrate {
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
         // Files of a killed run may be half of the data: only a migration that is known to have
         // ended counts.
-        let migrated = ctx.find::<RestoredVoters>();
-        Ok(Observation::from_evidence(
-            migrated.map(|it| evidence(ctx, &it)),
-        ))
+        let migrated = ctx
+            .find::<RestoredVoters>()
+            .map(|_| describe_new_store(ctx, MIGRATED));
+        Ok(Observation::from_evidence(migrated.transpose()?))
     }
 
     fn estimate(&self, estimate: &mut EstimateBuilder) {
@@ -99,12 +91,7 @@ impl Action for OperatorMigrate {
                 ctx.note(Level::Warn, note);
             }
         }
-        let exact = exact?;
-        let migrated = RestoredVoters {
-            sealed: vec![first],
-            absent: Vec::new(),
-        };
-        Ok(evidence(ctx, &migrated).with(&exact).into())
+        Ok(describe_new_store(ctx, MIGRATED)?.with(&exact?).into())
     }
 
     fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {

@@ -26,19 +26,27 @@ impl Action for Preflight {
         let is_failed = |finding: &&Finding| finding.status == CheckStatus::Fail;
         let failed: Vec<Finding> = checked.findings.iter().filter(is_failed).cloned().collect();
         let (of, passed) = (checked.findings.len(), check::summarize(&checked.findings));
+        let with_seal = |evidence: Evidence| match ctx.auto_seal() {
+            Some(seal) => evidence.with(&seal),
+            None => evidence,
+        };
         if let Some(joining) = checked.joining.filter(|_| failed.is_empty()) {
             let before = ctx.platform.previous_release().await?;
-            let evidence = Evidence::new(passed).with(&joining).with(&before);
+            let evidence = with_seal(Evidence::new(passed))
+                .with(&joining)
+                .with(&before);
             return Ok(Observation::Done(evidence.with(&Checks(checked.findings))));
         }
         let Some(source) = checked.source.filter(|_| failed.is_empty()) else {
             return Err(Error::Preflight { failed, of });
         };
         let (entries, bytes) = (source.entries, HumanBytes(source.bytes));
-        let evidence = Evidence::new(format!("{passed}; {entries} entries, {bytes}"))
-            .with(&source)
-            .with(&ctx.platform.release().await?)
-            .with(&Checks(checked.findings));
+        let evidence = with_seal(Evidence::new(format!(
+            "{passed}; {entries} entries, {bytes}"
+        )))
+        .with(&source)
+        .with(&ctx.platform.release().await?)
+        .with(&Checks(checked.findings));
         Ok(Observation::Done(match &checked.snapshot {
             Some(snapshot) => evidence.with(snapshot),
             None => evidence,

@@ -1,6 +1,7 @@
 //! Reads the unseal shares and the token, and checks that they belong to the source.
 
 use super::prelude::*;
+use super::support::auto_unseal::skip_without_shares;
 use super::support::cluster::await_active_member;
 
 /// See [`super::ActionSpec::ReadKeys`].
@@ -8,6 +9,10 @@ pub struct ReadKeys;
 
 #[async_trait]
 impl Action for ReadKeys {
+    fn applies(&self, ctx: &Context) -> bool {
+        ctx.auto_seal().is_none()
+    }
+
     fn title(&self, _: &Context) -> String {
         "read the unseal shares and the token".to_owned()
     }
@@ -26,6 +31,9 @@ impl Action for ReadKeys {
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
+        if let Some(skipped) = skip_without_shares(ctx) {
+            return Ok(skipped);
+        }
         let Some(read) = ctx.find::<KeysFingerprint>() else {
             return Ok(Observation::Pending);
         };

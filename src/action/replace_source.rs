@@ -1,8 +1,14 @@
 //! Replaces the source's process by one on Raft, after a last check of its data.
 
 use super::prelude::*;
-use super::support::cluster::{describe_clear, voter_processes};
-use super::support::release::{check_automation_is_suspended, check_release_is_on_raft};
+use super::support::auto_unseal::await_own_unseal;
+use super::support::cluster::{
+    await_active_member, await_cluster_id, describe_clear, voter_processes,
+};
+use super::support::new_cluster::is_serving;
+use super::support::release::{
+    check_automation_is_suspended, check_release_is_on_raft, start_dependents,
+};
 use super::support::source::{ROLLBACK_HINT, check_source_is_unchanged, take_source_off_raft};
 
 /// See [`super::ActionSpec::ReplaceSource`].
@@ -21,6 +27,18 @@ async fn evidence(ctx: &Context, first: &str) -> Result<Evidence> {
     } else {
         evidence
     })
+}
+
+/// Starts a server that unseals itself, and ends the outage when it leads.
+async fn start_and_serve(ctx: &Context, first: &str, armed: &Armed) -> Result<()> {
+    ctx.platform.restart_server(first, armed).await?;
+    await_own_unseal(ctx, ctx.node(first)?.as_ref()).await?;
+    await_active_member(ctx).await?;
+    await_cluster_id(ctx, first, &ctx.fact::<Source>()?.cluster_id).await?;
+    if ctx.state.is_in_outage() {
+        ctx.mark(Mark::OutageEnded).await?;
+    }
+    start_dependents(ctx, armed).await
 }
 
 #[async_trait]
@@ -76,8 +94,20 @@ impl Action for ReplaceSource {
         if !has_migrated_data(ctx) {
             check_source_is_unchanged(ctx).await?;
         }
-        ctx.platform.restart_server(&first, &armed).await?;
+        if !self.serves_clients_in(ctx) {
+            ctx.platform.restart_server(&first, &armed).await?;
+        } else if let Err(error) = start_and_serve(ctx, &first, &armed).await {
+            if !is_serving(ctx).await? {
+                // Its store then shows whether it has served, which decides about a rollback.
+                ctx.platform.stop_server(&first, &armed).await?;
+            }
+            return Err(error);
+        }
         Ok(evidence(ctx, &first).await?.into())
+    }
+
+    fn serves_clients_in(&self, ctx: &Context) -> bool {
+        ctx.auto_seal().is_some()
     }
 
     fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {

@@ -4,6 +4,7 @@
 //! and never joins.
 
 use super::prelude::*;
+use super::support::auto_unseal::skip_without_shares;
 use super::support::keys::{fields_to_return, observe_returned_key, unseal_key_of};
 use super::support::source::find_source_obstacle;
 
@@ -18,6 +19,10 @@ const RETURNED: &str = "the unseal Secret has the old key";
 
 #[async_trait]
 impl Action for StashUnsealKey {
+    fn applies(&self, ctx: &Context) -> bool {
+        ctx.auto_seal().is_none()
+    }
+
     fn title(&self, _: &Context) -> String {
         "stash the unseal key where the unseal hook does not find it".to_owned()
     }
@@ -30,6 +35,10 @@ impl Action for StashUnsealKey {
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
+        // The Secret may have the key of the seal itself.
+        if let Some(skipped) = skip_without_shares(ctx) {
+            return Ok(skipped);
+        }
         let Some(live) = ctx.platform.secret(SecretName::Unseal).await? else {
             let why = "the release has no unseal Secret";
             return Ok(Observation::NotApplicable(why.to_owned()));
@@ -103,6 +112,10 @@ impl Action for StashUnsealKey {
 
 #[async_trait]
 impl Action for ReturnUnsealKey {
+    fn applies(&self, ctx: &Context) -> bool {
+        ctx.auto_seal().is_none()
+    }
+
     fn title(&self, _: &Context) -> String {
         "return the old unseal key to the unseal hook".to_owned()
     }

@@ -224,7 +224,10 @@ impl Action for StopOtherCluster {
         }
         let end = outage_end_mark(ctx, &members, None).await?;
         let stashed = platform.secret(SecretName::Stash).await?;
-        let keys = stashed.as_ref().and_then(Keys::from_secret);
+        let keys = match ctx.auto_seal() {
+            Some(_) => Some(Keys::find_old(ctx).await?),
+            None => stashed.as_ref().and_then(Keys::from_secret),
+        };
         let is_open = if let Some(keys) = keys {
             match start_and_unseal(ctx, &members, &keys, &armed).await {
                 Err(Error::WrongKey { .. }) => false,

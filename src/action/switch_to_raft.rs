@@ -158,7 +158,7 @@ impl Action for SwitchToRaft {
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
-        let is_restore = ctx.origin().is_apart();
+        let is_restore = ctx.origin().is_apart() && !ctx.has_sent_data();
         let has_tried = ctx.earlier_intents() > 0;
         // An earlier attempt may have started members that were down.
         if is_restore && !has_tried {

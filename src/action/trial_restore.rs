@@ -2,7 +2,7 @@
 
 use super::prelude::*;
 use super::support::target_trial::{TRIAL_CALLS, try_target, waits_for_open_ports};
-use super::support::trial::{TrialData, run_trial_restore};
+use super::support::trial::{TrialData, run_trial_restore, undo_trial};
 use crate::storage::{ReadOptions, SourceState};
 
 /// See [`super::ActionSpec::TrialRestore`].
@@ -10,8 +10,14 @@ pub struct TrialRestore;
 
 #[async_trait]
 impl Action for TrialRestore {
-    fn title(&self, _: &Context) -> String {
-        "restore a copy on a scratch node and decrypt every entry".to_owned()
+    fn title(&self, ctx: &Context) -> String {
+        match ctx.auto_seal() {
+            Some(seal) => format!(
+                "open a copy on a scratch node with the `{}` seal",
+                seal.kind
+            ),
+            None => "restore a copy on a scratch node and decrypt every entry".to_owned(),
+        }
     }
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
@@ -27,6 +33,12 @@ impl Action for TrialRestore {
             "scratch: GET sys/storage/raft/snapshot, for its core/raft/tls",
             "scratch: remove",
         ];
+        if ctx.auto_seal().is_some() {
+            calls.splice(1..4, calls![
+                "scratch: start on a store of it with the seal, and wait until it unseals itself",
+                "scratch: GET auth/token/lookup-self; only a root token makes the next two calls",
+            ]);
+        }
         if ctx.platform.has_network() && !waits_for_open_ports(ctx) {
             calls.push(TRIAL_CALLS.to_owned());
         }
@@ -35,7 +47,7 @@ impl Action for TrialRestore {
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
         Ok(Observation::from_evidence(
-            ctx.find().as_ref().map(evidence),
+            ctx.find().map(|it| evidence(ctx, &it)),
         ))
     }
 
@@ -64,12 +76,16 @@ impl Action for TrialRestore {
                 (data, backup.timings, false)
             }
         };
-        let (trial, mut timings) = run_trial_restore(ctx, data, timings, &armed).await?;
+        let trial = run_trial_restore(ctx, data, timings, &armed).await?;
+        let mut timings = trial.timings;
         if has_stores {
             // The stores of stopped members are read in helper pods.
             timings.copy += timings.end;
         }
-        let evidence = evidence(&trial).with(&timings);
+        let mut evidence = evidence(ctx, &trial.result).with(&timings);
+        if trial.source != ctx.fact()? {
+            evidence = evidence.with(&trial.source);
+        }
         if waits_for_open_ports(ctx) {
             return Ok(evidence.into());
         }
@@ -81,15 +97,20 @@ impl Action for TrialRestore {
     }
 
     async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
-        ctx.platform.discard_scratch(&armed).await?;
-        Ok("no scratch node is left".to_owned())
+        undo_trial(ctx, &armed).await
     }
 }
 
-fn evidence(trial: &TrialResult) -> Evidence {
-    let count = trial.decrypted;
-    Evidence::new(format!(
-        "{count} entries decrypted with the old key, cluster id as on the source"
-    ))
-    .with(trial)
+fn evidence(ctx: &Context, trial: &TrialResult) -> Evidence {
+    let summary = match (ctx.auto_seal(), trial.decrypted) {
+        (None, count) => {
+            format!("{count} entries decrypted with the old key, cluster id as on the source")
+        }
+        (Some(_), 0) => {
+            "the seal opens the keyring; without a root token the entries are not decrypted"
+                .to_owned()
+        }
+        (Some(_), count) => format!("the seal opens the keyring; {count} entries decrypted"),
+    };
+    Evidence::new(summary).with(trial)
 }

@@ -1,52 +1,44 @@
 //! Starts a scratch node on a written store: its format is internal to OpenBao, and may change.
 
 use super::prelude::*;
-use super::support::cluster::unseal_node;
+use super::support::data_keys::split_mount_tables;
 use super::support::run_files::STORE_SNAPSHOT;
-use super::support::stopwatch::Stopwatch;
 use super::support::trial::{
-    TrialData, await_scratch_leader, check_cluster_id, convert_inert_copy, raft_tls_of,
+    TrialData, check_cluster_id, convert_copy, raft_tls_of, start_on_store, undo_trial,
 };
 use crate::files::remove_file;
-use crate::storage::{ReadOptions, SourceState};
+use crate::storage::barrier::offline::StoredCopy;
+use crate::storage::{EntryFilter, ReadOptions, SourceState};
 
 /// See [`super::ActionSpec::TrialStore`].
 pub struct TrialStore;
 
 fn evidence(timings: &Timings) -> Evidence {
-    Evidence::new("the server leads on it with the old key, cluster id as on the source")
-        .with(timings)
+    Evidence::new("the server leads on it, cluster id as on the source").with(timings)
 }
 
 /// Unseals a scratch node on a store of the backup, and measures that.
 async fn open_store(ctx: &Context, armed: &Armed) -> Result<Timings> {
-    let (source, snapshot) = (ctx.fact::<Source>()?, ctx.file(STORE_SNAPSHOT));
-    let data = TrialData::Archive {
-        tar: ctx.fact::<Backup>()?.archive,
-        options: ReadOptions::new(SourceState::Live),
-        raft_tls: Some(raft_tls_of(&ctx.fact()?)?),
+    let (snapshot, raft_tls) = (ctx.file(STORE_SNAPSHOT), raft_tls_of(&ctx.fact()?)?);
+    let data = if let Some(given) = ctx.find::<Snapshot>() {
+        let snapshot = given.with_current_path(ctx);
+        TrialData::Snapshot { snapshot, raft_tls }
+    } else {
+        let tar = ctx.fact::<Backup>()?.archive;
+        // A table that cannot be split must not show up in the outage.
+        split_mount_tables(ctx, StoredCopy::Archive(tar.clone())).await?;
+        let options = ReadOptions::new(SourceState::Live);
+        TrialData::Archive {
+            tar,
+            options,
+            raft_tls,
+        }
     };
-    convert_inert_copy(ctx, data, snapshot.clone()).await?;
-    let old = Keys::find_old(ctx).await?;
-    let version = source.downgrade.as_deref();
-    let (node, writing) = ctx
-        .platform
-        .start_scratch_on(&snapshot, version, armed)
-        .await?;
-    ensure!(
-        node.seal_status().await?.initialized,
-        "the server finds no data in it"
-    );
-    let mut watch = Stopwatch::start();
-    unseal_node(ctx, node.as_ref(), &old, armed).await?;
-    await_scratch_leader(ctx, node.as_ref()).await?;
-    let lead = watch.lap();
-    check_cluster_id(node.as_ref(), &source).await?;
-    Ok(Timings {
-        store: Some(writing),
-        lead,
-        ..ctx.fact()?
-    })
+    convert_copy(ctx, data, EntryFilter::Inert, snapshot.clone()).await?;
+    let mut timings = ctx.fact()?;
+    let node = start_on_store(ctx, &snapshot, &mut timings, armed).await?;
+    check_cluster_id(node.as_ref(), &ctx.fact()?).await?;
+    Ok(timings)
 }
 
 #[async_trait]
@@ -58,7 +50,7 @@ impl Action for TrialStore {
     async fn describe(&self, _: &Context) -> Result<Vec<String>> {
         Ok(calls![
             "write a vault.db of the copy, without mounts, auth methods, audit devices and leases",
-            "scratch: start on it, PUT sys/unseal with the old key, GET sys/health",
+            "scratch: start on it, unseal it with the old key or the seal, GET sys/health",
             "scratch: remove",
         ])
     }
@@ -74,10 +66,12 @@ impl Action for TrialStore {
         remove_file(&ctx.file(STORE_SNAPSHOT))?;
         match opened {
             Ok(timings) => Ok(evidence(&timings).into()),
-            Err(error) if error.is_transient() => Err(error),
+            Err(error) if error.is_transient() || ctx.auto_seal().is_some() => Err(error),
             Err(error) => bail!(
                 "the trial of a written store failed: {error}. Clients are served as before. If `baoctl resume` \
-                 fails alike, roll back, and start again with `--runbook operator-migrate --voters {}`, in which `bao` writes the store",
+                 fails alike, roll back, and start again with `--runbook {} --voters {}`, in which `bao` writes the store",
+                ctx.find::<Snapshot>()
+                    .map_or("operator-migrate", |_| "restore-snapshot"),
                 ctx.replicas
             ),
         }
@@ -88,7 +82,6 @@ impl Action for TrialStore {
     }
 
     async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
-        ctx.platform.discard_scratch(&armed).await?;
-        Ok("no scratch node is left".to_owned())
+        undo_trial(ctx, &armed).await
     }
 }

@@ -5,8 +5,8 @@ use futures_util::stream::FuturesUnordered;
 
 use super::prelude::*;
 use super::support::cluster::{
-    active_member, await_active_member, await_status, outage_end_mark, start_and_unseal,
-    voter_processes,
+    active_member, await_active_member, await_cluster_id, await_status, outage_end_mark,
+    start_and_unseal, voter_processes,
 };
 use super::support::keys::{check_old_key_is_stashed, current_keys};
 use super::support::release::start_dependents;
@@ -99,6 +99,9 @@ impl Unseal {
 impl Action for Unseal {
     fn title(&self, ctx: &Context) -> String {
         let members = self.members(ctx).unwrap_or_default().join(", ");
+        if ctx.auto_seal().is_some() {
+            return format!("wait until the seal has unsealed {members}");
+        }
         format!("unseal {members} with the {} key", self.key_name())
     }
 
@@ -107,9 +110,10 @@ impl Action for Unseal {
         let key = self.key_name();
         let mut calls = Vec::new();
         for member in self.members(ctx)? {
-            calls.extend(calls![
-                "{member}: PUT sys/unseal, {shares} of the {key} shares"
-            ]);
+            calls.push(match ctx.auto_seal() {
+                Some(_) => format!("{member}: GET sys/seal-status until it is unsealed"),
+                None => format!("{member}: PUT sys/unseal, {shares} of the {key} shares"),
+            });
         }
         if self.starts_temporary_cluster() {
             let first = ctx.first()?;
@@ -286,20 +290,4 @@ async fn unseal_voters(
     }
     let (served, others) = tokio::join!(serve, open.collect::<Vec<_>>());
     served.and(result).and(others.into_iter().collect())
-}
-
-/// Waits until a member reports the source's `cluster_id`: neither health nor a 200 shows that.
-async fn await_cluster_id(ctx: &Context, member: &str, cluster_id: &str) -> Result<()> {
-    let node = ctx.node(member)?;
-    let observe = async || match node.seal_status().await?.cluster_id {
-        Some(found) if found == cluster_id => Ok(Readiness::Ready(())),
-        Some(found) => bail!(
-            "{member} serves cluster {found}, not the source's cluster {cluster_id}: the restore \
-             had no effect"
-        ),
-        None => Ok(Readiness::NotYet("sealed or without a leader".to_owned())),
-    };
-    let what = format!("{member} to report the source's cluster id");
-    let (limit, pause) = (Duration::from_mins(1), Duration::from_millis(100));
-    ctx.wait_for(&what, limit, pause, observe).await
 }

@@ -4,33 +4,34 @@
 //! that is incomplete.
 
 use super::prelude::*;
+use super::support::data_keys::split_mount_tables;
+use super::support::new_cluster::is_serving;
 use super::support::parity::exact::{check_store_has_not_served, check_written_store};
 use super::support::release::{check_automation_is_suspended, check_release_is_on_raft};
 use super::support::run_files::{SealedCopyFiles, WRITTEN_STORE};
 use super::support::sealed_copy::ensure_sealed_copy;
-use super::support::source::{check_source_is_unchanged, discard_new_store};
+use super::support::source::{check_source_is_unchanged, describe_new_store, discard_new_store};
 use crate::files::remove_file;
-use crate::storage;
+use crate::storage::{self, barrier::offline::StoredCopy};
 
 /// See [`super::ActionSpec::WriteStore`].
 pub struct WriteStore;
 
-fn evidence(ctx: &Context, written: &RestoredVoters) -> Evidence {
-    let entries = ctx.find::<SealedCopy>().map_or(0, |copied| copied.entries);
-    let first = written.sealed.join(", ");
-    Evidence::new(format!(
-        "{entries} entries written to the Raft storage of {first}"
-    ))
-    .with(written)
-}
+const WRITTEN: &str = "written to";
 
-/// Stops the member if something has restarted it since the switch: it runs on an empty store.
+/// Stops the member unless it runs on data: since the switch it may have started on an empty store.
+///
+/// A controller does that by itself with a member that was down, perhaps in a moment.
 async fn stop_if_empty(ctx: &Context, member: &str, armed: &Armed) -> Result<()> {
-    let is_empty =
-        |it: crate::bao::SealStatus| it.storage_type == StorageKind::Raft.name() && !it.initialized;
-    if ctx.platform.instance(member).await?.is_some()
-        && ctx.node(member)?.seal_status().await.is_ok_and(is_empty)
-    {
+    let may_start = match ctx.platform.instance(member).await? {
+        Some(_) => !ctx
+            .node(member)?
+            .seal_status()
+            .await
+            .is_ok_and(|it| it.initialized),
+        None => ctx.platform.has_controller(),
+    };
+    if may_start {
         ctx.platform.stop_server(member, armed).await?;
     }
     Ok(())
@@ -54,16 +55,20 @@ impl Action for WriteStore {
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
-        let written = ctx.find::<RestoredVoters>();
-        Ok(Observation::from_evidence(
-            written.map(|it| evidence(ctx, &it)),
-        ))
+        // Only a whole store that was compared gets in place, and a server may have started on it.
+        let is_written = ctx.find::<RestoredVoters>().is_some()
+            || ctx.earlier_intents() > 0 && is_serving(ctx).await?;
+        Ok(if is_written {
+            Observation::Done(describe_new_store(ctx, WRITTEN)?)
+        } else {
+            Observation::Pending
+        })
     }
 
     fn estimate(&self, estimate: &mut EstimateBuilder) {
         let timings = estimate.timings;
         let writing = timings.store.unwrap_or(timings.copy);
-        estimate.add(0.0, timings.manifest + writing + timings.convert / 2.0);
+        estimate.add(0.0, timings.manifest.max(writing + timings.convert / 2.0));
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
@@ -76,11 +81,20 @@ impl Action for WriteStore {
             check_store_has_not_served(ctx).await?;
             let voter = ctx.platform.identify_voter(&first).await?;
             let (snapshot, out) = (SealedCopyFiles::of(ctx).snapshot, store.clone());
-            blocking(move || storage::write_store(&snapshot, &voter, &out)).await?;
-            check_written_store(ctx, &store).await
+            let edits = split_mount_tables(ctx, StoredCopy::Snapshot(snapshot.clone())).await?;
+            let written = edits.clone();
+            blocking(move || storage::write_edited_store(&snapshot, &written, &voter, &out))
+                .await?;
+            check_written_store(ctx, &store, edits).await
+        };
+        let check = async {
+            match ctx.find::<Snapshot>() {
+                Some(_) => Ok(()),
+                None => check_source_is_unchanged(ctx).await,
+            }
         };
         // Both only read the volume, and clients wait.
-        let (unchanged, exact) = tokio::join!(check_source_is_unchanged(ctx), write);
+        let (unchanged, exact) = tokio::join!(check, write);
         let exact = unchanged.and(exact)?;
         let (run, meter) = (ctx.run.to_string(), ctx.meter.as_ref());
         ctx.platform
@@ -89,11 +103,7 @@ impl Action for WriteStore {
         remove_file(&store)?;
         // One that started meanwhile has opened other files.
         stop_if_empty(ctx, &first, &armed).await?;
-        let written = RestoredVoters {
-            sealed: vec![first],
-            absent: Vec::new(),
-        };
-        Ok(evidence(ctx, &written).with(&exact).into())
+        Ok(describe_new_store(ctx, WRITTEN)?.with(&exact).into())
     }
 
     fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {

@@ -26,10 +26,14 @@ const MAX_KEYS_BYTES: u64 = 1 << 20;
 #[derive(Debug, Clone, Deserialize)]
 pub struct Keys {
     /// Shares in base64 or hex, in the order they were given.
-    #[serde(rename = "unseal_keys_b64", alias = "keys_base64")]
+    #[serde(
+        rename = "unseal_keys_b64",
+        alias = "keys_base64",
+        deserialize_with = "super::null_as_default"
+    )]
     pub shares: Vec<SecretString>,
     /// Any token that may make the calls of a run. Empty if there is none: only a source that is
-    /// down can be moved without one.
+    /// down, or that unseals itself, can be moved without one.
     #[serde(rename = "root_token", alias = "token", default = "no_token")]
     pub token: SecretString,
 }
@@ -47,10 +51,15 @@ impl Keys {
     /// Reads such a text in any usual encoding.
     #[doc(hidden)]
     pub fn read(from: impl Read) -> Result<Self, String> {
+        Self::read_with(from, true)
+    }
+
+    /// Without `needs_share` it also reads a token alone, which is all that a server with auto-unseal needs.
+    pub(crate) fn read_with(from: impl Read, needs_share: bool) -> Result<Self, String> {
         // Allocated at once: a buffer that grows leaves copies in memory.
         let mut bytes = Zeroizing::new(Vec::with_capacity(1 << 16));
         files::read_up_to(from, MAX_KEYS_BYTES, &mut bytes).map_err(|it| it.to_string())?;
-        text::parse(&text::decode(&bytes))
+        text::parse(&text::decode(&bytes), needs_share)
     }
 
     /// Names a share that cannot be right, by its number. `threshold` is 0 if it is not known.

@@ -31,7 +31,8 @@ pub trait Node: Send + Sync {
     /// `GET sys/leader`.
     async fn leader(&self) -> Result<Leader>;
 
-    /// `PUT sys/init` with `shares` and `threshold`; deadline 60 s.
+    /// `PUT sys/init` with `shares` and `threshold`; deadline 60 s. Both are 0 for a server that
+    /// unseals itself, which then gets no recovery keys.
     async fn init(&self, shares: u32, threshold: u32, armed: &Armed) -> Result<Keys>;
     /// `PUT sys/unseal` with one share. The last share of a joining follower blocks, so the caller
     /// sets the deadline.

@@ -6,7 +6,7 @@ use secrecy::SecretString;
 
 use super::Findings;
 use super::server::audit::check_audit;
-use super::server::{check_keys, check_seal_kind, check_version};
+use super::server::{check_keys, check_version};
 use super::snapshot_file::SnapshotFile;
 use crate::bao::{Health, Node, SealStatus};
 use crate::context::{
@@ -110,7 +110,7 @@ async fn check_leader(
         "server-reachable",
         format!("{leader} leads, OpenBao {}", status.version),
     );
-    check_seal_kind(findings, &status);
+    super::seal::check(ctx, &status, findings).await?;
     check_version(ctx, findings, &status).await?;
     let configuration = check_keys(ctx, findings, &leader, status.t, more).await?;
     Ok(configuration.map(|it| (node, status, it)))

@@ -10,7 +10,7 @@ use crate::bao::SealStatus;
 use crate::context::{
     ChildNamespaces, Context, Keys, Result, Source, migration_lock, read_namespaces,
 };
-use crate::model::StorageKind;
+use crate::model::{StorageKind, parse_version};
 use crate::platform::PEBBLEDB_LOCK;
 use crate::storage::barrier::{KEYRING, UNSEAL_KEYS};
 use crate::storage::data_dir::find_stray_directory;
@@ -21,7 +21,7 @@ use crate::storage::{DigestSource, SourceState, StorageError};
 pub const NAMESPACE_RUNBOOK: &str = "migrate-raft-fast";
 /// The hint where only another runbook can move the child namespaces.
 pub const NOT_MOVED: &str = "this runbook does not move child namespaces, and OpenBao would panic at its second unseal: use the runbook \
-                             migrate-raft-fast";
+                             migrate-raft-direct or migrate-raft-fast";
 /// The version on which moved child namespaces were whole after each voter had restarted.
 pub(super) const TESTED_VERSION: &str = "2.6.2";
 
@@ -233,6 +233,11 @@ async fn check_namespaces(
             "some have their own seal, and these keys cannot read their entries: move or remove them first"
                 .to_owned(),
         ),
+        Some(_) if ctx.auto_seal().is_some() && ctx.children != ChildNamespaces::LeftBehind => Some(
+            "their tables have to be encrypted again, and baoctl has no key of this seal. Change to unseal shares for the \
+             move: `baoctl docs auto-unseal`"
+                .to_owned(),
+        ),
         Some(server) => find_namespace_obstacle(ctx, server).await?,
         // An earlier check has reported why the server cannot be asked.
         None => None,
@@ -242,6 +247,10 @@ async fn check_namespaces(
         None if ctx.children == ChildNamespaces::LeftBehind => findings.pass(
             id,
             format!("{found}, which this runbook does not migrate"),
+        ),
+        None if ctx.has_action("write-store") => findings.pass(
+            id,
+            format!("{found}: the store gets their tables as Raft has them"),
         ),
         None => findings.warn(
             id,
@@ -267,6 +276,14 @@ async fn find_namespace_obstacle(ctx: &Context, server: &SealStatus) -> Result<O
     };
     if ctx.children == ChildNamespaces::LeftBehind {
         return Ok(unreadable().await);
+    }
+    let is_split = ctx.has_action("write-store");
+    if is_split && parse_version(&server.version) >= vec![2, 6] {
+        return Ok(if server.sealed {
+            None
+        } else {
+            unreadable().await
+        });
     }
     if server.version != TESTED_VERSION {
         return Ok(Some(

@@ -12,7 +12,7 @@ use super::{Findings, release};
 use crate::bao::{HttpNode, Node, SealStatus};
 use crate::context::{ClusterAddress, Context, JoiningServer, Keys, Result, token};
 use crate::model::StorageKind;
-use crate::platform::RaftSwitch;
+use crate::platform::{RaftSwitch, find_auto_seal};
 
 /// Time for a port to answer.
 const CONNECT: Duration = Duration::from_secs(5);
@@ -59,9 +59,15 @@ pub(super) async fn check(
         cluster_id: status.cluster_id.clone().unwrap_or_default(),
         max_entry_size: None,
     };
+    check_seal(ctx, at, &status, findings).await;
     let Some(keys) = check_shares(ctx, findings, status.t).await? else {
         return Ok(None);
     };
+    if !keys.has_token() {
+        let hint = "put one into --keys-file, or set BAO_TOKEN on this machine";
+        findings.fail("keys-token", "there is no token", hint);
+        return Ok(None);
+    }
     check_token(&node, &keys, findings).await?;
     let devices = node.audit_devices(&keys.token).await?;
     if ctx.platform.release().await?.audit == devices {
@@ -130,6 +136,28 @@ async fn check_version(
         findings.fail("cluster-version", why, "install the same version on both");
     }
     Ok(())
+}
+
+/// Checks that both unseal themselves, or neither does.
+async fn check_seal(ctx: &Context, at: &str, status: &SealStatus, findings: &mut Findings) {
+    let (id, own) = ("cluster-seal", find_auto_seal(ctx.platform.as_ref()).await);
+    if status.recovery_seal {
+        ctx.set_auto_seal(&status.kind).await;
+    }
+    if own.is_some() != status.recovery_seal {
+        let own = own.unwrap_or_else(|| "shamir".to_owned());
+        let why = format!(
+            "the seal of {at} is `{}`, that of this server `{own}`",
+            status.kind
+        );
+        findings.fail(
+            id,
+            why,
+            "give this server the same `seal` stanza with its variables and files, and restart it",
+        );
+    } else if let Some(own) = own {
+        findings.pass(id, format!("both unseal themselves by `{own}`"));
+    }
 }
 
 /// Compares the clocks: leases and tokens expire by that of the leader, which may change.

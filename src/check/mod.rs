@@ -12,6 +12,7 @@ mod other_cluster;
 mod other_release;
 mod release;
 mod repository;
+mod seal;
 mod server;
 mod snapshot;
 mod snapshot_file;
@@ -97,8 +98,12 @@ pub async fn run_checks(ctx: &Context) -> Result<Checked> {
         let findings = &mut findings;
         match group {
             CheckGroup::Platform | CheckGroup::PlatformWithKey => {
-                let inspected = match (ctx.platform.in_cluster(), group) {
-                    (Some(release), CheckGroup::PlatformWithKey) => release.inspect_with_key(),
+                let keeps_key = *group == CheckGroup::PlatformWithKey
+                    || platform::find_auto_seal(ctx.platform.as_ref())
+                        .await
+                        .is_some();
+                let inspected = match ctx.platform.in_cluster() {
+                    Some(release) if keeps_key => release.inspect_with_key(),
                     _ => ctx.platform.inspect(),
                 };
                 for finding in inspected.await? {
@@ -146,7 +151,7 @@ async fn check_source(ctx: &Context, findings: &mut Findings) -> Result<Option<S
     let Some(server) = server else {
         return Ok(None);
     };
-    if !server.sealed {
+    if !server.sealed && !ctx.lacks_token().await? {
         server::check_upload_speed(ctx, data.bytes, findings).await?;
     }
     let release = ctx.platform.release().await?;
@@ -158,6 +163,7 @@ async fn check_source(ctx: &Context, findings: &mut Findings) -> Result<Option<S
         ..RaftSwitch::new(ctx.replicas, data.max_entry_size)
     };
     release::check_switch(ctx, &switch, findings).await?;
+    let known = ctx.find::<Source>().map(|it| it.cluster_id);
     Ok(Some(Source {
         version: server.version,
         storage: match other_cluster {
@@ -166,7 +172,7 @@ async fn check_source(ctx: &Context, findings: &mut Findings) -> Result<Option<S
         },
         shares: server.n,
         threshold: server.t,
-        cluster_id: server.cluster_id.unwrap_or_default(),
+        cluster_id: server.cluster_id.or(known).unwrap_or_default(),
         was_down: server.sealed,
         downgrade: switch.version,
         other_cluster,

@@ -6,7 +6,7 @@ use super::Findings;
 use super::cluster::{find_leader, read_snapshot};
 use super::engines::check_target_engines;
 use super::origin::check_edition;
-use super::server::{check_keys, check_seal, check_seal_kind};
+use super::server::{check_keys, check_seal};
 use super::snapshot::{check_namespaces, check_restored_audit, check_target};
 use crate::bao::SealStatus;
 use crate::context::{Context, Keys, Result, Source, SourceServer, observe_source_server};
@@ -38,7 +38,7 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Opti
     let serving = if on_raft {
         check_raft(ctx, source, &status, findings).await?
     } else {
-        check_seal(findings, &status);
+        check_seal(source, findings, &status).await?;
         Some(first)
     };
     check_services(ctx, source, findings).await?;
@@ -85,7 +85,7 @@ async fn check_raft(
     findings: &mut Findings,
 ) -> Result<Option<String>> {
     findings.pass("server-storage", "uses raft storage");
-    check_seal_kind(findings, status);
+    super::seal::check(source, status, findings).await?;
     let id = "release-automation";
     match find_source_reconcilers(ctx).await?.first() {
         None => findings.pass(id, "no reconciler would start the old server again"),
@@ -149,7 +149,7 @@ async fn check_raft_data(
         format!("{entries} entries, {}", HumanBytes(bytes)),
     );
     check_namespaces(findings, &snapshot);
-    let seal = super::snapshot::check_seal(findings, &snapshot);
+    let seal = super::snapshot::check_seal(source, findings, &snapshot).await;
     let data = snapshot.statistics.check_sizes(findings);
     Ok(seal.map(|_| data))
 }

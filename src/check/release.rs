@@ -68,19 +68,7 @@ pub(super) async fn check_leftovers(
     release: &Release,
     findings: &mut Findings,
 ) -> Result<()> {
-    if release.foreign_stanzas.is_empty() {
-        findings.pass("release-stanzas", "no `seal` and no `initialize` stanza");
-    } else {
-        findings.fail(
-            "release-stanzas",
-            format!(
-                "the configuration has {}",
-                release.foreign_stanzas.join(", ")
-            ),
-            "baoctl supports unseal shares only: migrate to a Shamir seal first",
-        );
-    }
-
+    super::seal::check_stanzas(ctx, release, findings);
     let mut leftovers = Vec::new();
     for (name, words) in [
         (SecretName::Stash, "a copy of the unseal Secret"),

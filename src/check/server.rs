@@ -53,9 +53,18 @@ pub(super) async fn check(
         "server-reachable",
         format!("{first}, OpenBao {}", status.version),
     );
-    check_seal(findings, &status);
+    check_seal(ctx, findings, &status).await?;
     findings.pass("server-unsealed", format!("{first} is unsealed"));
     check_version(ctx, findings, &status).await?;
+    if ctx.lacks_token().await? {
+        findings.warn(
+            "keys-token",
+            "there is no token. The run compares each entry before the new server starts, but not the mounts, the voters and \
+             their entries afterwards. On Kubernetes the outage is longer, because the source must stop",
+            "set BAO_TOKEN, or run `bao login`: `baoctl docs keys` says which rights the token needs",
+        );
+        return Ok(Some(status));
+    }
     let Some(configuration) = check_keys(ctx, findings, &first, status.t, &[]).await? else {
         return Ok(None);
     };
@@ -88,7 +97,11 @@ pub(super) async fn check_version(
     Ok(())
 }
 
-pub(super) fn check_seal(findings: &mut Findings, status: &SealStatus) {
+pub(super) async fn check_seal(
+    ctx: &Context,
+    findings: &mut Findings,
+    status: &SealStatus,
+) -> Result<()> {
     let storage = format!("uses {} storage", status.storage_type);
     let sources = [StorageKind::File, StorageKind::Pebbledb];
     if sources
@@ -110,26 +123,7 @@ pub(super) fn check_seal(findings: &mut Findings, status: &SealStatus) {
             "upgrade to 2.5.1 or later first",
         );
     }
-    check_seal_kind(findings, status);
-}
-
-/// Checks that the server is unsealed with shares.
-pub(super) fn check_seal_kind(findings: &mut Findings, status: &SealStatus) {
-    if status.kind == "shamir" && !status.recovery_seal && !status.migration {
-        findings.pass(
-            "server-seal",
-            format!("Shamir, {} of {} shares", status.t, status.n),
-        );
-    } else {
-        findings.fail(
-            "server-seal",
-            format!(
-                "seal type {}, recovery seal {}, seal migration {}",
-                status.kind, status.recovery_seal, status.migration
-            ),
-            "baoctl supports a Shamir seal only, without a seal migration in progress",
-        );
-    }
+    super::seal::check(ctx, status, findings).await
 }
 
 /// Returns the server's mounts and audit devices, if the keys and the token are good for a run.
@@ -147,6 +141,9 @@ pub(super) async fn check_keys(
     check_unseal_secret(ctx, &keys, findings).await?;
     if !keys.has_token() {
         let [why, next] = NO_TOKEN;
+        let next = ctx
+            .auto_seal()
+            .map_or(next, |_| "set BAO_TOKEN, or run `bao login`");
         findings.fail("keys-token", why, next);
         return Ok(None);
     }
@@ -180,6 +177,10 @@ pub(super) async fn check_shares(
         }
         Err(error) => return Err(error),
     };
+    if ctx.auto_seal().is_some() {
+        findings.pass("keys-shares", "no recovery key is needed");
+        return Ok(Some(keys));
+    }
     let shares = keys.count_distinct_shares();
     let distinct = if shares == keys.shares.len() {
         ""

@@ -21,7 +21,7 @@ use crate::context::{
     blocking, token,
 };
 use crate::model::StorageKind;
-use crate::platform::{Platform, RaftSwitch, Release};
+use crate::platform::{Platform, RaftSwitch, Release, find_auto_seal};
 use crate::storage::AUDIT_TABLES;
 use crate::storage::barrier::{self, Barrier, BarrierError, KEYRING, UNSEAL_KEYS};
 
@@ -59,18 +59,29 @@ pub(super) async fn check(
     );
     check_namespaces(findings, &snapshot);
     let version = check_version(findings, &snapshot, &release);
-    let Some(seal) = check_seal(findings, &snapshot) else {
+    let Some(seal) = check_seal(ctx, findings, &snapshot).await else {
         return Ok(None);
     };
-    let Some((barrier, token)) = check_keys(ctx, findings, &snapshot, &seal).await? else {
-        return Ok(None);
+    let (cluster_id, audited) = if seal.is_shamir() {
+        let Some((barrier, token)) = check_keys(ctx, findings, &snapshot, &seal).await? else {
+            return Ok(None);
+        };
+        check_token(findings, &snapshot, &barrier, &token).await?;
+        let Some(cluster_id) = check_cluster(findings, &snapshot, &barrier, from) else {
+            return Ok(None);
+        };
+        let audited = check_audit(findings, &snapshot, &barrier, &release);
+        check_mounts(findings, &snapshot, &barrier, &release);
+        (cluster_id, audited)
+    } else {
+        super::seal::warn_of_closed_data("snapshot-keys", findings);
+        // The trial compares the id, or finds it.
+        let known = ctx
+            .find::<Source>()
+            .map(|it| it.cluster_id)
+            .or(from.cluster_id.clone());
+        (known.unwrap_or_default(), !release.audit.is_empty())
     };
-    check_token(findings, &snapshot, &barrier, &token).await?;
-    let Some(cluster_id) = check_cluster(findings, &snapshot, &barrier, from) else {
-        return Ok(None);
-    };
-    let audited = check_audit(findings, &snapshot, &barrier, &release);
-    check_mounts(findings, &snapshot, &barrier, &release);
     check_target(ctx, findings, &cluster_id).await?;
     let data = snapshot.statistics.check_sizes(findings);
     super::space::check(ctx, &ctx.platform.members(), data.bytes, findings).await?;
@@ -156,7 +167,11 @@ fn check_version(findings: &mut Findings, snapshot: &SnapshotFile, release: &Rel
 }
 
 /// Returns the seal if the snapshot has every entry that an unseal needs.
-pub(super) fn check_seal(findings: &mut Findings, snapshot: &SnapshotFile) -> Option<SealConfig> {
+pub(super) async fn check_seal(
+    ctx: &Context,
+    findings: &mut Findings,
+    snapshot: &SnapshotFile,
+) -> Option<SealConfig> {
     let missing = REQUIRED.iter().filter(|key| snapshot.entry(key).is_empty());
     let missing: Vec<&str> = missing.copied().collect();
     if missing.is_empty() {
@@ -172,22 +187,31 @@ pub(super) fn check_seal(findings: &mut Findings, snapshot: &SnapshotFile) -> Op
         );
     }
     let seal: Option<SealConfig> = serde_json::from_slice(snapshot.entry(SEAL)).ok();
-    let shamir = seal.filter(SealConfig::is_shamir);
-    match &shamir {
-        Some(seal) => findings.pass(
-            "snapshot-seal",
-            format!(
-                "Shamir, {} of {} shares",
-                seal.secret_threshold, seal.secret_shares
-            ),
-        ),
-        None => findings.fail(
-            "snapshot-seal",
-            format!("{SEAL} does not describe a Shamir seal"),
-            "baoctl restores only snapshots of clusters with unseal shares",
-        ),
+    let (id, of_release) = ("snapshot-seal", find_auto_seal(ctx.platform.as_ref()).await);
+    match (&seal, of_release) {
+        (Some(seal), None) if seal.is_shamir() => {
+            let (needed, all) = (seal.secret_threshold, seal.secret_shares);
+            findings.pass(id, format!("Shamir, {needed} of {all} shares"));
+        }
+        (Some(seal), Some(_)) if !seal.is_shamir() => {
+            super::seal::check_auto_seal(ctx, id, &seal.kind, findings).await;
+        }
+        (seal, of_release) => {
+            let of_data =
+                seal.as_ref().map_or(
+                    "unknown",
+                    |it| if it.is_shamir() { "shamir" } else { &it.kind },
+                );
+            let of_release = of_release.unwrap_or_else(|| "shamir".to_owned());
+            findings.fail(
+                id,
+                format!("the seal of the data is `{of_data}`, that of the release `{of_release}`"),
+                "give the release the seal that the data was saved with",
+            );
+            return None;
+        }
     }
-    shamir.filter(|_| missing.is_empty())
+    seal.filter(|_| missing.is_empty())
 }
 
 /// Returns the data keys and the token, if the unseal shares open the keyring and the sealed

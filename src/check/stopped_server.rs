@@ -67,6 +67,7 @@ pub(super) async fn check_data(
         Ok(None) | Err(Error::Platform(platform::Error::NotInDryRun(_))) => return Ok(None),
         Err(error) => return Err(error),
     };
+    let recovery_seal = !config.is_shamir();
     let mut status = SealStatus {
         kind: if config.is_shamir() {
             "shamir".to_owned()
@@ -80,12 +81,16 @@ pub(super) async fn check_data(
         progress: 0,
         version: ctx.platform.release().await?.version,
         migration: false,
-        recovery_seal: false,
+        recovery_seal,
         storage_type: StorageKind::File.name().to_owned(),
         cluster_name: None,
         cluster_id: None,
     };
-    check_seal(findings, &status);
+    check_seal(ctx, findings, &status).await?;
+    if recovery_seal {
+        super::seal::warn_of_closed_data("keys-data", findings);
+        return Ok(Some(status));
+    }
     let Some(keys) = check_shares(ctx, findings, status.t).await? else {
         return Ok(None);
     };
@@ -128,7 +133,7 @@ pub(super) async fn check_data(
         &data,
         &keys,
         Keys::find_token_origin(ctx).await.is_some(),
-        &configuration,
+        !configuration.namespaces.is_empty() && !ctx.has_action("write-store"),
         findings,
     )
     .await?;
@@ -157,7 +162,7 @@ fn check_downgrade(
         // A write to such a mount can end every standby.
         let why = format!("not built into OpenBao {configured}: {removed}");
         (why, "Install these plugins before you upgrade again")
-    } else if !configuration.namespaces.is_empty() {
+    } else if !configuration.namespaces.is_empty() && !ctx.has_action("write-store") {
         let why = format!("baoctl cannot move child namespaces with OpenBao {configured}");
         (why, "You can upgrade again after the migration")
     } else {
@@ -179,13 +184,13 @@ async fn check_token(
     data: &SealedData<'_>,
     keys: &Keys,
     is_of_shell: bool,
-    configuration: &Configuration,
+    needs_root: bool,
     findings: &mut Findings,
 ) -> Result<()> {
     let found = data.find_token(&keys.token).await?;
     let is_root = found == StoredToken::Found { is_root: true };
     match found {
-        _ if !is_root && !configuration.namespaces.is_empty() => findings.fail(
+        _ if !is_root && needs_root => findings.fail(
             "keys-token",
             "moving child namespaces needs a root token, and baoctl cannot confirm that it was given one",
             "pass one in --keys-file. If you have none, serve the old data first and create one: `baoctl docs rescue`",

@@ -11,9 +11,11 @@ use crate::attach::{self, Host, Viewer};
 use crate::context::{RepositorySource, SnapshotSource, Source};
 use crate::engine::{StepRange, fact};
 use crate::gitops;
+use crate::operation::choose_route;
 use crate::runbook::Loaded;
 use crate::session::{
-    CLUSTER_ID, CommandError, Exit, OpenTarget, OrExit, Result, RunKind, RunOptions, load_runbook,
+    CLUSTER_ID, CommandError, Exit, OpenTarget, OrExit, Result, RunKind, RunOptions, check_range,
+    load_runbook,
 };
 use crate::ui::{self, Clock, Output};
 
@@ -131,6 +133,30 @@ pub struct RunbookArgs {
 }
 
 impl RunbookArgs {
+    /// Replaces the default runbook where the source needs another route, and says so.
+    ///
+    /// A command that names a step of the default runbook keeps that.
+    pub(super) async fn choose_route(
+        &self,
+        default: Loaded,
+        target: &OpenTarget,
+        range: &StepRange,
+    ) -> Result<Loaded> {
+        if self.runbook.is_some() {
+            return Ok(default);
+        }
+        let Some((name, why)) = choose_route(&default.runbook.name, target.platform.as_ref()).await
+        else {
+            return Ok(default);
+        };
+        let chosen = self.set_voters(load_runbook(name)?)?;
+        if check_range(&chosen, range, None).is_err() {
+            return Ok(default);
+        }
+        ui::print_note(&format!("{why}: using the runbook {name}"));
+        Ok(chosen)
+    }
+
     /// Sets the number of voters of the loaded runbook, if there is one.
     pub(super) fn set_voters(&self, loaded: Loaded) -> Result<Loaded> {
         let Some(voters) = self.voters else {

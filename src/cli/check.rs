@@ -4,7 +4,7 @@ use super::args::{OutputArgs, RunbookArgs, SnapshotArgs, add_cluster_id};
 use super::keys::KeysArgs;
 use super::target::TargetArgs;
 use crate::context::Keys;
-use crate::engine::ExecutionPlan;
+use crate::engine::{ExecutionPlan, StepRange};
 use crate::event::{Event, Level, Observer};
 use crate::model::{CheckStatus, Finding, Mode};
 use crate::session::{Exit, Result, RunKind, RunOptions, RunSession, check_no_outage};
@@ -56,6 +56,8 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
     let snapshot = args.snapshot.source()?;
     let target = args.target.open(true, Some(&runbook)).await?;
     check_no_outage(&target)?;
+    let all = StepRange::default();
+    let runbook = args.runbook.choose_route(runbook, &target, &all).await?;
     let options = RunOptions {
         snapshot: add_cluster_id(snapshot, &target),
         ..RunOptions::default()
@@ -70,6 +72,7 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
         let exit = Exit::of_status(error.status());
         session.target.error(exit, error, &["status"])
     };
+    ctx.observe_auto_seal().await;
     if let Some(origin) = Keys::find_token_origin(&ctx).await {
         ctx.note(Level::Info, format!("uses the token of {origin}"));
     }

@@ -12,10 +12,11 @@ macro_rules! topics {
 }
 
 /// The pages by the names that messages use.
-const TOPICS: [(&str, &str); 20] = topics![
+const TOPICS: [(&str, &str); 21] = topics![
     "rehearse" "guide/rehearse.md",
     "kubernetes" "guide/migrate-on-kubernetes.md",
     "hosts" "guide/migrate-on-a-host.md",
+    "auto-unseal" "guide/auto-unseal.md",
     "vault" "guide/migrate-from-vault.md",
     "gitops" "guide/gitops.md",
     "rescue" "guide/rescue.md",

@@ -72,7 +72,7 @@ impl KeysArgs {
     /// Reads the keys, and adds them to a run's options. A file is only checked: the run reads it
     /// again when it needs the keys.
     pub(super) async fn add_to(&self, own: RunOptions, target: &OpenTarget) -> Result<RunOptions> {
-        let status = if self.ask_keys {
+        let status = if self.are_given() {
             observe_status(target).await
         } else {
             None
@@ -94,22 +94,25 @@ impl KeysArgs {
         }
         // It may block, and signals must still stop the command.
         let flags = self.clone();
-        tokio::task::spawn_blocking(move || flags.read_text()).await?
+        tokio::task::spawn_blocking(move || {
+            flags.read_text(status.is_some_and(|it| !it.recovery_seal))
+        })
+        .await?
     }
 
-    fn read_text(&self) -> Result<Option<Keys>> {
+    fn read_text(&self, needs_share: bool) -> Result<Option<Keys>> {
         let open = |path: &Path, flag: String| match File::open(path) {
-            Ok(file) => read_stream(file, &flag),
+            Ok(file) => read_stream(file, &flag, needs_share),
             Err(error) => Err(unusable(&flag, error)),
         };
         let keys = match (&self.keys_command, self.keys_fd, self.keys_file.as_deref()) {
-            (Some(command), ..) => read_command(command),
+            (Some(command), ..) => read_command(command, needs_share),
             (_, Some(number), _) => {
                 let path = format!("/dev/fd/{number}");
                 open(Path::new(&path), format!("--keys-fd {number}"))
             }
             (.., Some(file)) if file == Path::new("-") => {
-                read_stream(std::io::stdin(), "the keys on standard input")
+                read_stream(std::io::stdin(), "the keys on standard input", needs_share)
             }
             (.., Some(file)) => open(file, format!("the keys file {}", file.display())),
             (None, None, None) => return Ok(None),
@@ -122,12 +125,12 @@ fn unusable(flag: &str, why: impl std::fmt::Display) -> CommandError {
     CommandError::new(Exit::Usage, format!("{flag}: {why}")).hint(OTHER_KEYS[0])
 }
 
-fn read_stream(from: impl Read, flag: &str) -> Result<Keys> {
-    let keys = Keys::read(from).map_err(|why| format!("{flag}: {why}"));
+fn read_stream(from: impl Read, flag: &str, needs_share: bool) -> Result<Keys> {
+    let keys = Keys::read_with(from, needs_share).map_err(|why| format!("{flag}: {why}"));
     keys.or_exit(Exit::Usage, &OTHER_KEYS)
 }
 
-fn read_command(command: &str) -> Result<Keys> {
+fn read_command(command: &str, needs_share: bool) -> Result<Keys> {
     let flag = "--keys-command";
     let mut child = Command::new("sh")
         .args(["-c", command])
@@ -137,7 +140,7 @@ fn read_command(command: &str) -> Result<Keys> {
         .map_err(|error| unusable(flag, error))?;
     let output = child.stdout.take();
     let output = output.ok_or_else(|| unusable(flag, "the command has no output"))?;
-    let keys = read_stream(output, flag);
+    let keys = read_stream(output, flag, needs_share);
     let status = child.wait().map_err(|error| unusable(flag, error))?;
     // A command that prints too much ends by a signal, and the limit is the better reason.
     if !status.success() && (keys.is_ok() || status.code().is_some_and(|code| code < 128)) {
@@ -148,15 +151,19 @@ fn read_command(command: &str) -> Result<Keys> {
 
 async fn observe_status(target: &OpenTarget) -> Option<SealStatus> {
     let members = target.platform.members();
+    target.platform.instance(members.first()?).await.ok()??;
     let node = target.platform.node(members.first()?).ok()?;
-    node.seal_status().await.ok()
+    let status = tokio::time::timeout(std::time::Duration::from_secs(5), node.seal_status());
+    status.await.ok()?.ok()
 }
 
 /// Asks for as many shares as the server needs, and for a token.
 ///
 /// A server that is down does not say how many, and has no token to check.
 async fn ask_holders(status: Option<SealStatus>) -> Result<Keys> {
-    let needed = status.as_ref().map(|status| status.t.max(1));
+    let needed = status
+        .as_ref()
+        .map(|it| if it.recovery_seal { 0 } else { it.t.max(1) });
     let prompt = Prompt::new();
     let unanswered = || {
         CommandError::new(Exit::Declined, "no keys were typed")
@@ -177,7 +184,7 @@ async fn ask_holders(status: Option<SealStatus>) -> Result<Keys> {
     }
     let other = CliToken::find().map(|it| format!("token, or Enter for that of {}", it.origin));
     let token = match prompt.secret(other.as_deref().unwrap_or("token")).await {
-        None if needed.is_none() || other.is_some() => SecretString::from(""),
+        None if needed.is_none_or(|it| it == 0) || other.is_some() => SecretString::from(""),
         token => token.ok_or_else(unanswered)?,
     };
     Ok(Keys { shares, token })

@@ -11,6 +11,7 @@ use super::keys::KeysArgs;
 use crate::attach::Host;
 use crate::bao::{CliToken, Keys};
 use crate::event::{Event, Level, Observer};
+use crate::files;
 use crate::model::{Mode, StorageKind, quote};
 use crate::operation::{self, OldData};
 use crate::platform::Error;
@@ -102,9 +103,12 @@ struct SampleArgs {
     /// Add a value that exceeds Raft's default limit of 1 MiB
     #[arg(long)]
     large: bool,
-    /// Add child namespaces. They need --runbook migrate-raft-fast
+    /// Add child namespaces. They need --runbook migrate-raft-direct or migrate-raft-fast
     #[arg(long)]
     namespaces: bool,
+    /// Let the servers unseal themselves by the `seal` stanza in this file. They contact that seal, and get no variables
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["shares", "threshold"])]
+    seal: Option<PathBuf>,
     /// Number of unseal shares
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=255))]
     shares: u32,
@@ -188,6 +192,10 @@ async fn rehearse(
         std::fs::write(platform.run_dir().join(KEEP), "")?;
     }
     let target = OpenTarget::local(Arc::new(platform), None);
+    let runbook = args
+        .runbook
+        .choose_route(runbook, &target, &args.steps.range())
+        .await?;
     let options = RunOptions {
         range: args.steps.range(),
         max_outage: args.steps.max_outage,
@@ -221,6 +229,7 @@ impl Args {
         let named = [
             ("--from-snapshot", self.snapshot.from_snapshot.as_deref()),
             ("--data-dir", self.data_dir.as_deref()),
+            ("--seal", self.sample.seal.as_deref()),
             ("--keys-file", self.keys.lasting_file()),
         ];
         for (flag, path) in named {
@@ -243,6 +252,10 @@ impl Args {
         let is_input = |path: &Path| self.data_dir.iter().any(|it| path.starts_with(it));
         let (next, exit) = match error {
             Error::MissingProgram { .. } => ("the same command with --bao PATH", Exit::Usage),
+            Error::Refused(_) | Error::DidNotStart { .. } if self.sample.seal.is_some() => (
+                "the same command with a seal that works from here",
+                Exit::Usage,
+            ),
             Error::Refused(_) if !self.keys.are_given() => (
                 "the same command with --bao PATH, or with another --source",
                 Exit::Usage,
@@ -349,6 +362,11 @@ async fn create_source(
         if let Some(keys) = keys {
             keep_keys(&platform, keys).await?;
             return Ok(((), "nothing runs yet".to_owned()));
+        }
+        if let Some(file) = &args.sample.seal {
+            let text = files::read_text(file).map_err(files::file_error("read", file))?;
+            let set = platform.set_seal(&text);
+            set.map_err(|why| Error::Refused(format!("{}: {why}", file.display())))?;
         }
         let options = SampleOptions {
             entries: args.sample.entries,

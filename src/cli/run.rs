@@ -68,6 +68,7 @@ impl StartArgs {
         let range = self.steps.range();
         check_range(&runbook, &range, None)?;
         let target = self.target.open(self.dry_run, Some(&runbook)).await?;
+        let runbook = self.runbook.choose_route(runbook, &target, &range).await?;
         let own = own(&target)?;
         let own = RunOptions {
             range,

@@ -7,7 +7,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{Error, Result, Timings};
+use super::{AutoSeal, Error, Result, Timings};
 use crate::bao::{AuditDevice, Mount};
 use crate::journal::State;
 use crate::model::{Finding, ParityCounts, StorageKind};
@@ -62,6 +62,7 @@ macro_rules! facts {
 
 facts! {
     Source: "source" from "preflight",
+    AutoSeal: "auto-seal" from "preflight",
     Snapshot: "snapshot" from "preflight",
     JoiningServer: "joining-server" from "preflight",
     Checks: "checks" from "preflight",
@@ -111,6 +112,8 @@ pub struct Source {
     /// Number of shares needed to unseal.
     pub threshold: u32,
     /// Id of the cluster. The restored cluster must have the same.
+    ///
+    /// Where only the seal opens the data and no server runs, it is empty until the trial.
     pub cluster_id: String,
     /// Entries in the data directory.
     pub entries: u64,
@@ -353,7 +356,7 @@ pub struct TrialResult {
     /// The scratch node's `core/raft/tls` for the graft, hex.
     ///
     /// It is ciphertext under the same keys as the data. It is in the journal because another machine
-    /// that takes the run over has no file of this one.
+    /// that takes the run over has no file of this one. Empty if the node gave none without a token.
     pub raft_tls: String,
 }
 

@@ -32,6 +32,9 @@ impl Keys {
     /// Prefers the keys that this run has read before. If there are none, the first are returned:
     /// another set of shares opens the data as well, and the server decides.
     pub(crate) async fn find_stored(ctx: &Context) -> Result<Self> {
+        if ctx.auto_seal().is_some() {
+            return Self::find_token(ctx).await;
+        }
         let read = ctx.find::<KeysFingerprint>().map(|read| read.fingerprint);
         let mut found = Self::find_given(ctx);
         let is_known = |keys: &Result<Self>| {
@@ -64,6 +67,19 @@ impl Keys {
         }
     }
 
+    /// Finds the token alone, which may be empty. Recovery keys are of no use to a run.
+    async fn find_token(ctx: &Context) -> Result<Self> {
+        let token = match Self::find_given(ctx).into_iter().next() {
+            Some(given) => Some(given?.token),
+            None => {
+                let secret = ctx.platform.secret(SecretName::Unseal).await?;
+                secret.and_then(|mut it| it.remove(ROOT_TOKEN))
+            }
+        };
+        let (shares, token) = (Vec::new(), token.unwrap_or_default());
+        Ok(Self { shares, token })
+    }
+
     /// Returns the keys that the operator gave to this process or in the keys file.
     fn find_given(ctx: &Context) -> Vec<Result<Self>> {
         let given = ctx.keys_given.clone().map(Ok);
@@ -93,7 +109,7 @@ impl Keys {
             return Err(fail("it is not a regular file".to_owned()));
         }
         let file = File::open(path).map_err(|error| fail(error.to_string()))?;
-        Self::read(file).map_err(fail)
+        Self::read_with(file, false).map_err(fail)
     }
 
     /// Parses the same output from another `origin`, which the error names.
@@ -120,7 +136,8 @@ impl Keys {
     /// tested.
     pub async fn match_unseal_secret(&self, ctx: &Context) -> Result<bool> {
         let secret = ctx.platform.secret(SecretName::Unseal).await?;
-        Ok(secret.is_none_or(|secret| self.includes_shares_of(&secret)))
+        Ok(ctx.auto_seal().is_some()
+            || secret.is_none_or(|secret| self.includes_shares_of(&secret)))
     }
 
     /// True if these keys include every share of a Secret.

@@ -1,5 +1,6 @@
 //! The context of actions and checks: platform, keys, and facts of earlier actions.
 
+mod auto_seal;
 mod cluster_address;
 mod configuration;
 mod error;
@@ -14,6 +15,7 @@ pub mod sealed_data;
 mod source_server;
 pub mod token;
 
+pub(crate) use auto_seal::AutoSeal;
 pub use cluster_address::ClusterAddress;
 pub use configuration::{read_namespaces, read_tables};
 pub use error::{Error, Result};

@@ -111,6 +111,9 @@ pub struct Context {
     /// The preflight checks of the operation.
     #[doc(hidden)]
     pub checks: &'static [CheckGroup],
+    /// The kinds of action in the runbook.
+    #[doc(hidden)]
+    pub kinds: Vec<&'static str>,
     /// The state of the run when the action began; empty without a journal.
     pub state: Arc<State>,
     /// Facts that are not in `state` yet, or never will be in a dry run.
@@ -188,6 +191,7 @@ impl Context {
                 CheckGroup::Repository,
                 CheckGroup::Source,
             ],
+            kinds: Vec::new(),
             state: Arc::default(),
             facts: Arc::default(),
             meter: Arc::new(SilentMeter),
@@ -195,6 +199,11 @@ impl Context {
             marker: Arc::new(|_| Ok(())),
             wait_for_copy: None,
         }
+    }
+
+    /// True if the runbook has this kind of action.
+    pub(crate) fn has_action(&self, kind: &str) -> bool {
+        self.kinds.contains(&kind)
     }
 
     /// Counts earlier intents of the running action whose effect is unknown.

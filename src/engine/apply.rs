@@ -155,7 +155,7 @@ impl Engine {
     ///
     /// A rollback then loses nothing. The open intent of a killed process stays.
     async fn cancel_cutover(&self, action: &StepAction, ctx: &Context) -> Result<()> {
-        let is_cutover = action.inner.serves_clients()
+        let is_cutover = action.inner.serves_clients_in(ctx)
             && self.state().phase() == Phase::Cutover
             && self.context(action).earlier_intents() > ctx.earlier_intents();
         if is_cutover && new_cluster::has_stayed_sealed(ctx).await.unwrap_or(false) {
@@ -298,7 +298,7 @@ impl Engine {
             seconds: started.elapsed().as_secs_f64(),
             summary: evidence.summary,
             facts: evidence.facts,
-            serves_clients: action.inner.serves_clients(),
+            serves_clients: action.inner.serves_clients_in(&self.context(action)),
         })?;
         Ok(StepOutcome::Continue)
     }

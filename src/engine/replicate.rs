@@ -222,12 +222,12 @@ impl Engine {
             let check = || limit_time(replicator.copy.check());
             retry_call(check).await.map_err(failed)?;
         }
+        let serves_clients = action.inner.serves_clients_in(&self.context(action));
         let armed = {
             let mut journal = journal.lock().unwrap_or_else(PoisonError::into_inner);
             let (step, index, kind) = (&action.step, action.index, action.kind);
             match intent {
                 IntentKind::Apply(facts) => {
-                    let serves_clients = action.inner.serves_clients();
                     journal.intend(step, index, kind, calls, facts, serves_clients)?
                 }
                 IntentKind::Undo => journal.intend_undo(step, index, kind, calls)?,

@@ -8,6 +8,7 @@ mod plain;
 mod progress;
 mod reseed;
 mod restore;
+mod route;
 mod scale;
 mod source;
 mod vault;
@@ -15,6 +16,7 @@ mod vault;
 pub(crate) use migrate::faster_runbook;
 pub(crate) use progress::{Progress, Started};
 pub(crate) use reseed::is_cluster_of_run;
+pub(crate) use route::choose_route;
 pub use {join::has_joined, source::had_no_clients, source::has_other_cluster};
 
 use crate::action::ActionSpec;
@@ -183,8 +185,12 @@ pub(crate) fn of_run(state: &State) -> &'static dyn Operation {
 }
 
 fn has(runbook: &Runbook, kind: &str) -> bool {
+    list_kinds(runbook).any(|it| it == kind)
+}
+
+fn list_kinds(runbook: &Runbook) -> impl Iterator<Item = &'static str> {
     let actions = runbook.steps.iter().flat_map(|step| &step.actions);
-    actions.map(ActionSpec::kind).any(|it| it == kind)
+    actions.map(ActionSpec::kind)
 }
 
 /// Tells the actions and checks of a run what its runbook means.
@@ -193,6 +199,7 @@ pub(crate) fn inform(runbook: &Runbook, ctx: Context) -> Context {
     Context {
         planned_origin: profile.origin,
         checks: profile.checks,
+        kinds: list_kinds(runbook).collect(),
         children: find_children(|kind| has(runbook, kind)),
         stops_other_cluster: has(runbook, "stop-other-cluster"),
         adds_members: profile.command.kind == RunKind::Scale,
@@ -203,7 +210,7 @@ pub(crate) fn inform(runbook: &Runbook, ctx: Context) -> Context {
 /// Returns how the runbook with these kinds of action treats child namespaces.
 pub(crate) fn find_children(has: impl Fn(&str) -> bool) -> ChildNamespaces {
     match find(&has).profile().old_data {
-        OldData::Replaced if has("move-namespaces") => ChildNamespaces::Moved,
+        OldData::Replaced if has("move-namespaces") || has("write-store") => ChildNamespaces::Moved,
         OldData::Replaced => ChildNamespaces::Broken,
         OldData::Abandoned | OldData::Absent | OldData::Kept => ChildNamespaces::LeftBehind,
     }

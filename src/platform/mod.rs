@@ -31,6 +31,7 @@ pub use release::{
     AUTOPILOT_INTERVAL, ClientService, ClusterRelease, LEAST_PEERS, PreviousRelease, RaftSwitch,
     Release, ReleaseChange, ReleaseControl, SwitchPlan,
 };
+pub(crate) use release::{describe_unseal, find_auto_seal};
 pub use scratch::{ScratchServer, TriedTarget};
 pub use secrets::{SecretData, SecretName, Secrets, UNSEAL_KEY};
 pub use servers::{Instance, Servers};

@@ -6,8 +6,8 @@ use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::Result;
-use crate::bao::AuditDevice;
+use super::{Platform, Result};
+use crate::bao::{AuditDevice, SealStatus};
 use crate::journal::Armed;
 use crate::model::{Finding, Meter, StorageKind};
 
@@ -24,7 +24,7 @@ pub struct Release {
     pub revision: String,
     /// The audit stanzas, by path.
     pub audit: BTreeMap<String, AuditDevice>,
-    /// `seal` and `initialize` stanzas, which this migration cannot carry over.
+    /// The stanzas `seal`, `plugin "kms"`, `initialize` and `ha_storage` in force, with their labels.
     pub foreign_stanzas: Vec<String>,
     /// A fingerprint of the servers' configuration. Empty where it follows from the other fields.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -32,6 +32,16 @@ pub struct Release {
 }
 
 impl Release {
+    /// Returns the label of the first of [`Self::foreign_stanzas`] with this name.
+    pub(crate) fn find_stanza(&self, name: &str) -> Option<&str> {
+        let mut stanzas = self.foreign_stanzas.iter();
+        Some(
+            stanzas
+                .find_map(|it| it.strip_prefix(name))?
+                .trim_matches([' ', '"']),
+        )
+    }
+
     /// Says what to do about a server that runs the version or image `running` and not this one.
     pub fn describe_version_change(&self, running: &str) -> String {
         if self.storage.is_served_by(&self.version) {
@@ -61,6 +71,35 @@ impl Release {
             .map(|(what, then, now)| format!("{what} was {then}, is now {now}"))
             .collect()
     }
+}
+
+/// Returns the type of the seal by which the servers unseal themselves; `None` if they take shares.
+///
+/// A server that runs knows that, also where a variable or a file that baoctl does not read names it.
+pub(crate) async fn find_auto_seal(platform: &dyn Platform) -> Option<String> {
+    let first = platform.members().into_iter().next()?;
+    if matches!(platform.instance(&first).await, Ok(Some(_)))
+        && let Ok(status) = platform.node(&first).ok()?.seal_status().await
+    {
+        return status.recovery_seal.then_some(status.kind);
+    }
+    let release = platform.release().await.ok()?;
+    release.find_stanza("seal").map(str::to_owned)
+}
+
+/// Says what unseals a member that has this status.
+pub(crate) fn describe_unseal(
+    platform: &dyn Platform,
+    member: &str,
+    status: &SealStatus,
+) -> Result<String> {
+    if status.recovery_seal {
+        return Ok(format!(
+            "a restart unseals it, if its seal works: {}",
+            platform.diagnosis_hint(member)
+        ));
+    }
+    platform.unseal_hint(member)
 }
 
 /// Raft's `autopilot_reconcile_interval`.

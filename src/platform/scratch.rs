@@ -45,6 +45,24 @@ pub trait ScratchServer: Send + Sync {
     ) -> Result<(Arc<dyn Node>, f64)> {
         Err(Error::Refused(NO_WRITTEN_STORE.to_owned()))
     }
+    /// Starts it on such a store with the seal of the members, and with all that they have to reach it.
+    ///
+    /// `is_remote` is true for a seal that needs the network.
+    #[doc(hidden)]
+    async fn start_scratch_with_seal(
+        &self,
+        _snapshot: &Path,
+        _version: Option<&str>,
+        _is_remote: bool,
+        _: &Armed,
+    ) -> Result<(Arc<dyn Node>, f64)> {
+        Err(Error::Refused(NO_WRITTEN_STORE.to_owned()))
+    }
+    /// Returns the last lines of the log of that server.
+    #[doc(hidden)]
+    async fn scratch_log(&self, _lines: usize) -> Result<Vec<String>> {
+        Err(Error::Refused(NO_WRITTEN_STORE.to_owned()))
+    }
     /// Removes the scratch server with its data.
     async fn discard_scratch(&self, armed: &Armed) -> Result<()>;
     /// Lets empty members, as the switch will make them, form a cluster on these nodes, and removes

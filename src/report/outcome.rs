@@ -13,7 +13,7 @@ use crate::engine::fact;
 use crate::event::{RolledBack, Summary};
 use crate::journal::Record;
 use crate::model::Failure;
-use crate::ui::blocks::was_compared;
+use crate::ui::blocks::{describe_uncompared, was_compared};
 use crate::ui::sink::format_date_time;
 use crate::ui::{text, theme};
 
@@ -147,7 +147,10 @@ fn write_summary(out: &mut String, summary: &Summary, changes: &LaterChanges) {
         write_comparison(out, summary);
         write_changes(out, changes);
     } else {
-        line(out, "**Done.** The data was not compared in this run.");
+        line(
+            out,
+            &format!("**Done.** The data was {}.", describe_uncompared(summary)),
+        );
     }
     write_outage(out, summary);
     write_list(out, "Leftovers", &summary.leftovers);

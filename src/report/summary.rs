@@ -6,8 +6,8 @@ use std::path::Path;
 use super::leftovers::list_leftovers;
 use super::report_beside;
 use crate::context::{
-    Backup, EntryComparison, ExactCopy, KeysFingerprint, LaterChanges, SealedCopy, Snapshot,
-    SyncedClients,
+    AutoSeal, Backup, EntryComparison, ExactCopy, KeysFingerprint, LaterChanges, SealedCopy,
+    Snapshot, SyncedClients,
 };
 use crate::engine::{ExecutionPlan, estimate_outage, fact};
 use crate::event::{StepSummary, Summary};
@@ -56,7 +56,7 @@ pub fn summarize(
     }
     if let Some(ExactCopy { entries }) = fact(state) {
         let found = format!("{entries} entries identical to the source, byte for byte");
-        facts.insert("before the first unseal".to_owned(), found);
+        facts.insert(crate::ui::blocks::EXACT_COPY.to_owned(), found);
     }
     if let Some(LaterChanges { by_index, .. }) = fact(state)
         && !by_index.is_empty()
@@ -65,6 +65,9 @@ pub fn summarize(
             "compared by Raft index only".to_owned(),
             by_index.join(", "),
         );
+    }
+    if let Some(names) = AutoSeal::describe_left_out(state, |kind| plan.has(kind)) {
+        facts.insert("left out".to_owned(), names);
     }
     let compared: Option<EntryComparison> = fact(state);
     let entries = compared.as_ref().map(|compared| compared.entries);

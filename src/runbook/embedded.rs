@@ -11,7 +11,7 @@ use super::model::Runbook;
 use crate::journal::RunbookText;
 
 /// The built-in runbooks, as name and YAML.
-pub const EMBEDDED: [(&str, &str); 10] = [
+pub const EMBEDDED: [(&str, &str); 11] = [
     (
         "migrate-raft",
         include_str!("../../runbooks/migrate-raft.yaml"),
@@ -42,6 +42,10 @@ pub const EMBEDDED: [(&str, &str); 10] = [
     (
         "migrate-raft-direct",
         include_str!("../../runbooks/migrate-raft-direct.yaml"),
+    ),
+    (
+        "restore-direct",
+        include_str!("../../runbooks/restore-direct.yaml"),
     ),
 ];
 

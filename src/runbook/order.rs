@@ -172,14 +172,14 @@ impl ActionSpec {
             ],
             Self::WriteStore {} => &[
                 Prerequisite("trial-store", "the server's version may not read such a store"),
-                Prerequisite("copy-sealed-data", "the data must be sealed and copied first"),
+                Prerequisite("copy-sealed-data or prepare-snapshot", "the data must be sealed and copied first"),
                 Prerequisite("switch-to-raft", "the store names the member as the release does"),
                 FollowUp("replace-source", "the server must start on the store"),
                 FollowUp("unseal: {key: old}", "the data would stay sealed"),
                 FollowUp("compare-entries", "missing entries would go unnoticed"),
             ],
             Self::ReplaceSource {} => &[
-                Prerequisite("seal-source", "only a sealed source can be replaced"),
+                Prerequisite("seal-source or write-store", "only a sealed source can be replaced"),
                 Prerequisite("switch-to-raft", "the server would start on file storage again"),
                 Deadline("await-storage: {storage: raft}", "no member reports Raft before that"),
                 Deadline("init", "only an empty Raft server can be initialised"),

@@ -250,7 +250,7 @@ pub fn describe_max_outage(state: &State) -> Option<String> {
 fn notes(runbook: &Loaded) -> Vec<String> {
     let warnings = runbook.warnings.iter().map(ToString::to_string);
     let faster = operation::faster_runbook(&runbook.runbook.name).map(|name| {
-        format!("for a shorter outage, use `--runbook {name}`: it needs no temporary cluster. Child namespaces need `migrate-raft-fast`")
+        format!("for a shorter outage, use `--runbook {name}`: it needs no temporary cluster")
     });
     warnings.chain(faster).collect()
 }

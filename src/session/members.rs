@@ -15,6 +15,7 @@ use crate::journal::State;
 use crate::model::StorageKind;
 use crate::operation::{Service, is_cluster_of_run};
 use crate::platform::Platform;
+use crate::platform::describe_unseal;
 
 /// The longest wait for members whose answers only complete a message.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -78,7 +79,7 @@ async fn observe_member(platform: &dyn Platform, member: String) -> MemberStatus
     let sealed = seal_status.as_ref();
     let sealed = sealed.filter(|status| status.initialized && status.sealed);
     MemberStatus {
-        unseal_hint: sealed.and_then(|_| platform.unseal_hint(&member).ok()),
+        unseal_hint: sealed.and_then(|it| describe_unseal(platform, &member, it).ok()),
         member,
         process,
         seal_status,

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
+use secrecy::SecretString;
 use uuid::Uuid;
 
 use crate::action::cleanup::COPIES;
 use crate::bao::{Health, Node};
-use crate::context::{Keys, UNSEAL_KEY};
+use crate::context::ROOT_TOKEN;
 use crate::engine::{ActionMeter, ExecutionPlan};
 use crate::event::{Event, Observer};
 use crate::files::write_private;
@@ -122,7 +123,7 @@ async fn verify_members(
     let (name, said) = if new_keys {
         let title = "check the new token on every member";
         show_action(observer, ("rehearsal", "new-keys", title), async |_| {
-            let token = unseal_keys(platform).await?.token;
+            let token = read_token(platform).await?;
             for member in &members {
                 platform.http_node(member)?.lookup_self(&token).await?;
             }
@@ -164,23 +165,25 @@ fn check_all_run(platform: &LocalPlatform, members: &[String]) -> Result<()> {
     )))
 }
 
-async fn unseal_keys(platform: &LocalPlatform) -> Result<Keys> {
+async fn read_token(platform: &LocalPlatform) -> Result<SecretString> {
     let secret = platform.secret(SecretName::Unseal).await?;
-    secret.as_ref().and_then(Keys::from_secret).ok_or_else(|| {
-        let why = format!("the unseal Secret has no `{UNSEAL_KEY}` after the migration");
-        Error::Refused(why)
-    })
+    secret
+        .and_then(|mut it| it.remove(ROOT_TOKEN))
+        .ok_or_else(|| {
+            let why = format!("the unseal Secret has no `{ROOT_TOKEN}` after the migration");
+            Error::Refused(why)
+        })
 }
 
 async fn read_back(platform: &LocalPlatform, members: &[String], meter: &dyn Meter) -> Result<u64> {
-    let keys = unseal_keys(platform).await?;
+    let token = read_token(platform).await?;
     let golden = SampleData::load(&platform.sample_data_file())?;
     let mut checked = 0;
     for member in members {
         meter.waiting(member);
         let node = platform.http_node(member)?;
         let active = node.health().await? == Health::Active;
-        checked += verify(&golden, &node, &keys.token, active).await?;
+        checked += verify(&golden, &node, &token, active).await?;
     }
     Ok(checked)
 }

@@ -18,6 +18,7 @@ impl RunSession {
         let Some(other) = &mut self.options.cli_token else {
             return;
         };
+        ctx.observe_auto_seal().await;
         let (Ok(keys), Ok(node)) = (
             Keys::find_stored(&ctx).await,
             ctx.first().and_then(|first| ctx.node(&first)),
@@ -45,6 +46,16 @@ impl RunSession {
             (None, None, None) => "the work directory".to_owned(),
         };
         let ctx = self.context(Arc::new(Fanout::default()));
+        ctx.observe_auto_seal().await;
+        let shares = match ctx.auto_seal() {
+            Some(seal) => match Keys::find_stored(&ctx).await {
+                Ok(keys) if keys.has_token() => {
+                    format!("the `{}` seal; a token: {shares}", seal.kind)
+                }
+                _ => format!("the `{}` seal", seal.kind),
+            },
+            None => shares,
+        };
         match Keys::find_token_origin(&ctx).await {
             Some(origin) => format!("{shares}; the token of {origin}"),
             None => shares,

@@ -58,6 +58,12 @@ pub enum EntryFilter {
 }
 
 impl EntryFilter {
+    /// Returns the filter of an inert copy that has only what a server needs to unseal itself.
+    pub(crate) fn for_seal() -> Self {
+        let data = ["audit", "auth", "logical", "namespaces", "sys"];
+        Self::Without([&data[..], &ACTIVE_TABLES, &RAFT_ENTRIES].concat())
+    }
+
     /// True if the entry is converted.
     pub fn keeps(&self, key: &str) -> bool {
         let below = |tables: &[&str]| {

@@ -109,6 +109,13 @@ impl<T: Copy> KeyIndex<T> {
         Some(row.payload)
     }
 
+    /// Iterates over the keys.
+    pub(crate) fn keys(&self) -> impl Iterator<Item = String> {
+        self.rows
+            .iter()
+            .map(|row| <[&str; 2]>::from(self.parts(row)).concat())
+    }
+
     /// Returns the payload of `key` in a sorted index.
     pub fn get(&self, key: &str) -> Option<T> {
         self.find(key).map(|(_, payload)| payload)

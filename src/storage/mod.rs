@@ -23,7 +23,7 @@ pub mod digests;
 mod error;
 mod external_sort;
 pub mod key;
-mod key_index;
+pub(crate) mod key_index;
 pub mod parity;
 pub mod raft_store;
 pub mod shamir;
@@ -50,5 +50,6 @@ pub use snapshot::{
     Diff, Inspection, SnapshotDigests, SnapshotReader, Verified, diff_entries, inspect,
     read_raft_tls, verify,
 };
+pub(crate) use store_writer::write_edited_store;
 #[doc(hidden)]
 pub use store_writer::{StoreVoter, write_store};

@@ -10,6 +10,7 @@ use std::path::Path;
 
 use prost::Message;
 
+use super::barrier::offline::EntryEdits;
 use super::error::StorageError;
 use super::raft_store::{
     BRANCH, BUCKET, CONFIG, ConfigurationValue, DATA, HEADER, IndexValue, LAST_INDEX, LEAF, MAGIC,
@@ -40,6 +41,16 @@ pub struct StoreVoter {
 /// Writes the entries of a snapshot as a store, which appears whole or not at all.
 #[doc(hidden)]
 pub fn write_store(snapshot: &Path, voter: &StoreVoter, out: &Path) -> Result<(), StorageError> {
+    write_edited_store(snapshot, &EntryEdits::new(), voter, out)
+}
+
+/// Writes such a store, in which entries are added, replaced or removed.
+pub(crate) fn write_edited_store(
+    snapshot: &Path,
+    edits: &EntryEdits,
+    voter: &StoreVoter,
+    out: &Path,
+) -> Result<(), StorageError> {
     let failed = |error: io::Error| StorageError::from(file_error("write", out)(error));
     let mut pages = Pages {
         file: PrivateFile::create(out)?,
@@ -49,10 +60,20 @@ pub fn write_store(snapshot: &Path, voter: &StoreVoter, out: &Path) -> Result<()
         pages.write(kind, &[]).map_err(failed)?;
     }
     let mut data = Tree::default();
+    let mut push = |key: &str, value: Option<&[u8]>| match value {
+        Some(value) => data
+            .push(&mut pages, Element::leaf(0, key.as_bytes(), value))
+            .map_err(failed),
+        None => Ok(()),
+    };
+    let mut pending = edits.iter().peekable();
     SnapshotReader::open(snapshot)?.for_each(|key, value| {
-        data.push(&mut pages, Element::leaf(0, key.as_bytes(), value))
-            .map_err(failed)
+        while let Some((edited, value)) = pending.next_if(|it| it.0.as_str() <= key) {
+            push(edited, value.as_deref())?;
+        }
+        push(key, Some(value).filter(|_| !edits.contains_key(key)))
     })?;
+    pending.try_for_each(|(key, value)| push(key, value.as_deref()))?;
     let root = data.finish(&mut pages).map_err(failed)?;
     write_top(&mut pages, root, voter).map_err(failed)?;
     Ok(pages.file.publish()?)

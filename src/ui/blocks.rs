@@ -192,6 +192,18 @@ pub(crate) fn was_compared(summary: &Summary) -> bool {
     !summary.compared.is_empty() || summary.parity != ParityCounts::default()
 }
 
+/// The name of the summary's fact about the comparison of the new store with the source.
+pub(crate) const EXACT_COPY: &str = "before the first unseal";
+
+/// Says what holds of the data where the members were not compared.
+pub(crate) fn describe_uncompared(summary: &Summary) -> &'static str {
+    if summary.facts.contains_key(EXACT_COPY) {
+        "compared before the start, and not after it"
+    } else {
+        "not compared in this run"
+    }
+}
+
 /// Says how a finished run ended, the most important part first.
 pub(super) fn format_summary(summary: &Summary, theme: Theme) -> Vec<Line> {
     let parity = &summary.parity;
@@ -204,7 +216,7 @@ pub(super) fn format_summary(summary: &Summary, theme: Theme) -> Vec<Line> {
         let (missing, unexplained) = (parity.missing, parity.unexplained);
         format!("{missing} missing, {unexplained} unexplained")
     } else {
-        "not compared in this run".to_owned()
+        describe_uncompared(summary).to_owned()
     };
     let least = summary.outage_at_least;
     let outage = match summary.outage_seconds {

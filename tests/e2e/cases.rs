@@ -50,6 +50,10 @@ pub const CORE: &[Case] = &[
         rescue::upgrade_to_2_7_that_stopped_the_server_is_rescued,
     ),
     (
+        "server_that_initialised_itself_moves_without_a_token",
+        crate::auto_unseal::server_that_initialised_itself_moves_without_a_token,
+    ),
+    (
         "resume_from_another_machine_during_the_outage",
         resume_from_another_machine_during_the_outage,
     ),
@@ -62,6 +66,18 @@ pub const CORE: &[Case] = &[
 
 /// Other releases and faults.
 pub const FULL: &[Case] = &[
+    (
+        "full_static_source_is_rolled_back_then_killed_in_each_step",
+        crate::auto_unseal::full_static_source_is_rolled_back_then_killed_in_each_step,
+    ),
+    (
+        "full_transit_source_is_rolled_back_then_killed_in_each_step",
+        crate::auto_unseal::full_transit_source_is_rolled_back_then_killed_in_each_step,
+    ),
+    (
+        "full_broken_seal_is_refused_and_its_stopped_server_rescued_scaled_and_restored",
+        crate::auto_unseal::full_broken_seal_is_refused_and_its_stopped_server_rescued_scaled_and_restored,
+    ),
     (
         "full_direct_route_keeps_each_acknowledged_write",
         crate::direct::full_direct_route_keeps_each_acknowledged_write,
@@ -653,7 +669,9 @@ fn operator_migrate_with_path_probe() -> Figures {
 pub fn verify_migration(release: &Release, output: &CommandOutput) -> Figures {
     let outage = output.expect_parity();
     release.verify();
-    release.expect_helm_agrees();
+    if release.kind.driver == "helm" {
+        release.expect_helm_agrees();
+    }
     Figures {
         outage: Some(outage),
         client: None,

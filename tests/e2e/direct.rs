@@ -20,6 +20,10 @@ pub fn full_direct_route_keeps_each_acknowledged_write() -> Figures {
             ..PLAIN
         },
     );
+    // The least that any route takes.
+    let client = Client::start(&release);
+    release.restart_and_unseal();
+    println!("    after the deletion of the pod: {:.1} s", client.end());
     let client = Client::start(&release);
     let output = release.run(&release.with_consent(&DIRECT)).expect(0);
     let client = Some(client.end());
@@ -29,17 +33,19 @@ pub fn full_direct_route_keeps_each_acknowledged_write() -> Figures {
     Figures { client, ..figures }
 }
 
-/// A client writes throughout. The source's pod is deleted after the switch, and starts empty.
 pub fn full_direct_route_is_rolled_back_then_killed_in_each_step() -> Figures {
-    let release = Release::install("direct-killed", PLAIN);
-    let client = Client::start(&release);
+    kill_everywhere(&Release::install("direct-killed", PLAIN), &DIRECT)
+}
+
+/// A client writes throughout. The source's pod is deleted after the switch, and starts empty.
+pub fn kill_everywhere(release: &Release, mut command: &[&str]) -> Figures {
+    let client = Client::start(release);
     let in_it = in_action("write-store", Duration::from_millis(500));
-    let killed = release.run_and_kill(&release.with_consent(&DIRECT), in_it);
+    let killed = release.run_and_kill(&release.with_consent(command), in_it);
     assert_eq!(killed.code, -1, "{}", killed.text);
     release.run(&release.with_consent(&["rollback"])).expect(0);
-    expect_rolled_back(&release);
+    expect_rolled_back(release);
 
-    let mut command = &DIRECT[..];
     for step in [
         "backup",
         "test-keys",
@@ -48,11 +54,17 @@ pub fn full_direct_route_is_rolled_back_then_killed_in_each_step() -> Figures {
         "join",
         "unseal",
         "verify",
+        "finish",
     ] {
         let killed = release.run_and_kill(
             &release.with_consent(command),
             in_step(step, Duration::ZERO),
         );
+        if step == "finish" && killed.code == 0 {
+            // It ended before the kill.
+            client.end();
+            return verify_migration(release, &killed);
+        }
         assert_eq!(killed.code, -1, "{step}: {}", killed.text);
         if step == "migrate" {
             release.kubectl(&["delete", "pod", &release.member(0)]);
@@ -64,5 +76,15 @@ pub fn full_direct_route_is_rolled_back_then_killed_in_each_step() -> Figures {
     }
     let output = release.run(&release.with_consent(&RESUME)).expect(0);
     client.end();
-    verify_migration(&release, &output)
+    verify_migration(release, &output)
+}
+
+impl Release {
+    /// Deletes the source's pod, and waits until its hook has unsealed the new one.
+    fn restart_and_unseal(&self) {
+        self.kubectl(&["delete", "pod", &self.member(0)]);
+        crate::cluster::wait_for("the server", || {
+            self.health_status(&self.member(0)) == Some(200)
+        });
+    }
 }

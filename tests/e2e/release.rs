@@ -98,6 +98,7 @@ impl Release {
         if kind.tls {
             certificate(cluster, &namespace, kind);
         }
+        crate::auto_unseal::start_seal(&namespace, kind);
         let chart = cluster.chart.display().to_string();
         let no_helm = kind.driver == "manifests";
         let verb = if no_helm { "template" } else { "install" };
@@ -118,42 +119,21 @@ impl Release {
 
     /// Initialises a server and writes data to it. The release's Secret gets its keys.
     pub fn fill(namespace: String, server: &str, kind: Kind) -> Self {
-        let cluster = cluster();
         wait_for("the source to run", || is_running(&namespace, server));
         // A port-forward ends with the first connection that no server accepts.
         let open = || Api::open(&namespace, server, kind.tls, "");
         let mut api = open();
         wait_for("the source to answer", || {
-            api.seal_status()["initialized"] == json!(false) || {
+            api.seal_status()["initialized"].is_boolean() || {
                 api = open();
                 false
             }
         });
-        let init = api.put(
-            "sys/init",
-            &json!({"secret_shares": kind.shares, "secret_threshold": kind.threshold}),
-        );
-        let shares: Vec<&str> = init["keys_base64"]
-            .as_array()
-            .unwrap()
-            .iter()
-            .map(|it| it.as_str().unwrap())
-            .collect();
-        let token = init["root_token"].as_str().unwrap().to_owned();
-        let data =
-            json!({"stringData": {kind.unseal_field: shares.join("\n"), "root-token": token}});
-        cluster.kubectl(&[
-            "-n",
-            &namespace,
-            "patch",
-            "secret",
-            kind.unseal_secret,
-            "-p",
-            &data.to_string(),
-        ]);
-        for share in &shares[..kind.threshold as usize] {
-            api.put("sys/unseal", &json!({"key": share}));
-        }
+        let token = if kind.overlays.contains(&"initialize") {
+            crate::auto_unseal::log_in(&api)
+        } else {
+            initialise(&api, &namespace, kind)
+        };
         wait_for("the source to be active", || api.get("sys/health").0 == 200);
         api.set_token(&token);
         let (ciphertext, app_token) = seed(&api, kind.entries);
@@ -396,6 +376,34 @@ impl Drop for Release {
             cluster().try_kubectl(&role);
         }
     }
+}
+
+/// Initialises and unseals a server, and writes its keys into the Secret. Returns the root token.
+fn initialise(api: &Api, namespace: &str, kind: Kind) -> String {
+    let shape = if api.seal_status()["recovery_seal"] == true {
+        json!({"recovery_shares": kind.shares, "recovery_threshold": kind.threshold})
+    } else {
+        json!({"secret_shares": kind.shares, "secret_threshold": kind.threshold})
+    };
+    let init = api.put("sys/init", &shape);
+    let shares = init["keys_base64"].as_array().into_iter().flatten();
+    let shares: Vec<&str> = shares.map(|it| it.as_str().unwrap()).collect();
+    let token = init["root_token"].as_str().unwrap().to_owned();
+    let data = json!({"stringData": {kind.unseal_field: shares.join("\n"), "root-token": token}})
+        .to_string();
+    cluster().kubectl(&[
+        "-n",
+        namespace,
+        "patch",
+        "secret",
+        kind.unseal_secret,
+        "-p",
+        &data,
+    ]);
+    for share in shares.iter().take(kind.threshold as usize) {
+        api.put("sys/unseal", &json!({"key": share}));
+    }
+    token
 }
 
 /// Removes both addresses: a server on file storage needs none.

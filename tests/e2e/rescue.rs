@@ -14,7 +14,7 @@ use crate::restore_snapshot::restored;
 use crate::table::Figures;
 
 /// Upgrades the release to a version without file storage, and waits until its server crashes.
-fn upgrade(release: &Release) {
+pub fn upgrade(release: &Release) {
     let chart = cluster().chart.display().to_string();
     let newer = "server.image.tag=2.7.2";
     let upgrade = ["upgrade", release.kind.name, &chart, "--reuse-values"];

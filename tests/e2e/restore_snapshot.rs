@@ -59,7 +59,7 @@ pub fn full_snapshot_restores_a_lost_cluster() -> Figures {
 }
 
 /// Deletes the pods and their volumes.
-fn lose(release: &Release) {
+pub fn lose(release: &Release) {
     let set = release.kind.fullname;
     release.kubectl(&["scale", "statefulset", set, "--replicas=0"]);
     release.kubectl(&["delete", "pvc", "--all"]);
@@ -67,7 +67,7 @@ fn lose(release: &Release) {
 }
 
 /// Expects that these members run and are not initialised.
-fn empty(release: &Release, storage: &str, members: &[String]) {
+pub fn empty(release: &Release, storage: &str, members: &[String]) {
     wait_for("empty members", || {
         members.iter().all(|member| {
             release.health_status(member) == Some(501)

@@ -212,10 +212,6 @@ fn release_that_cannot_be_changed_is_refused_with_its_line_and_a_way() {
                 "restore --from-directory",
             ],
         ),
-        (
-            "static-seal",
-            ["vault/release.yaml:29", "seal \"static\"", "Shamir"],
-        ),
     ] {
         Repository::case(case).preview(&[], 2, &words);
     }
@@ -457,10 +453,44 @@ fn one_of_two_files_for_a_release_can_be_named() {
 }
 
 #[test]
-fn seal_is_named_in_the_configuration_that_runs() {
-    let values = "server:\n  ha:\n    raft:\n      config: |\n        seal \"static\" {}\n  standalone:\n    config: |\n      \
-                  storage \"file\" { path = \"/data\" }\n      seal \"static\" {}\n";
-    Repository::of(&[("values.yaml", values)]).preview(&[], 2, &["values.yaml:9: "]);
+fn seal_stays_and_initialize_goes() {
+    let repository = Repository::case("static-seal");
+    let file = repository.root().join("vault/release.yaml");
+    let initialize = "          initialize \"admin\" {\n            request \"user\" { path = \"auth/userpass/users/admin\" }\n          }\n";
+    std::fs::write(&file, std::fs::read_to_string(&file).unwrap() + initialize).unwrap();
+    repository.commit();
+    repository.assert_moves(&["vault/release.yaml"], &["`initialize` is removed"]);
+    let new = std::fs::read_to_string(file).unwrap();
+    assert!(
+        new.contains("env://SEAL_KEY") && !new.contains("initialize"),
+        "{new}"
+    );
+}
+
+#[test]
+fn credential_of_a_seal_is_in_no_diff_and_no_commit() {
+    let values = |variables: &str, option: &str| {
+        format!(
+            "server:\n{variables}  standalone:\n    config: |\n      storage \"file\" {{ path = \"/data\" }}\n      \
+             seal \"transit\" {{ {option} }}\n"
+        )
+    };
+    let inline = values("", "token = \"s.canary\"");
+    let said = Repository::of(&[("values.yaml", &inline)]).preview(
+        &[],
+        2,
+        &["values.yaml:5: `token` of the seal"],
+    );
+    assert!(!said.contains("canary"));
+    for variables in [
+        "  extraEnvironmentVars:\n    BAO_TOKEN: s.canary\n",
+        "  extraEnvironmentVars: {VAULT_TOKEN: \"s.canary\"}\n",
+    ] {
+        let beside = values(variables, "key_name = \"bao\"");
+        let diff =
+            Repository::of(&[("values.yaml", &beside)]).preview(&[], 0, &["(hidden)", "key_name"]);
+        assert!(!diff.contains("canary"), "{diff}");
+    }
 }
 
 #[test]

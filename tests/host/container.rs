@@ -125,7 +125,7 @@ impl Files {
     }
 
     /// Runs `baoctl` on the container. It must succeed.
-    fn baoctl(&self, container: &Container, words: &[&str]) -> Vec<Value> {
+    pub fn baoctl(&self, container: &Container, words: &[&str]) -> Vec<Value> {
         let events = self.run_until(container, words, None);
         let ends = ["summary", "rolled-back"];
         let is_end = |event: &Value| ends.iter().any(|end| event["event"] == *end);

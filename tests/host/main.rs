@@ -3,6 +3,7 @@
 //! It needs root, and gets Debian's packages and the image of the machine itself: `make e2e` runs it.
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
+mod auto_unseal;
 mod cluster;
 mod container;
 mod container_faults;

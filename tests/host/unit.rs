@@ -2,7 +2,7 @@
 
 use crate::machine::{Container, NEWER_BAO, attempt, kill_in_each_step, outage, run, run_until};
 
-const MIGRATE: [&str; 9] = [
+pub const MIGRATE: [&str; 9] = [
     "baoctl",
     "migrate-raft",
     "--platform=host",
@@ -13,7 +13,7 @@ const MIGRATE: [&str; 9] = [
     "--max-outage=5m",
     "--accept-single-backup",
 ];
-const RESUME: [&str; 6] = [
+pub const RESUME: [&str; 6] = [
     "baoctl",
     "resume",
     "--unit=openbao",
@@ -21,7 +21,7 @@ const RESUME: [&str; 6] = [
     "--confirm-outage=openbao",
     "--json",
 ];
-const ROLLBACK: [&str; 6] = [
+pub const ROLLBACK: [&str; 6] = [
     "baoctl",
     "rollback",
     "--unit=openbao",
@@ -187,13 +187,48 @@ fn full_unit_moves_by_operator_migrate_too() {
 
 #[test]
 fn run_that_is_killed_in_each_step_ends_like_an_undisturbed_one() {
-    let host = Container::host("killed");
+    kill_everywhere(&Container::host("killed"));
+}
+
+/// Gives a script the root token.
+pub const LOG_IN: &str = r#"export BAO_SKIP_VERIFY=true BAO_TOKEN="$(tr -d ' \n' </root/keys.json | sed 's/.*"root_token":"\([^"]*\)".*/\1/')""#;
+/// Starts a client that writes until `/root/stop` exists, and notes each acknowledged write.
+const WRITER: &str = r#"
+rm -f /root/stop /root/stopped
+(i=0; until [ -e /root/stop ]; do
+    i=$((i + 1))
+    ! bao write -address=https://127.0.0.1:8200 "secret/data/client/$$-$i" @/root/write.json || echo "$$-$i" >>/root/acknowledged
+    sleep 0.3
+done; touch /root/stopped) </dev/null >/dev/null 2>&1 &
+until [ -s /root/acknowledged ]; do sleep 0.2; done"#;
+/// Ends the client, and prints the acknowledged writes that the server does not have.
+const LOST: &str = "touch /root/stop; until [ -e /root/stopped ]; do sleep 0.2; done
+bao list secret/metadata/client >/root/listed && ! grep -vxFf /root/listed /root/acknowledged";
+
+/// Kills a run in the outage and rolls back, then kills one in each step. A client writes throughout.
+pub fn kill_everywhere(host: &Container) {
     let before = host.shell(CONFIGURATION);
     let kill = [
-        &["podman", "exec", "--interactive", &host.0],
-        &["sh", "-c", "read _; kill -9 $(pidof baoctl)"][..],
-    ]
-    .concat();
+        "podman",
+        "exec",
+        "--interactive",
+        &host.0,
+        "sh",
+        "-c",
+        "read _; kill -9 $(pidof baoctl)",
+    ];
+    host.shell(&format!(
+        "{LOG_IN}\necho '{{\"data\": {{\"v\": 1}}}}' >/root/write.json{WRITER}"
+    ));
+    run_until(
+        &host.command(&[&MIGRATE[..], &["--until=switch"]].concat()),
+        None,
+        &[],
+    );
+    run_until(&host.command(&ROLLBACK[..5]), None, &[]);
+    assert_eq!(host.shell(CONFIGURATION), before);
+    assert_serves(host, "file");
+
     kill_in_each_step(|command, step| {
         let words = if command == RESUME[1] {
             &RESUME[..]
@@ -203,9 +238,10 @@ fn run_that_is_killed_in_each_step_ends_like_an_undisturbed_one() {
         run_until(&host.command(words), Some(step), &kill)
     });
     run(&host.command(&RESUME));
-    assert_serves(&host, "raft");
-    assert_old_data_is_whole(&host);
+    assert_serves(host, "raft");
+    host.shell(&format!("{LOG_IN}\n{LOST}"));
+    assert_old_data_is_whole(host);
     run(&host.command(&ROLLBACK));
     assert_eq!(host.shell(CONFIGURATION), before);
-    assert_serves(&host, "file");
+    assert_serves(host, "file");
 }

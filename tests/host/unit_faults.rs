@@ -11,7 +11,7 @@ fn start_host(name: &str) -> Container {
 }
 
 #[track_caller]
-fn baoctl(host: &Container, words: &str, code: i32, texts: &[&str]) {
+pub fn baoctl(host: &Container, words: &str, code: i32, texts: &[&str]) {
     let flags = "--platform=host --keys-file=/root/keys.json --yes --confirm-outage=openbao";
     let command = format!("baoctl {words} {flags}");
     assert_ends(&host.command(&["sh", "-c", &command]), code, texts);

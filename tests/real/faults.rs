@@ -160,6 +160,33 @@ fn full_disk_stops_the_migration_before_the_outage() {
     assert_serves(&target);
 }
 
+/// The volume fills up after the checks, which have found enough space on it.
+#[test]
+fn full_volume_stops_the_direct_route_before_the_outage() {
+    let target = TestTarget::new();
+    let output = with_mounts(
+        &target,
+        r#"
+        run() { "$BAOCTL" "$@" --work-dir "$WORK"; }
+        run rehearse --source-only --entries=50
+        trap 'kill $(sed "s/.*\"pid\": *\([0-9]*\).*/\1/;t;d" "$WORK"/nodes/*/process.json)' EXIT
+        data="$WORK/nodes/openbao-0/data"
+        cp -a "$data" "$WORK/copy" && mount -t tmpfs -o size=100m tmpfs "$data" && cp -a "$WORK/copy/." "$data"
+        run migrate-raft --runbook=migrate-raft-direct --voters=1 --yes --until test-keys
+        mount -o remount,size=10m "$data"
+        run resume --yes --confirm-outage local || echo "exit code $?"
+        mount -o remount,size=100m "$data"
+        run resume --yes --confirm-outage local
+        "#,
+    );
+    output.expect_code(0).expect_words(&[
+        "the volume of openbao-0 has",
+        "nothing was sealed",
+        "exit code 1",
+        "0 missing",
+    ]);
+}
+
 #[test]
 fn port_in_use_stops_the_migration_before_the_outage() {
     let target = TestTarget::with_source(&["--entries", "50"]);

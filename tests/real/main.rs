@@ -6,6 +6,7 @@
     reason = "it is all test"
 )]
 
+mod auto_unseal;
 #[path = "../behaviour/mod.rs"]
 mod behaviour;
 mod cleanup;
@@ -33,6 +34,7 @@ mod reseed;
 mod rollback;
 mod runbooks;
 mod scale;
+mod seals;
 mod snapshot;
 mod target;
 mod terminal;

@@ -70,7 +70,27 @@ fn nested_child_namespaces_survive_the_migration_and_two_restarts() {
         moved["summary"].as_str().unwrap().starts_with("36 mounts"),
         "{moved}"
     );
+    restart_twice(&target);
+}
 
+/// Trap 18, avoided offline. The server is down, and 2.7 needs no downgrade.
+#[test]
+fn child_namespaces_are_split_in_a_written_store_also_for_2_7() {
+    for is_upgraded in [false, true] {
+        let target = TestTarget::with_source(&["--entries=100", "--namespaces"]);
+        let mut migrate = [&MIGRATE[..], &["--json"]].concat();
+        if is_upgraded {
+            crate::rescue::upgrade(&target);
+        } else {
+            migrate.push("--runbook=migrate-raft-direct");
+        }
+        assert_compared(&target.run(&migrate).expect_code(0).summary());
+        restart_twice(&target);
+    }
+}
+
+/// Restarts each member twice, and reads all data through it.
+fn restart_twice(target: &TestTarget) {
     let platform = target.platform();
     let keys = target.keys(SecretName::Unseal).unwrap();
     for _ in 0..2 {
@@ -85,10 +105,10 @@ fn nested_child_namespaces_survive_the_migration_and_two_restarts() {
                 });
                 led && health.is_ok_and(|it| matches!(it, Health::Active | Health::Standby))
             });
-            assert_eq!(raw(&target, &member), 404, "the raw endpoint is off again");
+            assert_eq!(raw(target, &member), 404, "the raw endpoint is off again");
         }
         for member in platform.members() {
-            read_back(&target, &member);
+            read_back(target, &member);
         }
     }
 }
@@ -183,7 +203,7 @@ fn migration_without_child_namespaces_moves_none() {
 }
 
 #[test]
-fn only_migrate_raft_fast_accepts_child_namespaces() {
+fn default_runbook_refuses_child_namespaces_and_the_fast_one_moves_them() {
     let target = TestTarget::with_source(&["--entries", "100", "--namespaces"]);
     target.run(&MIGRATE).expect_code(5).expect_words(&[
         "data-namespaces: fail",

@@ -150,8 +150,11 @@ impl TestTarget {
 
     /// Returns the keys in a Secret.
     pub fn keys(&self, name: SecretName) -> Option<Keys> {
-        let secret = wait(self.platform().secret(name)).unwrap();
-        secret.as_ref().and_then(Keys::from_secret)
+        let mut secret = wait(self.platform().secret(name)).unwrap()?;
+        Keys::from_secret(&secret).or_else(|| {
+            let (shares, token) = (Vec::new(), secret.remove("root-token")?);
+            (name == SecretName::Unseal).then_some(Keys { shares, token })
+        })
     }
 
     /// Returns the token in the unseal Secret.

@@ -1,7 +1,8 @@
 //! A single server that serves: it is sealed, and a rollback unseals it.
 
 use super::shared::{
-    check_can_seal, describe_reads, end_outage, evidence, observe_unsealed, read_member, with_stop,
+    check_can_seal, copy_and_test_seal, describe_reads, end_outage, evidence, observe_unsealed,
+    read_member, with_stop,
 };
 use crate::action::prelude::*;
 use crate::action::support::abandoned_data::check_source_is_still_empty;
@@ -9,7 +10,6 @@ use crate::action::support::cluster::{
     await_active_member, await_status, clear_followers, clear_raft_files, outage_end_mark,
     unseal_node,
 };
-use crate::action::support::sealed_copy::copy_before_seal;
 use crate::action::support::source::is_data_as_copied;
 use crate::model::SilentMeter;
 use crate::storage::SourceState;
@@ -28,6 +28,10 @@ impl Action for SealServer {
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
         let mut calls = describe_reads(ctx)?;
+        if ctx.auto_seal().is_some_and(|it| it.lacks_token) {
+            calls.push(format!("{}: stop", ctx.first()?));
+            return Ok(calls);
+        }
         calls.push(format!("{}: PUT sys/seal", ctx.first()?));
         with_stop(ctx, calls)
     }
@@ -64,11 +68,15 @@ impl Action for SealServer {
         if !ctx.state.is_in_outage() || !node.seal_status().await?.sealed {
             check_can_seal(target, 1).await?;
             if ctx.find::<AbandonedData>().is_none() {
-                copy_before_seal(ctx).await?;
+                copy_and_test_seal(ctx, &armed).await?;
             }
             check_source_is_still_empty(ctx).await?;
-            let token = Keys::find_old(ctx).await?.token;
+            let (token, lacks_token) = (Keys::find_old(ctx).await?.token, ctx.lacks_token().await?);
             ctx.mark(Mark::OutageStarted).await?;
+            if lacks_token {
+                ctx.platform.stop_server(&first, &armed).await?;
+                return Ok(evidence(ctx, format!("{first} is stopped")).await?.into());
+            }
             match node.seal(&token, &armed).await {
                 Ok(()) => has_answered = true,
                 Err(error) if error.is_outcome_unknown() => {
@@ -87,10 +95,14 @@ impl Action for SealServer {
 
     fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {
         let first = ctx.first()?;
+        let unseal = ctx.auto_seal().map_or(
+            "PUT sys/unseal with the old key",
+            |_| "restart if it is sealed",
+        );
         Ok(calls![
             "{first}: if it is down, compare the data directory with the sealed copy, and start on \
              the old storage",
-            "{first}: PUT sys/unseal with the old key",
+            "{first}: {unseal}",
             "each follower: move its Raft files aside, if it has some",
         ])
     }
@@ -102,6 +114,8 @@ impl Action for SealServer {
         // A server on its old storage may have been unsealed and have written. Nothing was
         // restored, so its data is the newest there is.
         let mut served = format!("{first} serves from {} storage", source.storage.name());
+        let end =
+            outage_end_mark(ctx, std::slice::from_ref(&first), Some(&source.cluster_id)).await?;
         if ctx.platform.instance(&first).await?.is_none() {
             if let Some(entries) = check_data_is_as_sealed(ctx, &first).await? {
                 served = format!("{served}; its {entries} entries are unchanged since the seal");
@@ -110,11 +124,13 @@ impl Action for SealServer {
         } else if ctx.platform.stops_sealed_source() && node.seal_status().await.is_err() {
             // Something else has started it, perhaps while it could not run.
             ctx.platform.restart_server(&first, &armed).await?;
+        } else if ctx.auto_seal().is_some() && node.seal_status().await.is_ok_and(|it| it.sealed) {
+            // It unseals itself only at its start, and then has the release's configuration.
+            check_release_has_storage(ctx, source.storage).await?;
+            ctx.platform.restart_server(&first, &armed).await?;
         }
         // A container gets another address with each start.
         let node = ctx.node(&first)?;
-        let end =
-            outage_end_mark(ctx, std::slice::from_ref(&first), Some(&source.cluster_id)).await?;
         let old = Keys::find_old(ctx).await?;
         unseal_node(ctx, node.as_ref(), &old, &armed).await?;
         await_active_member(ctx).await?;
@@ -139,10 +155,7 @@ pub(super) async fn prepare_source(
     if status.as_ref().is_some_and(|it| it.storage_type == name) {
         return Ok(());
     }
-    ensure!(
-        ctx.platform.release().await?.storage == storage,
-        "the release is not configured for {name} storage"
-    );
+    check_release_has_storage(ctx, storage).await?;
     if let Some(status) = status {
         ensure!(
             !status.initialized && !ctx.origin().is_apart(),
@@ -152,6 +165,15 @@ pub(super) async fn prepare_source(
         // It restarted by itself after the switch.
         clear_raft_files(ctx, armed).await?;
     }
+    Ok(())
+}
+
+async fn check_release_has_storage(ctx: &Context, storage: StorageKind) -> Result<()> {
+    ensure!(
+        ctx.platform.release().await?.storage == storage,
+        "the release is not configured for {} storage",
+        storage.name()
+    );
     Ok(())
 }
 

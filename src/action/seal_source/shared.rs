@@ -6,14 +6,26 @@ use crate::action::prelude::*;
 use crate::action::support::configuration::read_configuration;
 use crate::action::support::entry_paths::VersionedSecrets;
 use crate::action::support::release::{check_automation_is_suspended, start_dependents};
+use crate::action::support::run_files::{STORE_SNAPSHOT, SealedCopyFiles};
+use crate::action::support::sealed_copy::copy_before_seal;
 use crate::action::support::source::find_source_obstacle;
-use crate::action::support::trial::check_trial_age;
+use crate::action::support::trial::{
+    TrialData, check_trial_age, convert_copy, raft_tls_of, start_on_store,
+};
 use crate::bao::Node;
+use crate::files::remove_file;
+use crate::storage::{EntryFilter, ReadOptions, SourceState};
 
 /// Copies of the data that the run's directory must have room for.
 ///
 /// They are a tar, a temporary file and a snapshot; the fourth is for servers on that volume.
 const COPIES: u64 = 4;
+/// Room for the first entries of a Raft log: its file grows in steps of 16 MiB.
+const RAFT_LOG: u64 = 32 << 20;
+
+/// The calls of [`copy_and_test_seal`].
+const TEST_SEAL: &str =
+    "scratch: start with the seal on the keyring of the source, wait until it leads, remove";
 
 pub(super) async fn evidence(ctx: &Context, summary: String) -> Result<Evidence> {
     let instance = ctx.platform.instance(&ctx.first()?).await?;
@@ -38,6 +50,10 @@ pub(super) fn describe_reads(ctx: &Context) -> Result<Vec<String>> {
         "{first}: GET auth/token/lookup-self; PUT sys/capabilities-self",
         "{first}: GET sys/mounts, sys/auth, sys/audit; LIST sys/policies/acl",
     ];
+    if let Some(seal) = ctx.auto_seal() {
+        calls.retain(|_| !seal.lacks_token);
+        calls.push(TEST_SEAL.to_owned());
+    }
     if ctx.find::<AbandonedData>().is_some() {
         calls.extend(calls![
             "{first}: LIST the secrets of each versioned key-value mount, into a file of the run"
@@ -48,7 +64,8 @@ pub(super) fn describe_reads(ctx: &Context) -> Result<Vec<String>> {
 
 /// Reads the configuration from a member. Without one, an earlier attempt has read it.
 pub(super) async fn read_member(ctx: &Context, member: Option<String>) -> Result<Evidence> {
-    let Some(member) = member else {
+    let has_token = !ctx.lacks_token().await?;
+    let Some(member) = member.filter(|_| has_token) else {
         return Ok(Evidence::default());
     };
     let (node, source) = (ctx.node(&member)?, ctx.fact::<Source>()?);
@@ -88,7 +105,7 @@ pub(super) async fn check_can_seal(target: &Context, members: usize) -> Result<(
     );
     check_free_space(ctx, members as u64)?;
     if !target.origin().is_apart() {
-        return Ok(());
+        return check_room_for_store(target).await;
     }
     // The data would have no place to go.
     for member in target.running().await? {
@@ -99,6 +116,27 @@ pub(super) async fn check_can_seal(target: &Context, members: usize) -> Result<(
         );
     }
     Ok(())
+}
+
+/// Copies what has changed since the backup, and tests the seal of a source that has one.
+///
+/// A server that serves proves nothing: without its seal it cannot start again, not for a rollback either.
+pub(super) async fn copy_and_test_seal(ctx: &Context, armed: &Armed) -> Result<()> {
+    copy_before_seal(ctx).await?;
+    if ctx.auto_seal().is_none() {
+        return Ok(());
+    }
+    let data = TrialData::Archive {
+        tar: SealedCopyFiles::of(ctx).archive,
+        options: ReadOptions::new(SourceState::Live),
+        raft_tls: raft_tls_of(&ctx.fact()?)?,
+    };
+    let snapshot = ctx.file(STORE_SNAPSHOT);
+    convert_copy(ctx, data, EntryFilter::for_seal(), snapshot.clone()).await?;
+    let opened = start_on_store(ctx, &snapshot, &mut Timings::default(), armed).await;
+    ctx.platform.discard_scratch(armed).await?;
+    remove_file(&snapshot)?;
+    opened.map(drop)
 }
 
 /// Ends the outage with this mark, once the member serves the source's data again.
@@ -153,6 +191,22 @@ fn check_free_space(ctx: &Context, members: u64) -> Result<()> {
         "{} has {} free, and the sealed copy needs {}: free some space there and resume (nothing \
          was sealed)",
         directory.display(),
+        HumanBytes(free),
+        HumanBytes(needed)
+    );
+    Ok(())
+}
+
+/// Refuses to seal if the source's volume has filled up since the checks.
+async fn check_room_for_store(ctx: &Context) -> Result<()> {
+    let first = ctx.first()?;
+    let (free, needed) = (
+        ctx.platform.volume(&first).await?.free_bytes,
+        ctx.fact::<Source>()?.bytes * COPIES + RAFT_LOG,
+    );
+    ensure!(
+        free >= needed,
+        "the volume of {first} has {} free, and Raft needs {}: free some space there and resume (nothing was sealed)",
         HumanBytes(free),
         HumanBytes(needed)
     );

@@ -18,14 +18,17 @@ impl Action for KeepStopped {
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
         let first = ctx.first()?;
-        let calls = calls![
-            "{first}: GET sys/seal-status, if it runs",
-            "{first}: read mounts, auth methods, policies and audit devices from the data directory",
-        ];
+        let mut calls = calls!["{first}: GET sys/seal-status, if it runs"];
+        if ctx.auto_seal().is_none() {
+            calls.extend(calls!["{first}: read mounts, auth methods, policies and audit devices from the data directory"]);
+        }
         with_stop(ctx, calls)
     }
 
     async fn read_before(&self, ctx: &Context) -> Result<Evidence> {
+        if ctx.auto_seal().is_some() {
+            return Ok(Evidence::default());
+        }
         let (keys, source) = (Keys::find_old(ctx).await?, ctx.fact::<Source>()?);
         let data = SealedData::open(ctx, &keys, source.threshold).await?;
         Ok(Evidence::default().with(&data.read_configuration().await?))

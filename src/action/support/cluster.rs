@@ -7,6 +7,7 @@ use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use tokio::time::timeout;
 
+use super::auto_unseal::await_own_unseal;
 use super::majority::ask_all;
 use crate::action::prelude::*;
 use crate::bao::{self, Health, Node, SealStatus};
@@ -57,7 +58,7 @@ pub async fn await_active_member(ctx: &Context) -> Result<String> {
             Readiness::Ready,
         ))
     };
-    let (limit, pause) = (Duration::from_mins(1), Duration::from_millis(100));
+    let (limit, pause) = (Duration::from_mins(1), Duration::from_millis(50));
     ctx.wait_for("the cluster to elect a leader", limit, pause, observe)
         .await
 }
@@ -97,6 +98,22 @@ pub async fn await_status(
     };
     let pause = Duration::from_millis(100);
     ctx.wait_for(what, limit, pause, observe).await
+}
+
+/// Waits until a member reports the source's `cluster_id`: neither health nor a 200 shows that.
+pub async fn await_cluster_id(ctx: &Context, member: &str, cluster_id: &str) -> Result<()> {
+    let node = ctx.node(member)?;
+    let observe = async || match node.seal_status().await?.cluster_id {
+        Some(found) if found == cluster_id => Ok(Readiness::Ready(())),
+        Some(found) => bail!(
+            "{member} serves cluster {found}, not the source's cluster {cluster_id}: the restore \
+             had no effect"
+        ),
+        None => Ok(Readiness::NotYet("sealed or without a leader".to_owned())),
+    };
+    let what = format!("{member} to report the source's cluster id");
+    let (limit, pause) = (Duration::from_mins(1), Duration::from_millis(100));
+    ctx.wait_for(&what, limit, pause, observe).await
 }
 
 /// Returns the mark that ends the outage. Call it before anything that unseals members.
@@ -226,6 +243,9 @@ async fn has_wrong_join_key(ctx: &Context, member: &str) -> Result<bool> {
 ///
 /// The answer to the last share may be a 200 and still say `sealed`.
 pub async fn unseal_node(ctx: &Context, node: &dyn Node, keys: &Keys, armed: &Armed) -> Result<()> {
+    if ctx.auto_seal().is_some() {
+        return await_own_unseal(ctx, node).await;
+    }
     let mut attempt = 1;
     while let Err(mut error) = give_shares(ctx, node, keys, armed).await {
         if matches!(error, Error::WrongKey { .. }) || error.status() == Some(400) {
@@ -325,9 +345,7 @@ pub async fn observe_client_writes(ctx: &Context) -> Result<Option<String>> {
             )));
         }
     }
-    let is_offline = ["write-store", "operator-migrate"]
-        .iter()
-        .any(|it| ctx.state.count_intents(it) > 0);
+    let is_offline = ctx.has_sent_data() && !ctx.has_action("restore");
     if !is_offline || ctx.state.is_rolling_back() {
         return Ok(None);
     }

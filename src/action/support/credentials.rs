@@ -26,6 +26,10 @@ impl From<OfflineError> for Error {
 }
 
 async fn read_credentials(ctx: &Context, copy: StoredCopy) -> Result<Credentials> {
+    ensure!(
+        ctx.auto_seal().is_none(),
+        "only the server's seal opens them"
+    );
     let shares = Keys::find_old(ctx).await?.decode_shares();
     blocking(move || Credentials::read(&copy, &shares)).await
 }

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use crate::action::prelude::*;
 use crate::storage::SnapshotReader;
+use crate::storage::barrier::offline::{EntryEdits, StoredCopy};
 use crate::storage::barrier::{Barrier, KEYRING, ROOT_KEY, UNSEAL_KEYS};
 
 /// Returns a fingerprint of each data key by its term, salted with the run's id.
@@ -15,6 +16,9 @@ pub async fn data_key_fingerprints(
     old: &Keys,
     snapshot: PathBuf,
 ) -> Result<BTreeMap<u32, String>> {
+    if old.shares.is_empty() {
+        return Ok(BTreeMap::new());
+    }
     let threshold = ctx.fact::<Source>()?.threshold as usize;
     let shares = old.decode_shares();
     let entries = blocking(move || -> Result<_> {
@@ -35,6 +39,19 @@ pub async fn data_key_fingerprints(
         ctx.note(Level::Detail, format!("cannot read the data keys: {error}"));
         BTreeMap::new()
     }))
+}
+
+/// Returns the edits without which child namespaces of this copy would break on Raft.
+pub(in crate::action) async fn split_mount_tables(
+    ctx: &Context,
+    copy: StoredCopy,
+) -> Result<EntryEdits> {
+    // A snapshot has rows already.
+    if ctx.fact::<Source>()?.namespaces == 0 || ctx.find::<Snapshot>().is_some() {
+        return Ok(EntryEdits::new());
+    }
+    let shares = Keys::find_old(ctx).await?.decode_shares();
+    blocking(move || copy.open(&shares)?.split_tables()).await
 }
 
 /// Returns true if a server writes all these entries when it saves its keyring.

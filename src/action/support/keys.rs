@@ -2,6 +2,7 @@
 
 use secrecy::ExposeSecret;
 
+use super::auto_unseal::skip_without_shares;
 use super::cluster::active_member;
 use crate::action::prelude::*;
 use crate::platform::SecretData;
@@ -40,6 +41,7 @@ pub async fn has_rotated_key(ctx: &Context) -> Result<bool> {
 pub async fn check_old_key_is_stashed(ctx: &Context) -> Result<()> {
     let live = ctx.platform.secret(SecretName::Unseal).await?;
     if ctx.has_sent_data()
+        || ctx.auto_seal().is_some()
         || unseal_key_of(live.as_ref()).is_none()
         || has_new_key(ctx).await?
         || ctx.has_stored_keys() && has_rotated_key(ctx).await?
@@ -132,6 +134,9 @@ pub async fn fields_to_return(ctx: &Context, stashed: &SecretData) -> Result<Sec
 
 /// Observes whether the old key is in the unseal Secret again.
 pub async fn observe_returned_key(ctx: &Context) -> Result<Observation> {
+    if let Some(skipped) = skip_without_shares(ctx) {
+        return Ok(skipped);
+    }
     let live = ctx.platform.secret(SecretName::Unseal).await?;
     let stashed = ctx.platform.secret(SecretName::Stash).await?;
     let stashed = match stashed {

@@ -18,6 +18,10 @@ use crate::platform::PreviousRelease;
 
 /// Returns the member that leads the new cluster.
 async fn find_leader(ctx: &Context) -> Result<String> {
+    ensure!(
+        !ctx.lacks_token().await?,
+        "there is no token: set BAO_TOKEN"
+    );
     let source: Source = ctx.fact()?;
     let unsealed = list_unsealed_members(ctx).await?;
     if unsealed.len() > ctx.platform.members().len() / 2 {

@@ -1,6 +1,7 @@
 //! Functions that several actions share. Nothing here knows an action.
 
 pub(super) mod abandoned_data;
+pub(super) mod auto_unseal;
 pub(super) mod cluster;
 pub(super) mod cluster_copy;
 pub(super) mod configuration;

@@ -1,6 +1,7 @@
 //! Observes whether the new cluster serves clients, could do so, or never has.
 
 use super::cluster::{active_member, await_status, voter_processes};
+use super::parity::exact::find_served_store;
 use crate::action::prelude::*;
 
 /// True if a member leads on Raft, with data that clients use.
@@ -36,9 +37,13 @@ pub(crate) async fn is_stopped(ctx: &Context) -> Result<bool> {
 
 /// True if each process that got the source's data still runs, and is sealed.
 ///
+/// With a seal of its own the member is stopped instead, and its store is as it was written.
 /// Right after an unseal has failed, that shows that no client was served.
 pub(crate) async fn has_stayed_sealed(ctx: &Context) -> Result<bool> {
     let now = voter_processes(ctx).await?;
+    if ctx.auto_seal().is_some() {
+        return Ok(now.instances.is_empty() && find_served_store(ctx).await?.is_none());
+    }
     if !ctx.has_sent_data() || ctx.find::<VoterProcesses>().as_ref() != Some(&now) {
         return Ok(false);
     }

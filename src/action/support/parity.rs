@@ -9,6 +9,7 @@ use super::configuration::read_configuration;
 use super::run_files::SealedCopyFiles;
 use crate::action::prelude::*;
 use crate::model::ParityCounts;
+use crate::storage::barrier::UNSEAL_KEYS;
 use crate::storage::changes::{Changes, MountPaths};
 use crate::storage::{self, Parity, ParityOptions};
 
@@ -22,6 +23,9 @@ const SELF_WRITING_ENGINES: [&str; 7] = [
     "kubernetes",
     "ssh",
 ];
+
+/// Entries that a server encrypts again at its unseal, if the key of its seal was rotated.
+const OF_THE_SEAL: [&str; 2] = [UNSEAL_KEYS, "core/recovery-key"];
 
 /// Returns the counts of a comparison.
 pub fn parity_counts(parity: &Parity) -> ParityCounts {
@@ -57,9 +61,13 @@ pub async fn classify_entries(
     configuration: &Configuration,
     served: bool,
 ) -> Result<Parity> {
+    let mut volatile_prefixes =
+        configuration.prefixes(|_, mount| SELF_WRITING_ENGINES.contains(&mount.kind.as_str()));
+    if ctx.auto_seal().is_some() {
+        volatile_prefixes.extend(OF_THE_SEAL.map(str::to_owned));
+    }
     let options = ParityOptions {
-        volatile_prefixes: configuration
-            .prefixes(|_, mount| SELF_WRITING_ENGINES.contains(&mount.kind.as_str())),
+        volatile_prefixes,
         cubbyholes: configuration.prefixes(|path, _| path == "cubbyhole/"),
         served,
     };

@@ -14,6 +14,7 @@ pub fn raft_switch(ctx: &Context, replicas: u32) -> RaftSwitch {
         isolated: replicas == 1
             && source.namespaces > 0
             && ctx.children == ChildNamespaces::Moved
+            && !ctx.has_action("write-store")
             && !ctx.state.has_moved_namespaces()
             && !ctx.origin().is_apart(),
         version: source.downgrade,

@@ -69,7 +69,7 @@ pub async fn make_sealed_copy(
     let ctx = &ctx.of_source();
     let first = ctx.first()?;
     let trial: TrialResult = ctx.fact()?;
-    let raft_tls = include_raft_tls.then(|| raft_tls_of(&trial)).transpose()?;
+    let raft_tls = raft_tls_of(&trial)?.filter(|_| include_raft_tls);
     if ctx.origin().is_on_raft() {
         return copy_newest_store(ctx, raft_tls, expected).await;
     }

@@ -6,7 +6,9 @@ use super::run_files::SealedCopyFiles;
 use super::trial::raft_tls_of;
 use crate::action::prelude::*;
 use crate::files::{hash_file, remove_file};
+use crate::storage::barrier::offline::EntryEdits;
 use crate::storage::convert::edit_snapshot;
+use crate::storage::snapshot::RAFT_TLS;
 use crate::storage::{
     self, AUDIT_TABLES, Conversion, ConvertOptions, EntryFilter, PLUGIN_CATALOG, ReadOptions,
     SnapshotReader, SourceState,
@@ -17,7 +19,14 @@ pub async fn prepare_snapshot(ctx: &Context) -> Result<SealedCopy> {
     let snapshot = ctx.fact::<Snapshot>()?.with_current_path(ctx);
     let raft_tls = raft_tls_of(&ctx.fact::<TrialResult>()?)?;
     let keys = Keys::find_old(ctx).await?;
-    let edits = ctx.platform.protect_copy(&snapshot.path, &keys).await?;
+    let mut edits = match ctx.auto_seal() {
+        Some(_) => EntryEdits::new(),
+        None => ctx.platform.protect_copy(&snapshot.path, &keys).await?,
+    };
+    if raft_tls.is_none() {
+        // The first leader makes a new one.
+        edits.insert(RAFT_TLS.to_owned(), None);
+    }
     let (edited, meter) = (ctx.file(CLUSTER_SNAPSHOT), ctx.meter.clone());
     let scratch = ctx.platform.run_dir().to_owned();
     let open = move || {
@@ -32,12 +41,12 @@ pub async fn prepare_snapshot(ctx: &Context) -> Result<SealedCopy> {
         remove_file(&edited)?;
         Ok(reader)
     };
-    let made = convert_snapshot(ctx, Some(raft_tls), open).await?;
+    let made = convert_snapshot(ctx, raft_tls, open).await?;
     Ok(SealedCopy {
         manifest_digest: None,
         sha256: made.archive.sha256,
         // The added keyring is no entry of the source.
-        entries: made.entries - 1,
+        entries: made.entries - u64::from(made.grafted),
         grafted: made.grafted,
     })
 }

@@ -122,6 +122,17 @@ pub async fn take_source_off_raft(ctx: &Context, armed: &Armed) -> Result<()> {
     Ok(())
 }
 
+/// Returns the evidence of a store that the first member has got. `how` is a verb with its preposition.
+pub fn describe_new_store(ctx: &Context, how: &str) -> Result<Evidence> {
+    let (entries, first) = (
+        ctx.find::<SealedCopy>().map_or(0, |it| it.entries),
+        ctx.first()?,
+    );
+    let summary = format!("{entries} entries {how} the Raft storage of {first}");
+    let (sealed, absent) = (vec![first], Vec::new());
+    Ok(Evidence::new(summary).with(&RestoredVoters { sealed, absent }))
+}
+
 /// Removes an unfinished store from the source's volume, and moves a finished one aside.
 pub async fn discard_new_store(ctx: &Context, armed: &Armed) -> Result<String> {
     let first = ctx.first()?;

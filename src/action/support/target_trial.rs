@@ -27,7 +27,7 @@ pub(in crate::action) async fn try_target(
         .try_target(
             &switch,
             nodes,
-            has_action(ctx, "operator-migrate"),
+            ctx.has_action("operator-migrate"),
             meter,
             armed,
         )
@@ -44,11 +44,5 @@ pub(in crate::action) async fn try_target(
 
 /// True if `open-ports` will make the trial: a second member may be unable to join before it.
 pub(in crate::action) fn waits_for_open_ports(ctx: &Context) -> bool {
-    ctx.replicas > 1 && has_action(ctx, "open-ports")
-}
-
-fn has_action(ctx: &Context, kind: &str) -> bool {
-    let text = ctx.state.header().map_or("", |it| &it.runbook.text);
-    let mut lines = text.lines().filter_map(|it| it.split('#').next());
-    lines.any(|it| it.contains(&format!("{kind}:")))
+    ctx.replicas > 1 && ctx.has_action("open-ports")
 }

@@ -1,10 +1,11 @@
-//! The trial restore of a copy on a scratch node, opened with the old keys.
+//! The trial restore of a copy on a scratch node, opened with the old keys or the seal.
 //!
 //! The copy is inert: it has no mounts, auth methods, audit devices or leases, so that the node
 //! revokes and rotates nothing.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use futures_util::{TryStreamExt, stream};
 
@@ -15,12 +16,15 @@ use super::stopwatch::Stopwatch;
 use crate::action::prelude::*;
 use crate::bao::{Health, Node};
 use crate::model::Unit;
+use crate::storage::key_index::KeyIndex;
 use crate::storage::{
     self, ConvertOptions, DataSource, EntryFilter, ReadOptions, SnapshotReader, SourceState,
 };
 
 /// Entries that are decrypted at the same time.
 const PARALLEL_READS: usize = 16;
+/// Pods that end during an outage without a token: the source, and the helper beside its volume.
+const STOPS_WITHOUT_TOKEN: f64 = 2.0;
 /// Age up to which a trial is valid.
 ///
 /// The server replaces a Raft TLS keyring after 24 hours.
@@ -62,6 +66,14 @@ pub enum TrialData {
     },
 }
 
+/// What a trial has found out.
+pub struct FinishedTrial {
+    pub result: TrialResult,
+    pub timings: Timings,
+    /// The source with its cluster id.
+    pub source: Source,
+}
+
 /// Refuses a trial whose Raft TLS keyring the server may soon replace.
 pub fn check_trial_age(trial: &TrialResult) -> Result<()> {
     let age = jiff::Timestamp::now().duration_since(trial.at);
@@ -84,31 +96,97 @@ pub async fn run_trial_restore(
     data: TrialData,
     timings: Timings,
     armed: &Armed,
-) -> Result<(TrialResult, Timings)> {
-    let restored = restore_on_scratch_node(ctx, data, timings, armed).await;
+) -> Result<FinishedTrial> {
+    let restored = open_on_scratch_node(ctx, data, timings, armed).await;
     let discarded = ctx.platform.discard_scratch(armed).await;
     let restored = restored?;
     discarded?;
     Ok(restored)
 }
 
-async fn restore_on_scratch_node(
+/// Undoes a trial that was interrupted.
+pub async fn undo_trial(ctx: &Context, armed: &Armed) -> Result<String> {
+    ctx.platform.discard_scratch(armed).await?;
+    Ok("no scratch node is left".to_owned())
+}
+
+async fn open_on_scratch_node(
     ctx: &Context,
     data: TrialData,
     mut timings: Timings,
     armed: &Armed,
-) -> Result<(TrialResult, Timings)> {
-    let source: Source = ctx.fact()?;
+) -> Result<FinishedTrial> {
+    let mut source: Source = ctx.fact()?;
     let old = Keys::find_old(ctx).await?;
     let inert = ctx.file("trial-inert.snap");
-    let (seal_material, entries) = convert_inert_copy(ctx, data, inert.clone()).await?;
-
-    let mut watch = Stopwatch::start();
-    let version = source.downgrade.as_deref();
-    let node = ctx.platform.start_scratch(version, armed).await?;
+    let seal_material = convert_copy(ctx, data, EntryFilter::Inert, inert.clone()).await?;
+    let has_shares = ctx.auto_seal().is_none();
+    let node = if has_shares {
+        restore_with_shares(ctx, &inert, &old, &mut timings, armed).await?
+    } else {
+        let node = start_on_store(ctx, &inert, &mut timings, armed).await?;
+        timings.reopen = timings.lead;
+        node
+    };
     let node = node.as_ref();
-    timings.start = watch.lap();
     (timings.end, timings.migrator) = ctx.platform.estimate_overhead(timings.start);
+    if ctx.platform.has_controller() && ctx.lacks_token().await? {
+        timings.end *= STOPS_WITHOUT_TOKEN;
+    }
+    if source.namespaces > 0 {
+        timings.namespaces = 2.0 * (timings.start + timings.reopen);
+    }
+    source.cluster_id = check_cluster_id(node, &source).await?;
+    // A token that is not root has a lease, and the copy has no leases: the server refuses it. With
+    // the leases the node would act on them.
+    let token = if has_shares {
+        let shares = old
+            .split_into(node.seal_status().await?.t)
+            .unwrap_or_default();
+        Some(node.generate_root(&shares, armed).await?)
+    } else {
+        let is_root = old.has_token()
+            && node
+                .lookup_self(&old.token)
+                .await
+                .is_ok_and(|it| it.policies == ["root"]);
+        is_root.then(|| old.token.clone())
+    };
+    let mut result = TrialResult {
+        at: jiff::Timestamp::now(),
+        decrypted: 0,
+        seal_material,
+        data_keys: data_key_fingerprints(ctx, &old, inert.clone()).await?,
+        raft_tls: String::new(),
+    };
+    if let Some(token) = token {
+        result.decrypted = decrypt_entries(ctx, node, &token, inert).await?;
+        result.raft_tls = hex::encode(read_raft_tls(ctx, node, &token).await?);
+        // `trial-store` measures a store that has this keyring.
+        timings.store = None;
+    }
+    Ok(FinishedTrial {
+        result,
+        timings,
+        source,
+    })
+}
+
+/// Restores a snapshot on a new scratch node, and unseals it with the old shares.
+async fn restore_with_shares(
+    ctx: &Context,
+    snapshot: &Path,
+    old: &Keys,
+    timings: &mut Timings,
+    armed: &Armed,
+) -> Result<Arc<dyn Node>> {
+    let (version, mut watch) = (ctx.fact::<Source>()?.downgrade, Stopwatch::start());
+    let started = ctx
+        .platform
+        .start_scratch(version.as_deref(), armed)
+        .await?;
+    let node = started.as_ref();
+    timings.start = watch.lap();
     ctx.meter.waiting("the scratch node to initialise");
     let temporary = node.init(1, 1, armed).await?;
     timings.init = watch.lap();
@@ -116,73 +194,96 @@ async fn restore_on_scratch_node(
     await_scratch_leader(ctx, node).await?;
     timings.lead = watch.lap();
     let meter = ctx.meter.as_ref();
-    node.restore_snapshot(&temporary.token, &inert, meter, armed)
+    node.restore_snapshot(&temporary.token, snapshot, meter, armed)
         .await?;
     let what = "the scratch node to seal itself after the restore";
     await_status(ctx, node, what, Duration::from_mins(2), |it| it.sealed).await?;
     timings.restore = watch.lap();
-    unseal_node(ctx, node, &old, armed).await?;
+    unseal_node(ctx, node, old, armed).await?;
     await_scratch_leader(ctx, node).await?;
     timings.reopen = watch.lap();
-    if source.namespaces > 0 {
-        timings.namespaces = 2.0 * (timings.start + timings.reopen);
-    }
+    Ok(started)
+}
 
-    check_cluster_id(node, &source).await?;
-    // A token that is not root has a lease, and the copy has no leases: the server refuses it. With
-    // the leases the node would act on them.
-    let needed = node.seal_status().await?.t;
-    let shares = old.split_into(needed).unwrap_or_default();
-    let token = node.generate_root(&shares, armed).await?;
-    let decrypted = decrypt_entries(ctx, node, &token, entries).await?;
+/// Starts a scratch node on the store of a snapshot, and waits until it leads.
+pub async fn start_on_store(
+    ctx: &Context,
+    snapshot: &Path,
+    timings: &mut Timings,
+    armed: &Armed,
+) -> Result<Arc<dyn Node>> {
+    let (version, seal) = (ctx.fact::<Source>()?.downgrade, ctx.auto_seal());
+    let (platform, version, mut watch) = (&ctx.platform, version.as_deref(), Stopwatch::start());
+    let start = async {
+        let (node, writing) = match &seal {
+            Some(seal) => {
+                platform.start_scratch_with_seal(snapshot, version, seal.is_remote(), armed)
+            }
+            None => platform.start_scratch_on(snapshot, version, armed),
+        }
+        .await?;
+        timings.store = Some(writing);
+        let start = (watch.lap() - writing).max(0.0);
+        if timings.start == 0.0 {
+            timings.start = start;
+        }
+        ensure!(
+            node.seal_status().await?.initialized,
+            "the server finds no data in it"
+        );
+        unseal_node(ctx, node.as_ref(), &Keys::find_old(ctx).await?, armed).await?;
+        await_scratch_leader(ctx, node.as_ref()).await?;
+        timings.lead = watch.lap();
+        Ok::<_, Error>(node)
+    };
+    start.await.map_err(|error| match &seal {
+        Some(AutoSeal { kind, .. }) if !error.is_transient() => Error::refused(format!(
+            "a server with the `{kind}` seal does not open a copy of the data, so neither the new one nor the source would \
+             start. Do not restart the source: repair the seal, then resume. Cause: {error}"
+        )),
+        _ => error,
+    })
+}
+
+/// Returns the Raft TLS keyring that the scratch node has made.
+async fn read_raft_tls(ctx: &Context, node: &dyn Node, token: &SecretString) -> Result<Vec<u8>> {
     let snapshot = ctx.file("trial.snap");
-    node.save_snapshot(&token, &snapshot, meter).await?;
-    let raft_tls = blocking(move || -> Result<_> {
+    node.save_snapshot(token, &snapshot, ctx.meter.as_ref())
+        .await?;
+    let found = blocking(move || -> Result<_> {
         let found = storage::read_raft_tls(SnapshotReader::open(&snapshot)?)?;
         let _ = std::fs::remove_file(&snapshot);
         Ok(found)
-    })
-    .await?;
-    let Some(raft_tls) = raft_tls else {
-        bail!(
-            "the scratch node has no Raft TLS keyring (core/raft/tls), which a restore into three \
-             voters needs"
-        );
-    };
-    let trial = TrialResult {
-        at: jiff::Timestamp::now(),
-        decrypted,
-        seal_material,
-        data_keys: data_key_fingerprints(ctx, &old, inert).await?,
-        raft_tls: hex::encode(raft_tls),
-    };
-    Ok((trial, timings))
+    });
+    let why = "the scratch node has no Raft TLS keyring (core/raft/tls), which a restore into three voters needs";
+    found.await?.ok_or_else(|| Error::refused(why))
 }
 
-/// Refuses a scratch node that does not serve the source's data.
-pub async fn check_cluster_id(node: &dyn Node, source: &Source) -> Result<()> {
+/// Returns the cluster of the scratch node. Refuses another one than the source's, if that is known.
+pub async fn check_cluster_id(node: &dyn Node, source: &Source) -> Result<String> {
     let cluster_id = node.seal_status().await?.cluster_id.unwrap_or_default();
     ensure!(
-        cluster_id == source.cluster_id,
+        cluster_id == source.cluster_id || source.cluster_id.is_empty(),
         "the scratch node reports cluster {cluster_id}, the source {}: the copy is from another \
          cluster",
         source.cluster_id
     );
-    Ok(())
+    Ok(cluster_id)
 }
 
-/// Converts the data into an inert snapshot.
+/// Converts the data into a snapshot for a scratch node.
 ///
-/// Returns digests of the entries that bind keys and data, and the keys of all entries.
-pub async fn convert_inert_copy(
+/// Returns digests of the entries that bind keys and data.
+pub async fn convert_copy(
     ctx: &Context,
     data: TrialData,
+    filter: EntryFilter,
     out: PathBuf,
-) -> Result<(BTreeMap<String, String>, Vec<String>)> {
+) -> Result<BTreeMap<String, String>> {
     let (scratch, meter) = (ctx.platform.run_dir().to_owned(), ctx.meter.clone());
     blocking(move || -> Result<_> {
         let inert = |read, raft_tls| ConvertOptions {
-            filter: EntryFilter::Inert,
+            filter,
             raft_tls,
             ..ConvertOptions::new(read, &scratch)
         };
@@ -200,25 +301,20 @@ pub async fn convert_inert_copy(
                 storage::rewrite_snapshot(snapshot.open()?, &out, &options, meter.as_ref())?
             }
         };
-        let mut keys = Vec::new();
-        SnapshotReader::open(&out)?.for_each(|key, _| {
-            keys.push(key.to_owned());
-            Ok(())
-        })?;
-        Ok((converted.seal_material, keys))
+        Ok(converted.seal_material)
     })
     .await
 }
 
 /// Waits until the scratch node is active.
-pub async fn await_scratch_leader(ctx: &Context, node: &dyn Node) -> Result<()> {
+async fn await_scratch_leader(ctx: &Context, node: &dyn Node) -> Result<()> {
     let observe = async || {
         Ok(match node.health().await? {
             Health::Active => Readiness::Ready(()),
             other => Readiness::NotYet(format!("{other:?}").to_lowercase()),
         })
     };
-    let (limit, pause) = (Duration::from_mins(1), Duration::from_millis(100));
+    let (limit, pause) = (Duration::from_mins(1), Duration::from_millis(25));
     let what = "the scratch node to lead";
     ctx.wait_for(what, limit, pause, observe).await
 }
@@ -228,12 +324,23 @@ async fn decrypt_entries(
     ctx: &Context,
     node: &dyn Node,
     token: &SecretString,
-    mut keys: Vec<String>,
+    snapshot: PathBuf,
 ) -> Result<u64> {
-    ctx.meter.total(Unit::Entries, keys.len() as u64);
-    keys.retain(|key| !UNREADABLE.contains(&key.as_str()));
+    let keys = blocking(move || -> Result<_> {
+        let mut keys = KeyIndex::default();
+        SnapshotReader::open(&snapshot)?.for_each(|key, _| {
+            if UNREADABLE.contains(&key) {
+                Ok(())
+            } else {
+                keys.push(key, ())
+            }
+        })?;
+        Ok(keys)
+    })
+    .await?;
     let count = keys.len() as u64;
-    stream::iter(keys.into_iter().map(Ok::<_, Error>))
+    ctx.meter.total(Unit::Entries, count);
+    stream::iter(keys.keys().map(Ok::<_, Error>))
         .try_for_each_concurrent(PARALLEL_READS, |key| async move {
             let length = node.raw_length(token, &key).await?;
             ctx.meter.advance(Unit::Entries, 1);
@@ -247,12 +354,12 @@ async fn decrypt_entries(
     Ok(count)
 }
 
-/// Returns the Raft TLS keyring of the trial.
-pub fn raft_tls_of(trial: &TrialResult) -> Result<Vec<u8>> {
-    let found = hex::decode(&trial.raft_tls);
-    found.map_err(|error| {
+/// Returns the Raft TLS keyring of the trial; `None` if it got none.
+pub fn raft_tls_of(trial: &TrialResult) -> Result<Option<Vec<u8>>> {
+    let found = hex::decode(&trial.raft_tls).map_err(|error| {
         Error::refused(format!(
             "cannot read the Raft TLS keyring of the trial restore: {error}"
         ))
-    })
+    })?;
+    Ok(Some(found).filter(|it| !it.is_empty()))
 }

@@ -20,6 +20,9 @@ pub async fn observe_voters(ctx: &Context, expected: u32) -> Result<Readiness<Ev
         None if has_leader_elsewhere(ctx).await => (ctx.first()?, " follows"),
         None => return Ok(Readiness::NotYet("no leader".to_owned())),
     };
+    if ctx.lacks_token().await? {
+        return observe_indexes(ctx, &leader, expected).await;
+    }
     let token = current_keys(ctx).await?.token;
     let node = ctx.node(&leader)?;
     let servers = node.raft_configuration(&token).await?.servers;
@@ -44,6 +47,30 @@ pub async fn observe_voters(ctx: &Context, expected: u32) -> Result<Readiness<Ev
         seen = format!("{seen}, {} not healthy yet", unhealthy.join(", "));
     }
     Ok(Readiness::NotYet(seen))
+}
+
+/// Observes what needs no token: the members are in the source's cluster, and have the leader's entries.
+async fn observe_indexes(
+    ctx: &Context,
+    leader: &str,
+    expected: u32,
+) -> Result<Readiness<Evidence>> {
+    let (index, source) = (
+        ctx.node(leader)?.leader().await?.raft_applied_index,
+        ctx.fact::<Source>()?,
+    );
+    for member in ctx.platform.members().iter().take(expected as usize) {
+        let node = ctx.node(member)?;
+        if node.seal_status().await?.cluster_id.as_ref() != Some(&source.cluster_id) {
+            return Ok(Readiness::NotYet(format!(
+                "{member} is not in the source's cluster"
+            )));
+        }
+        await_applied_index(ctx, node.as_ref(), index).await?;
+    }
+    Ok(Readiness::Ready(Evidence::new(format!(
+        "{leader} leads, and each member has its Raft index; only a token shows who votes"
+    ))))
 }
 
 /// True if the only member of the target follows a leader on another machine.

@@ -52,9 +52,13 @@ impl Node for HttpNode {
     }
 
     async fn init(&self, shares: u32, threshold: u32, _armed: &Armed) -> Result<Keys> {
+        let body = match shares {
+            0 => json!({ "recovery_shares": 0, "recovery_threshold": 0 }),
+            _ => json!({ "secret_shares": shares, "secret_threshold": threshold }),
+        };
         self.request(Method::PUT, "sys/init")
             .within(self.deadlines.init)
-            .json(&json!({ "secret_shares": shares, "secret_threshold": threshold }))?
+            .json(&body)?
             .send()
             .await?
             .parse()

@@ -8,6 +8,9 @@ use zeroize::Zeroizing;
 
 use super::{Keys, decode_share};
 
+const NO_SHARE: &str = "found no unseal share. baoctl reads the output of `bao operator init` in any format, the \
+                                   download of the web UI, `NAME=VALUE` lines, or one share on each line";
+
 /// Words of a label of shares, besides numbers. One of the first four is in it.
 const SHARE_WORDS: [&str; 14] = [
     "key", "keys", "share", "shares", "unseal", "recovery", "master", "b", "base", "hex", "bao",
@@ -49,7 +52,7 @@ pub(super) fn decode(bytes: &[u8]) -> Zeroizing<String> {
 }
 
 /// Reads the keys of a text. The error never quotes it.
-pub(super) fn parse(text: &str) -> Result<Keys, String> {
+pub(super) fn parse(text: &str, needs_share: bool) -> Result<Keys, String> {
     if text.contains("ENC[AES256_GCM") {
         return Err("it is encrypted with SOPS: use --keys-command 'sops -d FILE'".to_owned());
     }
@@ -68,15 +71,12 @@ pub(super) fn parse(text: &str) -> Result<Keys, String> {
         None => read_lines(text, &[], &mut values),
     }
     let shares = choose_shares(&values);
+    let token = choose_token(&values);
     // The checks say how many a server needs.
-    if shares.is_empty() && !text.contains("unseal_keys_b64") {
-        return Err(
-            "found no unseal share. baoctl reads the output of `bao operator init` in any format, the \
-             download of the web UI, `NAME=VALUE` lines, or one share on each line"
-                .to_owned(),
-        );
+    if shares.is_empty() && (needs_share || token.is_empty()) && !text.contains("unseal_keys_b64") {
+        return Err(NO_SHARE.to_owned());
     }
-    let token = choose_token(&values).into();
+    let token = token.into();
     Ok(Keys { shares, token })
 }
 

@@ -16,11 +16,28 @@ const HOSTNAME: &str = "kubernetes.io/hostname";
 
 /// Refuses a release that cannot be switched, and names what the operator has to change.
 pub fn check(found: &Values<'_>, release: &Release) -> Result<Part> {
-    if let Some(stanza) = found.config.foreign.first().filter(|_| !found.is_on_raft()) {
+    if found
+        .config
+        .foreign
+        .iter()
+        .any(|it| it.starts_with("ha_storage"))
+        && !found.is_on_raft()
+    {
         return Err(Error::Refused(format!(
-            "{}: the server has the stanza `{stanza}`, and baoctl migrates only servers with a Shamir seal, and without \
-             `initialize` and `ha_storage`. On OpenBao 2.6, `bao operator unseal -migrate` moves a server to a Shamir seal",
-            found.place_of_stanza(stanza.split(' ').next().unwrap_or_default())
+            "{}: Raft storage has no `ha_storage`: remove that stanza",
+            found.place_of_stanza("ha_storage")
+        )));
+    }
+    if let Some(option) = found
+        .config
+        .credential
+        .as_ref()
+        .filter(|_| !found.is_on_raft())
+    {
+        return Err(Error::Refused(format!(
+            "{}: `{option}` of the seal stands in Git in clear, and the commit would have it again. Put it into a Secret, \
+             and give it to the server by server.extraSecretEnvironmentVars: `baoctl docs auto-unseal`",
+            found.place_of_stanza("seal")
         )));
     }
     let ha = &found.server()["ha"];
@@ -36,6 +53,13 @@ pub fn check(found: &Values<'_>, release: &Release) -> Result<Part> {
         )));
     }
     let mut part = Part::default();
+    if found.config.has_initialize() {
+        part.notes.push(format!(
+            "{}: `initialize` is removed, because each empty member would become a cluster of its own by it. What it \
+             made stays in the data",
+            found.place_of_stanza("initialize")
+        ));
+    }
     if release.replicas > 1 {
         check_volume(found, release)?;
         part.notes.extend(note_on_node(found, release));

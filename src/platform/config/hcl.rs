@@ -117,10 +117,17 @@ impl Object {
 
     /// Returns the attributes that are texts.
     pub(in crate::platform) fn texts(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.placed_texts().map(|(name, text, _)| (name, text))
+    }
+
+    /// Returns those attributes, each with the place of its value.
+    pub(in crate::platform) fn placed_texts(
+        &self,
+    ) -> impl Iterator<Item = (&str, &str, &Range<usize>)> {
         self.0
             .iter()
             .filter_map(|item| match (&item.keys[..], &item.value.kind) {
-                ([key], Kind::Text(text)) => Some((key.as_str(), text.as_str())),
+                ([key], Kind::Text(text)) => Some((key.as_str(), text.as_str(), &item.value.span)),
                 _ => None,
             })
     }

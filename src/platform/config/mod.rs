@@ -1,6 +1,8 @@
 //! The server's configuration (HCL 1 or JSON): reads it, and switches its storage stanza to Raft.
 
+pub(in crate::platform) mod edits;
 pub(in crate::platform) mod hcl;
+pub(in crate::platform) mod seal;
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -18,8 +20,6 @@ const API_PORT: u16 = 8200;
 const LOOPBACK: &str = "127.0.0.1";
 /// Names of the storage stanza.
 pub(in crate::platform) const STORAGE: [&str; 2] = ["storage", "backend"];
-/// Stanzas that bind the data to something else, or initialise the server by themselves.
-const FOREIGN: [&str; 3] = ["seal", "initialize", "ha_storage"];
 
 /// The parts of the configuration that matter for a migration.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -30,8 +30,10 @@ pub(crate) struct ServerConfig {
     pub(crate) path: String,
     /// The audit stanzas, as the server reports them.
     pub(crate) audit: BTreeMap<String, AuditDevice>,
-    /// Stanzas that cannot be carried over, for example `seal "awskms"`.
+    /// See [`crate::platform::Release::foreign_stanzas`].
     pub(crate) foreign: Vec<String>,
+    /// The first option of a seal that has a credential as its value.
+    pub(crate) credential: Option<String>,
     /// The host at which programs on the same machine reach the first TCP listener.
     pub(crate) host: String,
     /// The port of that listener.
@@ -81,10 +83,10 @@ impl ServerConfig {
                 .blocks(&["audit"])
                 .filter_map(|it| parse_audit_stanza(&it))
                 .collect(),
-            foreign: body
-                .blocks(&FOREIGN)
-                .map(|block| format!("{} {:?}", block.name, block.kind()))
-                .collect(),
+            foreign: seal::list_stanzas(body),
+            credential: seal::list_credentials(body)
+                .first()
+                .map(|it| it.0.to_owned()),
             host: match host {
                 "" | "0.0.0.0" | "[::]" => LOOPBACK.to_owned(),
                 host => host.to_owned(),
@@ -108,6 +110,10 @@ impl ServerConfig {
     /// Lists what differs in `after` although a change of the storage must not touch it.
     pub(crate) fn unexpected_changes(&self, after: &Self) -> Vec<String> {
         let listener = |config: &Self| (config.port, config.tls, config.certificate.clone());
+        let kept = |config: &Self| {
+            let stanzas = config.foreign.iter().cloned();
+            Vec::from_iter(stanzas.filter(|it| !it.starts_with(seal::INITIALIZE)))
+        };
         [
             (
                 self.audit == after.audit,
@@ -119,14 +125,21 @@ impl ServerConfig {
             ),
             (self.path == after.path, "the data directory differs"),
             (
-                self.foreign == after.foreign,
-                "the stanzas `seal`, `initialize` or `ha_storage` differ",
+                kept(self) == kept(after),
+                "the stanzas `seal` or `ha_storage` differ",
             ),
         ]
         .into_iter()
         .filter(|(same, _)| !same)
         .map(|(_, what)| what.to_owned())
         .collect()
+    }
+
+    /// True if an empty server initialises itself.
+    pub(crate) fn has_initialize(&self) -> bool {
+        self.foreign
+            .iter()
+            .any(|it| it.starts_with(seal::INITIALIZE))
     }
 
     /// Returns the kind of storage.
@@ -162,11 +175,12 @@ pub(crate) struct RaftPeers {
     pub(crate) attributes: Vec<(&'static str, String)>,
 }
 
-/// Makes the storage stanza a Raft stanza. All else stays as it is, in HCL byte for byte.
+/// Makes the storage stanza a Raft stanza, and removes `initialize`. All else stays, in HCL byte for byte.
 ///
 /// There the stanza also keeps its path and its comments.
 /// A text that is on Raft already only gets what it lacks, if its members have no `retry_join`.
 pub(crate) fn switch_to_raft(text: &str, switch: &RaftSwitch, peers: &RaftPeers) -> Result<String> {
+    let text = &seal::remove_initialize(text)?;
     let body = Object::parse(text)?;
     let storage = find_storage(&body)?;
     let is_on_raft = storage_kind(&storage) == "raft";

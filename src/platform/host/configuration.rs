@@ -174,6 +174,13 @@ impl Configuration {
             ..RaftPeers::default()
         };
         let mut text = config::switch_to_raft(&self.text, switch, &peers)?;
+        let is_kept = |it: &(PathBuf, String)| it.0 != self.file || now.storage == "raft";
+        for (file, text) in self.texts().into_iter().filter(is_kept) {
+            ensure_no_initialize(&text, &file.display().to_string())?;
+        }
+        if let Some(text) = &installation.inline_config {
+            ensure_no_initialize(text, "BAO_LOCAL_CONFIG")?;
+        }
         // A file that is on Raft already is never written.
         if text != self.text {
             text = repair_for_raft(&text, host)?;
@@ -189,6 +196,21 @@ impl Configuration {
             problems.join("; ")
         )))
     }
+}
+
+/// Refuses `initialize` in a text that the switch does not write.
+fn ensure_no_initialize(text: &str, origin: &str) -> Result<()> {
+    if parse(text, origin)?
+        .items(config::seal::INITIALIZE)
+        .next()
+        .is_none()
+    {
+        return Ok(());
+    }
+    Err(Error::Refused(format!(
+        "{origin} has `initialize`, by which an empty server on Raft becomes a cluster of its own. Remove those stanzas \
+         for good: a server with data ignores them, and needs no restart"
+    )))
 }
 
 /// Returns a short digest of a configuration file.

@@ -1,62 +1,12 @@
-//! Edits of a configuration's text, in HCL or JSON. All else stays byte for byte.
-
-use std::ops::Range;
+//! Edits of a host's configuration beside its storage stanza, and their undo.
 
 use crate::platform::Result;
-use crate::platform::config::hcl::{Block, Object, is_json, is_true};
+use crate::platform::config::edits::TextEdits;
+use crate::platform::config::hcl::{Object, is_json, is_true};
 use crate::platform::config::{STORAGE, quote};
 
 const CLUSTER_ADDR: &str = "cluster_addr";
 const DISABLE_CLUSTERING: &str = "disable_clustering";
-
-/// Replacements in a text, at places that do not overlap.
-pub(super) struct TextEdits<'a> {
-    text: &'a str,
-    list: Vec<(Range<usize>, String)>,
-}
-
-impl<'a> TextEdits<'a> {
-    pub fn new(text: &'a str) -> Self {
-        let list = Vec::new();
-        Self { text, list }
-    }
-
-    pub fn replace(&mut self, place: &Range<usize>, new: impl Into<String>) {
-        self.list.push((place.clone(), new.into()));
-    }
-
-    /// Sets an attribute of a block to a string.
-    pub fn set(&mut self, block: &Block<'_>, name: &str, value: &str) {
-        let value = quote(value);
-        if let Some(old) = block.object.attribute(name) {
-            return self.replace(&old.span, value);
-        }
-        let brace = self.text[block.body.clone()].find('{').unwrap_or_default();
-        let at = block.body.start + brace + 1;
-        let sign = if is_json(self.text) { ":" } else { " =" };
-        self.replace(&(at..at), format!("\"{name}\"{sign} {value}, "));
-    }
-
-    /// Gives the items of this name another one, which the server ignores.
-    pub fn disable(&mut self, object: &Object, name: &str) {
-        for item in object.items(name) {
-            let start = item.span.start;
-            let at = start + usize::from(self.text[start..].starts_with('"'));
-            self.replace(&(at..at), "disabled_");
-        }
-    }
-
-    pub fn apply(mut self) -> String {
-        self.list.sort_by_key(|(place, _)| place.start);
-        // In JSON several blocks share one name.
-        self.list.dedup();
-        let mut text = self.text.to_owned();
-        for (place, new) in self.list.into_iter().rev() {
-            text.replace_range(place, &new);
-        }
-        text
-    }
-}
 
 /// Replaces settings that file storage ignores and Raft refuses. `host` is the server's name.
 pub(super) fn repair_for_raft(text: &str, host: &str) -> Result<String> {

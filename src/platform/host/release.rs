@@ -5,7 +5,6 @@ use std::path::PathBuf;
 
 use async_trait::async_trait;
 use serde_json::json;
-use similar::TextDiff;
 
 use super::configuration::Configuration;
 use super::edit::undo_switch;
@@ -15,6 +14,7 @@ use super::writable::check_replaceable;
 use crate::files;
 use crate::journal::Armed;
 use crate::model::{Meter, StorageKind, quote};
+use crate::platform::config::seal;
 use crate::platform::local::Machine;
 use crate::platform::prelude::*;
 use crate::platform::{
@@ -85,10 +85,12 @@ impl ReleaseControl for HostPlatform {
         let file = config.file.display().to_string();
         Ok(SwitchPlan {
             calls: self.switch_calls(switch).await?,
-            diff: TextDiff::from_lines(&config.text, &text)
-                .unified_diff()
-                .header(&format!("{file} (now)"), &format!("{file} (raft)"))
-                .to_string(),
+            diff: seal::diff(
+                &config.text,
+                &text,
+                [&format!("{file} (now)"), &format!("{file} (raft)")],
+                3,
+            ),
             is_manual: false,
         })
     }

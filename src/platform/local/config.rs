@@ -45,7 +45,7 @@ pub(super) fn member(topology: &Topology, member: &Member, files: &NodeFiles) ->
         }
         text.push_str("  }\n}\n");
     }
-    text
+    text + &topology.seal
 }
 
 /// A member in its Raft files. Its later configuration must name it alike.

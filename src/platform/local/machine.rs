@@ -43,6 +43,10 @@ pub(in crate::platform) trait Machine: Send + Sync + Sized {
     fn service(&self, member: &str) -> Result<Box<dyn Service>>;
     /// Returns the ports of the scratch server.
     fn scratch(&self) -> Result<Member>;
+    /// Returns the stanzas of the seal for a scratch server that runs as a process of its own.
+    fn scratch_seal(&self) -> String {
+        String::new()
+    }
     /// Returns the identity of a member in its Raft files.
     fn raft_member(&self, member: &str) -> Result<RaftMember>;
 

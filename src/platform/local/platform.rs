@@ -18,6 +18,7 @@ use crate::bao::{AuditDevice, HttpNode};
 use crate::files::{self, file_error};
 use crate::journal::Armed;
 use crate::model::{Finding, Meter, StorageKind, Target};
+use crate::platform::config::seal::copy_stanzas;
 use crate::platform::{
     AutomationControl, Backups, Clients, Error, Instance, Jobs, Network, Platform, Result,
     ScratchServer, Servers,
@@ -120,6 +121,16 @@ impl LocalPlatform {
     pub fn with_members(mut self, members: Option<u32>) -> Self {
         self.members = members;
         self
+    }
+
+    /// Gives the seal in a configuration to all servers, before the first of them starts.
+    pub(crate) fn set_seal(&self, config: &str) -> Result<()> {
+        let mut topology = self.topology();
+        topology.seal = copy_stanzas(config)?;
+        if topology.seal.is_empty() {
+            return Err(Error::Refused("it has no `seal` stanza".to_owned()));
+        }
+        topology.save(&self.work_dir)
     }
 
     /// Returns the work directory.
@@ -234,6 +245,10 @@ impl Machine for LocalPlatform {
 
     fn scratch(&self) -> Result<Member> {
         Ok(self.topology().scratch.clone())
+    }
+
+    fn scratch_seal(&self) -> String {
+        self.topology().seal.clone()
     }
 
     fn raft_member(&self, member: &str) -> Result<RaftMember> {

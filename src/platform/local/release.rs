@@ -5,8 +5,8 @@ use std::path::Path;
 use async_trait::async_trait;
 use futures_util::future::join_all;
 use rustix::fs::Access;
-use similar::TextDiff;
 
+use super::layout::NodeFiles;
 use super::machine::Machine;
 use super::own_process::check_ports;
 use super::platform::LocalPlatform;
@@ -15,6 +15,7 @@ use super::{config, process};
 use crate::files::file_error;
 use crate::journal::Armed;
 use crate::model::{Meter, StorageKind};
+use crate::platform::config::{ServerConfig, seal};
 use crate::platform::{
     PreviousRelease, RaftSwitch, Release, ReleaseControl, Result, Servers, SwitchPlan,
 };
@@ -24,14 +25,19 @@ impl ReleaseControl for LocalPlatform {
     async fn release(&self) -> Result<Release> {
         let version = self.version().await?.to_owned();
         let topology = self.topology();
-        let applied = topology.applied();
+        let (applied, first) = (topology.applied(), &topology.members[0]);
+        let text = config::member(
+            &topology,
+            first,
+            &NodeFiles::new(self.work_dir(), &first.name),
+        );
         Ok(Release {
             storage: applied.storage,
             replicas: applied.replicas(),
             version,
             revision: topology.revision().to_string(),
             audit: topology.audit.clone(),
-            foreign_stanzas: Vec::new(),
+            foreign_stanzas: ServerConfig::parse(&text)?.foreign,
             config: String::new(),
         })
     }
@@ -58,11 +64,9 @@ impl ReleaseControl for LocalPlatform {
             if ordinal < existing {
                 let [old, new] = [&before, &after].map(|it| config::member(it, member, &files));
                 let file = format!("nodes/{name}/config.hcl");
-                let diff = TextDiff::from_lines(&old, &new)
-                    .unified_diff()
-                    .header(&format!("{file} (now)"), &format!("{file} (raft)"))
-                    .to_string();
-                plan.diff.push_str(&diff);
+                let [now, then] = ["now", "raft"].map(|it| format!("{file} ({it})"));
+                plan.diff
+                    .push_str(&seal::diff(&old, &new, [&now, &then], 3));
             }
             if ordinal == 0 || process::find(&files)?.is_some() {
                 let call = format!("leave {name} as it is until its next restart");

@@ -102,6 +102,20 @@ impl ScratchServer for LocalPlatform {
         self.start_own_scratch_on(snapshot).await
     }
 
+    async fn start_scratch_with_seal(
+        &self,
+        snapshot: &Path,
+        version: Option<&str>,
+        _: bool,
+        armed: &Armed,
+    ) -> Result<(Arc<dyn Node>, f64)> {
+        self.start_scratch_on(snapshot, version, armed).await
+    }
+
+    async fn scratch_log(&self, lines: usize) -> Result<Vec<String>> {
+        self.log_tail(SCRATCH, lines).await
+    }
+
     async fn discard_scratch(&self, _: &Armed) -> Result<()> {
         discard_own_scratch(self).await
     }
@@ -119,7 +133,7 @@ pub(super) async fn start_own_scratch(machine: &impl Machine) -> Result<Arc<dyn 
     let api = HttpNode::new(SCRATCH, &member.api())?;
     let server = OwnProcess {
         program: machine.program(),
-        config: config::scratch(&member, &files),
+        config: config::scratch(&member, &files) + &machine.scratch_seal(),
         member,
         files,
     };

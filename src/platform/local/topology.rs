@@ -81,6 +81,9 @@ pub(super) struct Topology {
     pub scratch: Member,
     /// The audit stanzas by path, the same for every member.
     pub audit: BTreeMap<String, AuditDevice>,
+    /// The stanzas by which every server unseals itself, in HCL; empty for unseal shares.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub seal: String,
     /// All applied configurations. The last one is in force; its revision is its number.
     history: Vec<Applied>,
 }
@@ -104,6 +107,7 @@ impl Topology {
                 .map(|ordinal| member(format!("openbao-{ordinal}"), ordinal))
                 .collect(),
             audit: options.audit,
+            seal: String::new(),
             history: vec![Applied {
                 storage: options.storage,
                 switch: None,

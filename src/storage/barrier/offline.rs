@@ -41,6 +41,8 @@ pub(crate) enum OfflineError {
     Storage(#[from] StorageError),
     #[error(transparent)]
     Barrier(#[from] BarrierError),
+    #[error("the mount {0:?} belongs to a namespace that does not exist")]
+    Orphan(String),
 }
 
 pub(crate) type Result<T> = std::result::Result<T, OfflineError>;
@@ -97,12 +99,14 @@ impl StoredCopy {
         let threshold = serde_json::from_value(threshold).map_err(|_| unknown_format(SEAL))?;
         let barrier = Barrier::open(shares, threshold, entry(UNSEAL_KEYS), keyring)?;
         let (mut tables, mut namespaces) = (BTreeMap::new(), BTreeMap::new());
+        let mut prefixes = BTreeMap::from([("root".to_owned(), String::new())]);
         for (key, value) in &core {
             let read = || decode(key, &barrier.decrypt_entry(key, value)?);
             if let Some(uuid) = split_namespace(key).1.strip_prefix(CHILDREN) {
-                let path = text(&read()?, "path").to_owned();
-                namespaces.insert(format!("namespaces/{uuid}/"), path);
-            } else if let "mounts" | "auth" = table_name(key) {
+                let (row, prefix) = (read()?, format!("namespaces/{uuid}/"));
+                prefixes.insert(text(&row, "id").to_owned(), prefix.clone());
+                namespaces.insert(prefix, text(&row, "path").to_owned());
+            } else if is_of_mount_table(key) {
                 tables.insert(key.clone(), read()?);
             }
         }
@@ -118,6 +122,7 @@ impl StoredCopy {
             barrier,
             mounts,
             tables,
+            prefixes,
             core_keys: core.into_keys().collect(),
         })
     }
@@ -158,6 +163,8 @@ pub(crate) struct OpenCopy {
     pub mounts: Vec<StoredMount>,
     /// By key: whole tables as file storage has them, or single rows as Raft does.
     tables: BTreeMap<String, Value>,
+    /// The prefix of each namespace by its id.
+    prefixes: BTreeMap<String, String>,
     core_keys: Vec<String>,
 }
 
@@ -192,6 +199,41 @@ impl OpenCopy {
         }
         Ok(edits)
     }
+
+    /// Returns the edits that split whole mount tables into rows, each below its own namespace.
+    ///
+    /// A server on Raft would split them itself, but puts all rows below the root, and panics at
+    /// its next unseal (openbao#3921).
+    pub fn split_tables(&self) -> Result<EntryEdits> {
+        let mut edits = EntryEdits::new();
+        for (key, table) in &self.tables {
+            let Some(rows) = table.get("entries") else {
+                continue;
+            };
+            let (own, name) = split_namespace(key);
+            for row in rows.as_array().into_iter().flatten() {
+                let prefix = match text(row, "namespace_id") {
+                    "" => Some(own),
+                    id => self.prefixes.get(id).map(String::as_str),
+                };
+                let (Some(prefix), uuid) = (prefix, text(row, "uuid")) else {
+                    return Err(OfflineError::Orphan(text(row, "path").to_owned()));
+                };
+                let (key, plain) = (
+                    format!("{prefix}{name}/{uuid}"),
+                    row.to_string().into_bytes(),
+                );
+                edits.insert(key.clone(), Some(self.barrier.encrypt_entry(&key, plain)?));
+            }
+            edits.insert(key.clone(), None);
+        }
+        Ok(edits)
+    }
+}
+
+/// True for a table of mounts or auth methods, and for a row of one, in any namespace.
+pub(crate) fn is_of_mount_table(key: &str) -> bool {
+    split_namespace(key).1.starts_with("core/") && matches!(table_name(key), "mounts" | "auth")
 }
 
 /// Splits a key into the prefix of its namespace, which is empty for the root, and the rest.

@@ -2,6 +2,7 @@
 //!
 //! Nothing can have written to either, so every difference is a defect of the copy.
 
+use std::collections::BTreeSet;
 use std::io::BufReader;
 use std::path::Path;
 
@@ -9,11 +10,12 @@ use super::mount_paths;
 use crate::action::prelude::*;
 use crate::action::support::run_files::{SealedCopyFiles, open_run_file};
 use crate::files::remove_file;
+use crate::storage::barrier::offline::{EntryEdits, is_of_mount_table};
 use crate::storage::changes::Changes;
 use crate::storage::key::TEMP_SUFFIX;
 use crate::storage::raft_store::list_store;
 use crate::storage::snapshot::{RAFT_TLS, SnapshotDigests, merge_digests};
-use crate::storage::{DigestReader, DigestSource, SnapshotReader};
+use crate::storage::{Digest, DigestReader, DigestSource, SnapshotReader};
 
 const NEXT: &str = "No server was unsealed on it, and nothing is lost: `baoctl resume` copies the \
                     data again, and `baoctl rollback` undoes the run";
@@ -26,17 +28,30 @@ pub async fn check_migrated_store(ctx: &Context, member: &str) -> Result<ExactCo
         .platform
         .list_raft_store(member, &scratch, meter)
         .await?;
-    let check = prepare_check(ctx, format!("the new store of {member}"))?;
+    let check = prepare_check(ctx, format!("the new store of {member}"), BTreeSet::new())?;
     blocking(move || check(&mut entries.digests())).await
 }
 
-/// Refuses a store on this machine unless it has exactly the source's entries.
-pub async fn check_written_store(ctx: &Context, store: &Path) -> Result<ExactCopy> {
-    let (check, store) = (
-        prepare_check(ctx, store.display().to_string())?,
-        store.to_owned(),
-    );
-    blocking(move || check(&mut list_store(&store)?.digests())).await
+/// Refuses a store on this machine unless it has exactly the source's entries, with these edits.
+pub(in crate::action) async fn check_written_store(
+    ctx: &Context,
+    store: &Path,
+    edits: EntryEdits,
+) -> Result<ExactCopy> {
+    let (name, store) = (store.display().to_string(), store.to_owned());
+    let check = prepare_check(ctx, name.clone(), edits.keys().cloned().collect())?;
+    blocking(move || {
+        let found = list_store(&store)?;
+        for (key, value) in &edits {
+            let is_right = found.get(key) == value.as_deref().map(Digest::of);
+            ensure!(
+                is_right,
+                "{name} does not have {key} as baoctl made it. {NEXT}"
+            );
+        }
+        check(&mut found.digests())
+    })
+    .await
 }
 
 /// Returns why the store of the stopped first member may have writes of clients, if it may.
@@ -57,10 +72,16 @@ pub async fn find_served_store(ctx: &Context) -> Result<Option<String>> {
         entries => entries.unwrap_or_default(),
     };
     let is_compared = choose_compared(ctx)?;
+    let is_split = ctx.fact::<Source>()?.namespaces > 0;
     let count = blocking(move || -> Result<usize> {
         let (mut source, mut count) = (open_list(&files.values)?, 0);
         merge_digests(&mut source, &mut entries.digests(), &mut |key, old, new| {
-            count += usize::from(new.is_some() && new != old && is_compared(key));
+            count += usize::from(
+                new.is_some()
+                    && new != old
+                    && is_compared(key)
+                    && !(is_split && is_of_mount_table(key)),
+            );
         })?;
         Ok(count)
     })
@@ -90,7 +111,7 @@ pub async fn check_store_has_not_served(ctx: &Context) -> Result<()> {
 /// A server checks the sums in a snapshot before it replaces its store with the entries.
 pub async fn check_converted_snapshot(ctx: &Context) -> Result<ExactCopy> {
     let path = SealedCopyFiles::of(ctx).snapshot;
-    let check = prepare_check(ctx, path.display().to_string())?;
+    let check = prepare_check(ctx, path.display().to_string(), BTreeSet::new())?;
     blocking(move || check(&mut SnapshotDigests(SnapshotReader::open(&path)?))).await
 }
 
@@ -101,13 +122,15 @@ fn choose_compared(ctx: &Context) -> Result<impl Fn(&str) -> bool + use<>> {
     Ok(move |key: &str| filter.keeps(key) && !(has_keyring && key == RAFT_TLS))
 }
 
-/// Returns the comparison with the source, for a thread that may block.
+/// Returns the comparison with the source but for the `edited` keys, for a thread that may block.
 fn prepare_check(
     ctx: &Context,
     name: String,
+    edited: BTreeSet<String>,
 ) -> Result<impl FnOnce(&mut dyn DigestSource) -> Result<ExactCopy> + use<>> {
     let (files, copied) = (SealedCopyFiles::of(ctx), ctx.fact::<SealedCopy>()?);
-    let compared = choose_compared(ctx)?;
+    let is_copied = choose_compared(ctx)?;
+    let compared = move |key: &str| is_copied(key) && !edited.contains(key);
     let mounts = mount_paths(&ctx.find::<Configuration>().unwrap_or_default());
     Ok(move |found: &mut dyn DigestSource| {
         let mut compare = || {

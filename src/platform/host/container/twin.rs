@@ -1,4 +1,4 @@
-//! A second container like the server's, without its network, its volumes and its labels.
+//! A second container like the server's, without its names, ports, volumes and labels.
 
 use std::fmt::Write;
 use std::path::Path;
@@ -42,12 +42,17 @@ impl Container {
     /// Creates a container with its image, command, user, variables and limits.
     ///
     /// `volumes` are values of `--volume`. `directory` is private.
-    pub fn create_twin(&self, name: &str, volumes: &[String], directory: &Path) -> Result<Self> {
+    pub fn create_twin(
+        &self,
+        name: &str,
+        volumes: &[String],
+        directory: &Path,
+        has_network: bool,
+    ) -> Result<Self> {
         let mut create = Command::new(self.engine);
-        create.args(["create", "--name", name, "--network=none"]);
-        create
-            .arg("--no-healthcheck")
-            .args(self.list_shared_flags());
+        create.args(["create", "--name", name, "--no-healthcheck"]);
+        create.args(self.list_shared_flags());
+        create.args(self.list_network_flags(has_network));
         create.args(volumes.iter().map(|it| format!("--volume={it}")));
         let (file, mut lines) = (directory.join("variables"), String::new());
         for (name, value) in self
@@ -80,8 +85,7 @@ impl Container {
         let created = run_command(create.args(&command[1..]), &shown);
         files::remove_file(&file)?;
         created?;
-        let twin = Self::inspect(self.engine, &[name])?.pop();
-        twin.ok_or_else(|| Error::Refused(format!("the container {name} is gone")))
+        self.find_twin(name)
     }
 
     /// Removes the twin, if there is one.
@@ -97,13 +101,40 @@ impl Container {
         Ok(())
     }
 
+    /// Returns the flags for no network, or for those of the container.
+    fn list_network_flags(&self, has_network: bool) -> Vec<String> {
+        let (config, host) = (&self.found.config.more, &self.found.host_config);
+        let flags = |flag: &str, values: Vec<String>| {
+            Vec::from_iter(values.iter().map(|it| format!("--{flag}={it}")))
+        };
+        if !has_network {
+            // On a network this name would lead clients to the twin.
+            let name = flags("hostname", list_values(&config["Hostname"]));
+            return [vec!["--network=none".to_owned()], name].concat();
+        }
+        let mut networks = Vec::from_iter(self.found.network_settings.networks.keys().cloned());
+        let mode = &host.network_mode;
+        if networks.is_empty() || mode == "host" || mode.contains(':') {
+            networks = vec![mode.clone()];
+        }
+        let names = [
+            ("ExtraHosts", "add-host"),
+            ("Dns", "dns"),
+            ("DnsSearch", "dns-search"),
+        ];
+        let names = names.map(|(field, flag)| flags(flag, list_values(&host.more[field])));
+        [flags("network", networks), names.concat()].concat()
+    }
+
+    /// Returns the twin.
+    pub fn find_twin(&self, name: &str) -> Result<Self> {
+        let twin = Self::inspect(self.engine, &[name])?.pop();
+        twin.ok_or_else(|| Error::Refused(format!("the container {name} is gone")))
+    }
+
     fn list_shared_flags(&self) -> Vec<String> {
         let (config, host) = (&self.found.config.more, &self.found.host_config.more);
-        let own = [
-            ("User", "user"),
-            ("WorkingDir", "workdir"),
-            ("Hostname", "hostname"),
-        ];
+        let own = [("User", "user"), ("WorkingDir", "workdir")];
         let own = own.map(|(field, flag)| (&config[field], flag));
         let mut flags = Vec::new();
         for (field, flag) in own

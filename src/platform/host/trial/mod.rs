@@ -7,7 +7,7 @@ mod unit;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 
@@ -17,6 +17,8 @@ use super::configuration::{Configuration, revision};
 use super::container::Container;
 use super::installation::Runner;
 use super::platform::HostPlatform;
+use super::program::blocking;
+use super::unit::Unit;
 use super::writable::try_replace;
 use crate::bao::{HttpNode, Node, Transport};
 use crate::files::{self, file_error};
@@ -24,6 +26,7 @@ use crate::journal::Armed;
 use crate::model::Meter;
 use crate::platform::local::{Machine, SCRATCH, Service};
 use crate::platform::{Error, RaftSwitch, Result, ScratchServer, TriedTarget, Volumes};
+use crate::storage::write_store;
 
 /// The beginning of the names of trial units and containers.
 pub(super) const PREFIX: &str = "baoctl-trial-";
@@ -44,6 +47,8 @@ pub(super) fn is_plain() -> bool {
 struct TrialServer {
     service: Box<dyn Service>,
     socket: PathBuf,
+    /// Its data directory, which is empty.
+    data: PathBuf,
     /// Its copy of the file with the storage stanza.
     config: PathBuf,
 }
@@ -56,9 +61,48 @@ impl ScratchServer for HostPlatform {
         if is_plain() {
             return self.start_own_scratch().await;
         }
-        let config = self.configuration()?;
-        let text = config.on_raft(&RaftSwitch::new(1, None), &self.installation)?;
-        self.start_trial(&config.with_text(text)?).await
+        let (config, trial) = self.create_trial(false)?;
+        let hint = format!(
+            ". Correct what its log names, then resume. The trial has no network and other ports: if it fails only \
+             for that, resume with {PLAIN_TRIAL}=1 in the environment"
+        );
+        self.start_trial(&trial, &config, &hint).await
+    }
+
+    /// Runs the whole set-up: the seal needs its variables and files.
+    async fn start_scratch_with_seal(
+        &self,
+        snapshot: &Path,
+        _: Option<&str>,
+        is_remote: bool,
+        armed: &Armed,
+    ) -> Result<(Arc<dyn Node>, f64)> {
+        self.discard_scratch(armed).await?;
+        self.version().await?;
+        let (config, trial) = self.create_trial(is_remote)?;
+        if !trial.data.is_dir() {
+            return Err(Error::Refused(
+                "the trial has no data directory of its own for a store".to_owned(),
+            ));
+        }
+        let (name, began) = (&self.installation.name, Instant::now());
+        let (snapshot, store) = (snapshot.to_owned(), trial.data.join("vault.db"));
+        let (voter, owner) = (config.raft_member(name)?.into(), self.owner_model(name)?);
+        blocking(move || {
+            write_store(&snapshot, &voter, &store)?;
+            Ok(files::copy_owner(&owner, &store)?)
+        })
+        .await?;
+        let seconds = began.elapsed().as_secs_f64();
+        Ok((self.start_trial(&trial, &config, "").await?, seconds))
+    }
+
+    async fn scratch_log(&self, lines: usize) -> Result<Vec<String>> {
+        let name = self.trial_name();
+        match &self.installation.runner {
+            Runner::Unit(_) => Unit::named(&name)?.log_tail(lines).await,
+            Runner::Container(real) => real.find_twin(&name)?.log_tail(lines).await,
+        }
     }
 
     /// Runs the server's program alone: `start_scratch` has tried its set-up.
@@ -137,16 +181,31 @@ impl HostPlatform {
         Path::new("/run").join(self.trial_name())
     }
 
-    async fn start_trial(&self, config: &Configuration) -> Result<Arc<dyn Node>> {
+    /// Makes the trial of the server on Raft, and returns it with the configuration that it is made of.
+    fn create_trial(&self, has_network: bool) -> Result<(Configuration, TrialServer)> {
+        let config = self.configuration()?;
+        let text = config.on_raft(&RaftSwitch::new(1, None), &self.installation)?;
+        let config = config.with_text(text)?;
         // While it exists, `leftovers` names the trial.
         let directory = self.files(SCRATCH)?.directory().to_owned();
         files::create_private_directory(&directory)?;
+        let (process, name) = (&self.installation.process, self.trial_name());
         let trial = match &self.installation.runner {
-            Runner::Unit(real) => {
-                unit::create(real, &self.installation.process, &self.trial_name(), config)?
+            Runner::Unit(real) => unit::create(real, process, &name, &config, has_network)?,
+            Runner::Container(real) => {
+                self.create_container(real, &config, &directory, has_network)?
             }
-            Runner::Container(real) => self.create_container(real, config, &directory)?,
         };
+        Ok((config, trial))
+    }
+
+    /// Starts the trial. `hint` follows the reason why it does not start.
+    async fn start_trial(
+        &self,
+        trial: &TrialServer,
+        config: &Configuration,
+        hint: &str,
+    ) -> Result<Arc<dyn Node>> {
         let link = self.socket_link();
         symlink(&trial.socket, &link).map_err(file_error("link", &link))?;
         let transport = Transport {
@@ -154,7 +213,7 @@ impl HostPlatform {
             ..Transport::default()
         };
         let api = HttpNode::over(SCRATCH, "http://localhost", &transport)?;
-        self.await_trial(&trial, &api, &config.file).await?;
+        self.await_trial(trial, &api, &config.file, hint).await?;
         // The server made its socket, so that has its user.
         let owner = self.owner_file();
         files::write_private(&owner, b"")?;
@@ -163,7 +222,13 @@ impl HostPlatform {
     }
 
     /// Starts the trial, and waits until it answers. `file` is the real configuration file.
-    async fn await_trial(&self, trial: &TrialServer, api: &HttpNode, file: &Path) -> Result<()> {
+    async fn await_trial(
+        &self,
+        trial: &TrialServer,
+        api: &HttpNode,
+        file: &Path,
+        hint: &str,
+    ) -> Result<()> {
         let is_overwritten = || {
             let text = std::fs::read_to_string(&trial.config).unwrap_or_default();
             !text.is_empty() && !text.contains(SOCKET)
@@ -189,10 +254,7 @@ impl HostPlatform {
         }
         Err(Error::DidNotStart {
             member: format!("the trial of {} on Raft", self.installation.name),
-            why: format!(
-                "{why}. Correct what its log names, then resume. The trial has no network and other \
-                 ports: if it fails only for that, resume with {PLAIN_TRIAL}=1 in the environment"
-            ),
+            why: why + hint,
             log: trial.service.log_tail(15).await.unwrap_or_default(),
         })
     }
@@ -202,6 +264,7 @@ impl HostPlatform {
         real: &Container,
         config: &Configuration,
         directory: &Path,
+        has_network: bool,
     ) -> Result<TrialServer> {
         let resolve = |path: &Path| path.canonicalize().map_err(file_error("resolve", path));
         let data = &self
@@ -226,21 +289,33 @@ impl HostPlatform {
         opened.map_err(file_error("open", &sockets))?;
         let mut volumes = vec![format!("{}:{OWN_DIRECTORY}:z", sockets.display())];
         let (file, mut copy_of_file) = (resolve(&config.file)?, PathBuf::new());
+        let mut copy_of_data = PathBuf::new();
         for (number, mount) in real.file_mounts().enumerate() {
             let (source, copy) = (resolve(&mount.source)?, directory.join(number.to_string()));
             let Some(used) = copier.provide(&source, mount.is_writable, copy)? else {
                 continue;
             };
-            if let Ok(rest) = file.strip_prefix(&source) {
-                copy_of_file = used.components().chain(rest.components()).collect();
+            let place_of = |real: &Path| {
+                let rest = real.strip_prefix(&source).ok()?;
+                Some(used.components().chain(rest.components()).collect())
+            };
+            copy_of_file = place_of(&file).unwrap_or(copy_of_file);
+            if data.starts_with(&mount.destination) && used != source {
+                copy_of_data = place_of(&copier.data).unwrap_or(copy_of_data);
             }
             let mode = if mount.is_writable { "rw" } else { "ro" };
             let (from, to) = (used.display(), mount.destination.display());
             volumes.push(format!("{from}:{to}:{mode}"));
         }
         Ok(TrialServer {
-            service: Box::new(real.create_twin(&self.trial_name(), &volumes, directory)?),
+            service: Box::new(real.create_twin(
+                &self.trial_name(),
+                &volumes,
+                directory,
+                has_network,
+            )?),
             socket: sockets.join(SOCKET),
+            data: copy_of_data,
             config: copy_of_file,
         })
     }

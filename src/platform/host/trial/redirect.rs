@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use crate::platform::Result;
+use crate::platform::config::edits::TextEdits;
 use crate::platform::config::hcl::{Object, is_json};
 use crate::platform::config::{STORAGE, quote};
-use crate::platform::host::edit::TextEdits;
 use crate::platform::local::{Member, SCRATCH};
 
 /// The text of each configuration file, by its path on this machine.
@@ -15,9 +15,9 @@ pub(super) type ConfigFiles = BTreeMap<PathBuf, String>;
 /// Settings that write to the source's files or reach other systems, and one that the trial sets.
 const DISABLED: [&str; 7] = [
     "audit",
+    "initialize",
     "log_file",
     "pid_file",
-    "plugin",
     "service_registration",
     "telemetry",
     "raw_storage_endpoint",
@@ -41,6 +41,15 @@ fn redirect(text: &str, data: &str, socket: &str) -> Result<String> {
     }
     for name in DISABLED {
         edits.disable(&body, name);
+    }
+    let (of_seals, others): (Vec<_>, Vec<_>) =
+        body.blocks(&["plugin"]).partition(|it| it.kind() == "kms");
+    // In JSON all plugins are one item.
+    for plugin in others
+        .iter()
+        .filter(|it| of_seals.iter().all(|seal| seal.span != it.span))
+    {
+        edits.disable_at(plugin.span);
     }
     for listener in body.blocks(&["listener"]) {
         let free = Member::on_free_ports(SCRATCH)?;

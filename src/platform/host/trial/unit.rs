@@ -49,6 +49,7 @@ pub(super) fn create(
     process: &ServerProcess,
     name: &str,
     config: &Configuration,
+    has_network: bool,
 ) -> Result<TrialServer> {
     let home = Path::new(STATE[0]).join(name);
     let (data, socket) = (home.join("data"), home.join(SOCKET));
@@ -89,13 +90,18 @@ pub(super) fn create(
     }
     let text = format!(
         "[Unit]\nDescription=Trial restore of baoctl\n\n[Service]\n{}{}ExecStart={}\n\
-         StateDirectory={name}\nStateDirectoryMode=0700\nPrivateNetwork=yes\nReadOnlyPaths={}\n\
+         StateDirectory={name}\nStateDirectoryMode=0700\n{}ReadOnlyPaths={}\n\
          InaccessiblePaths={}\nUnsetEnvironment=BAO_LOG_FILE VAULT_LOG_FILE\n\
          Environment=TMPDIR=%S/{name}\n\
          KillMode=control-group\nKillSignal=SIGKILL\nSuccessExitStatus=SIGKILL\n",
         keep_settings(&systemctl(&["cat", "--", &real.id])?, real.name()),
         identity,
         command.join(" "),
+        if has_network {
+            ""
+        } else {
+            "PrivateNetwork=yes\n"
+        },
         source(""),
         ["/auth", "/core", "/logical", "/sys"].map(source).join(" "),
     );
@@ -104,6 +110,7 @@ pub(super) fn create(
     Ok(TrialServer {
         service: Box::new(Unit::named(name)?),
         socket,
+        data,
         config: copy_of_file,
     })
 }

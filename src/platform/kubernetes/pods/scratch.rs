@@ -1,7 +1,7 @@
 //! The scratch server: an empty Raft server in a pod of its own.
 //!
 //! It has the release's image, an `emptyDir`, and a listener on the loopback that only a
-//! port-forward reaches.
+//! port-forward reaches. With a seal its pod is that of a trial member.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -21,6 +21,8 @@ use crate::bao::{HttpNode, Node};
 use crate::files::remove_file;
 use crate::journal::Armed;
 use crate::model::{Meter, SilentMeter};
+use crate::platform::config::seal::copy_stanzas;
+use crate::platform::config::{ServerConfig, quote};
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::exec::Shell;
 use crate::platform::kubernetes::api::labels::labels;
@@ -36,7 +38,10 @@ pub(crate) const NAME: &str = "baoctl-scratch";
 pub(crate) const CONTAINER: &str = "server";
 /// The container that receives a written store, and its script.
 const RECEIVER: &str = "store";
-const AWAIT_STORE: &str = "until [ -e /tmp/received ]; do sleep 0.2 2>/dev/null || sleep 1; done";
+const AWAIT_STORE: &str =
+    r#"until [ -e "$1/.received" ]; do sleep 0.2 2>/dev/null || sleep 1; done"#;
+const DATA: &str = "/scratch/data";
+const VOTER: &str = "scratch";
 const PORT: u16 = 8200;
 /// Time for the server to answer. Its image may have to be pulled.
 const START_TIMEOUT: Duration = Duration::from_mins(3);
@@ -66,7 +71,9 @@ storage "raft" {
 #[async_trait]
 impl ScratchServer for KubernetesPlatform {
     async fn start_scratch(&self, version: Option<&str>, armed: &Armed) -> Result<Arc<dyn Node>> {
-        self.create_scratch(version, false, armed).await?;
+        self.discard_scratch(armed).await?;
+        let pod = self.build_scratch().await?;
+        self.create_scratch(pod, CONFIG, version, armed).await?;
         Ok(Arc::new(self.await_server(NAME, PORT).await?))
     }
 
@@ -76,23 +83,31 @@ impl ScratchServer for KubernetesPlatform {
         version: Option<&str>,
         armed: &Armed,
     ) -> Result<(Arc<dyn Node>, f64)> {
-        self.create_scratch(version, true, armed).await?;
-        let data = self.await_receiver().await?;
-        let (began, store) = (Instant::now(), snapshot.with_added_extension("db"));
-        let voter = StoreVoter {
-            id: "scratch".to_owned(),
-            address: "127.0.0.1:8201".to_owned(),
-        };
-        let (from, to) = (snapshot.to_owned(), store.clone());
-        let written = tokio::task::spawn_blocking(move || write_store(&from, &voter, &to)).await;
-        written.map_err(|error| Error::Refused(format!("a background task failed: {error}")))??;
-        let sent = upload(&data, &store, "trial", &SilentMeter, armed).await;
-        remove_file(&store)?;
-        sent?;
-        let seconds = began.elapsed().as_secs_f64();
-        // The container may end before it has answered. The server's start shows the effect.
-        let _ = data.shell.run(": > /tmp/received", &[]).await;
-        Ok((Arc::new(self.await_server(NAME, PORT).await?), seconds))
+        self.discard_scratch(armed).await?;
+        let pod = self.add_receiver(self.build_scratch().await?, DATA);
+        self.create_scratch(pod, CONFIG, version, armed).await?;
+        self.send_store(snapshot, DATA, armed).await
+    }
+
+    async fn start_scratch_with_seal(
+        &self,
+        snapshot: &Path,
+        version: Option<&str>,
+        _: bool,
+        armed: &Armed,
+    ) -> Result<(Arc<dyn Node>, f64)> {
+        self.discard_scratch(armed).await?;
+        let text = self.config_text().await?;
+        let data = ServerConfig::parse(&text)?.path;
+        let config = CONFIG.replace(&quote(DATA), &quote(&data)) + &copy_stanzas(&text)?;
+        let pod = Box::pin(self.build_like_member(NAME, VOTER, &config, armed)).await?;
+        self.create_scratch(self.add_receiver(pod, &data), &config, version, armed)
+            .await?;
+        self.send_store(snapshot, &data, armed).await
+    }
+
+    async fn scratch_log(&self, lines: usize) -> Result<Vec<String>> {
+        self.log_of(NAME, &self.layout.container, lines).await
     }
 
     async fn discard_scratch(&self, armed: &Armed) -> Result<()> {
@@ -127,40 +142,106 @@ impl ScratchServer for KubernetesPlatform {
 }
 
 impl KubernetesPlatform {
-    /// Creates the pod. With `awaits_store` its server starts once it has received a store.
+    async fn build_scratch(&self) -> Result<Pod> {
+        let set = self.stateful_set().await?;
+        server_pod(&set, NAME, NAME, &labels(&self.options.release))
+    }
+
+    /// Lets the server of a pod start only after a store has arrived in its data directory.
+    fn add_receiver(&self, mut pod: Pod, data: &str) -> Pod {
+        let spec = pod.spec.get_or_insert_default();
+        let receivers = spec.containers.iter().map(|server| Container {
+            name: RECEIVER.to_owned(),
+            image: self.options.helper_image.clone().or(server.image.clone()),
+            command: Some(
+                ["sh", "-c", AWAIT_STORE, "sh", data]
+                    .map(str::to_owned)
+                    .into(),
+            ),
+            security_context: server.security_context.clone(),
+            image_pull_policy: server.image_pull_policy.clone(),
+            resources: server.resources.clone(),
+            volume_mounts: server.volume_mounts.clone(),
+            env: server.env.clone(),
+            ..Container::default()
+        });
+        spec.init_containers
+            .get_or_insert_default()
+            .extend(receivers);
+        pod
+    }
+
+    /// Creates the pod with this configuration.
     async fn create_scratch(
         &self,
+        mut pod: Pod,
+        config: &str,
         version: Option<&str>,
-        awaits_store: bool,
         armed: &Armed,
     ) -> Result<()> {
-        self.discard_scratch(armed).await?;
-        let set = self.stateful_set().await?;
-        let release = &self.options.release;
-        let map: ConfigMap = from_json(json!({
-            "metadata": {"name": NAME, "labels": labels(release)},
-            "data": {"config.hcl": CONFIG}
-        }))?;
-        let mut pod = server_pod(&set, NAME, NAME, &labels(release))?;
-        let spec = pod.spec.get_or_insert_default();
-        for server in &mut spec.containers {
-            server.image = Some(image_of_version(template_image(&set), version));
-            spec.init_containers = awaits_store.then(|| {
-                vec![Container {
-                    name: RECEIVER.to_owned(),
-                    image: self.options.helper_image.clone().or(server.image.clone()),
-                    command: Some(["sh", "-c", AWAIT_STORE].map(str::to_owned).into()),
-                    ..server.clone()
-                }]
-            });
+        // The pod of a member has the other files of its ConfigMap too.
+        let source = &self.config_source;
+        let real: Option<ConfigMap> = self.cluster.find(&source.object).await?;
+        let mut map = ConfigMap {
+            metadata: from_json(json!({"name": NAME, "labels": labels(&self.options.release)}))?,
+            ..ConfigMap::default()
+        };
+        let is_like_member = config != CONFIG;
+        let key = if is_like_member {
+            &source.key
+        } else {
+            "config.hcl"
+        };
+        map.data = real.and_then(|it| it.data).filter(|_| is_like_member);
+        map.data
+            .get_or_insert_default()
+            .insert(key.to_owned(), config.to_owned());
+        let (image, spec) = (
+            template_image(&self.stateful_set().await?).to_owned(),
+            pod.spec.get_or_insert_default(),
+        );
+        for container in spec
+            .init_containers
+            .iter_mut()
+            .flatten()
+            .chain(&mut spec.containers)
+        {
+            if container.image.as_ref() == Some(&image) {
+                container.image = Some(image_of_version(&image, version));
+            }
         }
         self.cluster.create(&map, armed).await?;
         self.cluster.create(&pod, armed).await?;
         Ok(())
     }
 
+    /// Writes the store of a snapshot, sends it to the pod, and waits for its server.
+    async fn send_store(
+        &self,
+        snapshot: &Path,
+        path: &str,
+        armed: &Armed,
+    ) -> Result<(Arc<dyn Node>, f64)> {
+        let data = self.await_receiver(path).await?;
+        let (began, store) = (Instant::now(), snapshot.with_added_extension("db"));
+        let voter = StoreVoter {
+            id: VOTER.to_owned(),
+            address: "127.0.0.1:8201".to_owned(),
+        };
+        let (from, to) = (snapshot.to_owned(), store.clone());
+        let written = tokio::task::spawn_blocking(move || write_store(&from, &voter, &to)).await;
+        written.map_err(|error| Error::Refused(format!("a background task failed: {error}")))??;
+        let sent = upload(&data, &store, "trial", &SilentMeter, armed).await;
+        remove_file(&store)?;
+        sent?;
+        let seconds = began.elapsed().as_secs_f64();
+        // The container may end before it has answered. The server's start shows the effect.
+        let _ = data.shell.run(r#": > "$1/.received""#, &[path]).await;
+        Ok((Arc::new(self.await_server(NAME, PORT).await?), seconds))
+    }
+
     /// Waits for the container that receives a store, and opens the data directory in it.
-    async fn await_receiver(&self) -> Result<DataDirectory> {
+    async fn await_receiver(&self, path: &str) -> Result<DataDirectory> {
         let end = Instant::now() + START_TIMEOUT;
         while self
             .pod(NAME)
@@ -180,7 +261,7 @@ impl KubernetesPlatform {
         let shell = Shell::new(&self.cluster, NAME, RECEIVER);
         Ok(DataDirectory {
             shell,
-            path: "/scratch/data".to_owned(),
+            path: path.to_owned(),
         })
     }
 
@@ -192,19 +273,21 @@ impl KubernetesPlatform {
             let pod = self.pod(name).await?.ok_or_else(|| {
                 Error::Refused(format!("pod {name} was deleted while it started"))
             })?;
-            let last = if instance_of(&pod, CONTAINER).is_some() {
+            let server = pod.spec.as_ref().and_then(|it| it.containers.first());
+            let container = &server.map_or(CONTAINER, |it| &it.name).to_owned();
+            let last = if instance_of(&pod, container).is_some() {
                 match node.seal_status().await {
                     Ok(_) => return Ok(node),
                     Err(error) => error.to_string(),
                 }
             } else {
-                status::container_state(&pod, CONTAINER)
+                status::container_state(&pod, container)
             };
             let phase = pod.status.and_then(|status| status.phase);
             let ended = matches!(phase.as_deref(), Some("Failed" | "Succeeded"));
             if ended || Instant::now() >= end {
-                let mut log = status::explain_pod(&self.cluster, name, CONTAINER).await;
-                log.extend(self.log_of(name, CONTAINER, 5).await.unwrap_or_default());
+                let mut log = status::explain_pod(&self.cluster, name, container).await;
+                log.extend(self.log_of(name, container, 5).await.unwrap_or_default());
                 return Err(Error::DidNotStart {
                     member: name.to_owned(),
                     why: last,

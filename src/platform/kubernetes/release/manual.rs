@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use similar::TextDiff;
 use tokio::time::{Instant, sleep};
 
 use super::objects::ReleaseObjects;
 use super::spec::ReleaseSpec;
 use crate::model::Meter;
+use crate::platform::config::seal;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::pods::members::spec_replicas;
 use crate::platform::{Error, RaftSwitch, ReleaseChange, Result};
@@ -88,11 +88,12 @@ impl KubernetesPlatform {
 /// Returns a diff that shows the whole configuration, so that it can be copied.
 fn whole_diff(now: &str, then: &str) -> String {
     let lines = now.lines().count() + then.lines().count();
-    TextDiff::from_lines(now, then)
-        .unified_diff()
-        .context_radius(lines)
-        .header("server configuration (now)", "server configuration (then)")
-        .to_string()
+    let names = ["server configuration (now)", "server configuration (then)"];
+    let diff = seal::diff(now, then, names, lines);
+    if seal::to_record(then) == then {
+        return diff;
+    }
+    format!("Keep your own values where it says (hidden).\n{diff}")
 }
 
 /// Waits until nothing is missing. `command` repeats the instructions.
@@ -134,8 +135,8 @@ mod tests {
 
     #[test]
     fn diff_shows_the_whole_configuration() {
-        let now = "some line\n".repeat(20) + "line 20\n" + &"more\n".repeat(20);
-        let then = now.replace("line 20\n", "another\n");
+        let now = "some = 1\n".repeat(20) + "line = 20\n" + &"more = 2\n".repeat(20);
+        let then = now.replace("line = 20\n", "another = 3\n");
         let diff = whole_diff(&now, &then);
         let new: Vec<&str> = diff
             .lines()

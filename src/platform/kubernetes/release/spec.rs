@@ -10,7 +10,7 @@ use sha2::{Digest, Sha256};
 use super::isolation::is_isolated;
 use super::layout::{CLUSTER_ADDRESS, NODE_ID, first_env, has_env, server_in};
 use crate::model::StorageKind;
-use crate::platform::config::ServerConfig;
+use crate::platform::config::{ServerConfig, seal};
 use crate::platform::kubernetes::pods::members::wanted_replicas;
 use crate::platform::kubernetes::pods::probe::image_of_version;
 use crate::platform::{Error, PreviousRelease, RaftSwitch, ReleaseChange, Result};
@@ -68,9 +68,12 @@ impl ReleaseSpec {
         })
     }
 
-    /// Returns the journal's record of it, named after its contents.
+    /// Returns the journal's record of it, named after its contents. It has no credentials.
     pub(crate) fn to_record(&self) -> PreviousRelease {
-        let content = json!(self);
+        let content = json!(Self {
+            config: seal::to_record(&self.config),
+            ..self.clone()
+        });
         PreviousRelease {
             revision: fingerprint(&content.to_string()),
             content: Some(content),
@@ -178,6 +181,9 @@ impl ReleaseSpec {
             found.push(
                 "followers cannot find their leader: the Raft stanza needs a `retry_join` for each member".to_owned(),
             );
+        }
+        if config.has_initialize() {
+            found.push("each empty member would become a cluster of its own: remove the `initialize` stanzas".to_owned());
         }
         if let Some(needed) = switch.max_entry_size
             && config.max_entry_size.is_none_or(|size| size < needed)

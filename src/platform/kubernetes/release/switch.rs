@@ -4,7 +4,6 @@ use async_trait::async_trait;
 use k8s_openapi::api::core::v1::Service;
 use kube::api::ListParams;
 use serde_json::Value;
-use similar::TextDiff;
 
 use super::change::{Budget, CurrentRelease, ReleaseEdit, WantedRelease, change_release};
 use super::driver::DriverKind;
@@ -13,7 +12,7 @@ use super::objects::ReleaseObjects;
 use super::spec::{ReleaseSpec, fingerprint};
 use crate::journal::Armed;
 use crate::model::{Finding, Meter, StorageKind};
-use crate::platform::config::ServerConfig;
+use crate::platform::config::{ServerConfig, seal};
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::client::call;
 use crate::platform::kubernetes::automation::owners::list_helm_releases;
@@ -123,7 +122,7 @@ impl ReleaseControl for KubernetesPlatform {
         if self.driver != DriverKind::Manual {
             return Ok(None);
         }
-        let previous = recorded_spec(previous)?;
+        let previous = self.previous_spec(previous).await?;
         self.write_instructions(change, &previous).await
     }
 
@@ -148,7 +147,7 @@ impl ReleaseControl for KubernetesPlatform {
                 self.apply_manifests(&objects, armed).await
             }
             DriverKind::Manual => {
-                let previous = recorded_spec(previous)?;
+                let previous = self.previous_spec(previous).await?;
                 let change = ReleaseChange::SwitchToRaft(switch);
                 self.await_manual_change(change, &previous, meter).await?;
                 self.forget_replicas(armed).await
@@ -174,11 +173,14 @@ impl ReleaseControl for KubernetesPlatform {
                 self.restore_objects(&previous.revision, armed).await?;
             }
             DriverKind::Manifests => {
-                let previous = recorded_spec(previous)?;
+                let previous = self.previous_spec(previous).await?;
                 self.apply_previous_manifests(&previous, armed).await?;
             }
             DriverKind::Manual => {
-                let (previous, change) = (recorded_spec(previous)?, ReleaseChange::SwitchBack);
+                let (previous, change) = (
+                    self.previous_spec(previous).await?,
+                    ReleaseChange::SwitchBack,
+                );
                 let now = self.release_spec().await?;
                 if previous.problems_after(change, &now).is_empty() {
                     // It was switched back before members were scaled away, so they have to be
@@ -308,10 +310,8 @@ impl KubernetesPlatform {
             tried.calls.clone_from(&calls);
             *self.tried_upgrade.lock().await = Some(tried);
         }
-        let diff = TextDiff::from_lines(&now.config, &after.config)
-            .unified_diff()
-            .header("server configuration (now)", "server configuration (raft)")
-            .to_string();
+        let names = ["server configuration (now)", "server configuration (raft)"];
+        let diff = seal::diff(&now.config, &after.config, names, 3);
         Ok(SwitchPlan {
             calls,
             diff,
@@ -338,6 +338,13 @@ impl KubernetesPlatform {
             return Ok(());
         }
         self.scale(previous.replicas, armed).await
+    }
+
+    /// Returns the release of the journal, with the credentials of the seal that it has now.
+    async fn previous_spec(&self, previous: &PreviousRelease) -> Result<ReleaseSpec> {
+        let mut spec = recorded_spec(previous)?;
+        spec.config = seal::from_record(&spec.config, &self.config_text().await?)?;
+        Ok(spec)
     }
 
     /// Returns all that is needed to switch back to this release.

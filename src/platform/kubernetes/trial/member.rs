@@ -60,7 +60,14 @@ impl TrialMember<'_> {
 
     /// Makes the server the leader of a new cluster, and writes to it.
     pub(super) async fn lead(&self, armed: &Armed) -> Result<Keys> {
-        let keys = self.node.init(1, 1, armed).await;
+        let status = self.node.seal_status().await;
+        let status = self.or_explain("does not answer", status).await?;
+        if status.initialized {
+            let why = "initialises itself, as each empty member would: remove `initialize` from all files that it reads";
+            return Err(self.failure(why).await);
+        }
+        let shares = u32::from(!status.recovery_seal);
+        let keys = self.node.init(shares, shares, armed).await;
         let keys = self.or_explain("cannot be initialised", keys).await?;
         self.unseal(&keys, armed).await?;
         let observe =

@@ -24,12 +24,13 @@ use super::api::objects::from_json;
 use super::network::policy::PLAIN;
 use super::network::ports::{may_select, uncovered};
 use super::pods::probe::accept_standbys;
+use super::release::layout::NODE_ID;
 use super::release::target::SwitchedRelease;
 use crate::journal::Armed;
 use crate::model::{Meter, kubectl};
 use crate::platform::config::ServerConfig;
 use crate::platform::config::hcl::Object;
-use crate::platform::{Error, RaftSwitch, Result, Servers, TriedTarget};
+use crate::platform::{Error, RaftSwitch, Result, Servers, TriedTarget, find_auto_seal};
 
 /// The beginning of the names of the trial's pods, `ConfigMap`s and `NetworkPolicy`.
 const NAME: &str = "baoctl-trial";
@@ -62,7 +63,12 @@ impl KubernetesPlatform {
         meter.waiting("trial members, made as the switch will make them");
         let release = self.render_switched(switch).await?;
         let formed = async {
-            let pods = self.prepare_trial(&release, &mut tried, armed).await?;
+            let mut pods = self
+                .prepare_trial(&release, &mut tried.warnings, armed)
+                .await?;
+            if find_auto_seal(self).await.is_some() {
+                pods.unseal_secret = "";
+            }
             self.form_cluster(&pods, switch.replicas, nodes, &mut tried, armed)
                 .await
         };
@@ -86,12 +92,40 @@ impl KubernetesPlatform {
         )))
     }
 
+    /// Builds a pod like that of a member as it is now, for a server that is alone on this configuration.
+    pub(super) async fn build_like_member(
+        &self,
+        name: &str,
+        node_id: &str,
+        config: &str,
+        armed: &Armed,
+    ) -> Result<Pod> {
+        let release = SwitchedRelease {
+            set: self.stateful_set().await?,
+            config: config.to_owned(),
+            objects: Vec::new(),
+        };
+        let mut pods = self.prepare_trial(&release, &mut Vec::new(), armed).await?;
+        pods.unseal_secret = "";
+        let first = self.layout.member(0);
+        let node = self.pod(&first).await?.and_then(|it| it.spec?.node_name);
+        let mut pod = pods.build(name, &first, node.as_ref(), BTreeMap::new());
+        for server in pod.spec.iter_mut().flat_map(|it| &mut it.containers) {
+            server.readiness_probe = None;
+            let variables = server.env.iter_mut().flatten();
+            for variable in variables.filter(|it| NODE_ID.contains(&&*it.name)) {
+                (variable.value, variable.value_from) = (Some(node_id.to_owned()), None);
+            }
+        }
+        Ok(pod)
+    }
+
     /// Finds the labels and host names of the trial pods, and puts them under the members'
     /// policies.
     async fn prepare_trial<'a>(
         &'a self,
         release: &'a SwitchedRelease,
-        tried: &mut TriedTarget,
+        warnings: &mut Vec<String>,
         armed: &Armed,
     ) -> Result<TrialPods<'a>> {
         let members = self.policy_members(&release.set).await?;
@@ -111,7 +145,7 @@ impl KubernetesPlatform {
             self.cluster.create(&copy, armed).await?;
         }
         policies.retain(|it| it["kind"] != PLAIN);
-        tried.warnings.extend(uncovered(&members, &trial, &policies).map(|it| {
+        warnings.extend(uncovered(&members, &trial, &policies).map(|it| {
             format!("{it} was not tried: it selects the members by a label that trial members cannot have")
         }));
         services.retain(|it| may_select(it, &members.labels));

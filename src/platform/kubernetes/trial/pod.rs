@@ -31,6 +31,7 @@ pub(super) struct TrialPods<'a> {
     pub(super) layout: &'a ServerLayout,
     /// The real `ConfigMap`, for which each pod has one of its own name.
     pub(super) config_map: &'a str,
+    /// The Secret that no pod gets; empty for servers whose seal may have its key in it.
     pub(super) unseal_secret: &'a str,
     /// Labels that no Service selects.
     pub(super) labels: BTreeMap<String, String>,

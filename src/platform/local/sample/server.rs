@@ -71,7 +71,8 @@ pub(super) async fn unseal(
     shares: &[SecretString],
     armed: &Armed,
 ) -> Result<()> {
-    let mut sealed = true;
+    // A server without shares unseals itself.
+    let mut sealed = !shares.is_empty() || !node.seal_status().await?.recovery_seal;
     for share in shares {
         sealed = node.unseal(share, UNSEAL_TIMEOUT, armed).await?.sealed;
         if !sealed {

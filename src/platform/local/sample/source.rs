@@ -41,7 +41,11 @@ pub async fn make_source(
     meter.waiting("the first start of the source");
     platform.restart_server(&first, &armed).await?;
     let node = platform.http_node(&first)?;
-    let keys = node.init(options.shares, options.threshold, &armed).await?;
+    let keys = if node.seal_status().await?.recovery_seal {
+        node.init(0, 0, &armed).await?
+    } else {
+        node.init(options.shares, options.threshold, &armed).await?
+    };
     platform
         .write_secret(SecretName::Unseal, &keys.to_secret(), &armed)
         .await?;

@@ -1,0 +1,80 @@
+//! Servers that unseal themselves: the wait for that, and what a run leaves out for them.
+
+use tokio::time::Instant;
+
+use crate::action::prelude::*;
+use crate::bao::Node;
+
+/// Time after which a logged failure counts: the server tries again every 5 s.
+const PATIENCE: Duration = Duration::from_secs(7);
+/// Time for a server without a failure, which may have to join first.
+const LIMIT: Duration = Duration::from_mins(2);
+const LOG_LINES: usize = 20;
+/// The beginning of the server's words when its seal fails.
+const FAILURE: &str = "failed to unseal core";
+/// A part of those words where the server only has no data yet.
+const NO_DATA: &str = "but none were found";
+
+/// Waits until a member or the scratch node has unsealed itself. An error has the seal's own words.
+pub async fn await_own_unseal(ctx: &Context, node: &dyn Node) -> Result<()> {
+    let (name, began) = (node.name(), Instant::now());
+    let observe = async || {
+        if !node.seal_status().await?.sealed {
+            return Ok(Readiness::Ready(()));
+        }
+        if began.elapsed() >= PATIENCE
+            && let Some(failure) = find_failure(ctx, name).await
+        {
+            bail!("{name} stays sealed: {failure}");
+        }
+        let hint = if began.elapsed() < 2 * PATIENCE {
+            ""
+        } else {
+            "; after `bao operator seal` only a restart unseals it"
+        };
+        Ok(Readiness::NotYet(format!("sealed{hint}")))
+    };
+    let (what, pause) = (
+        format!("{name} to unseal itself"),
+        Duration::from_millis(50),
+    );
+    ctx.wait_for(&what, LIMIT, pause, observe).await
+}
+
+async fn find_failure(ctx: &Context, name: &str) -> Option<String> {
+    let log = if ctx.platform.members().iter().any(|it| it == name) {
+        ctx.platform.log_tail(name, LOG_LINES).await
+    } else {
+        ctx.platform.scratch_log(LOG_LINES).await
+    };
+    let log = log.ok()?;
+    let start = log.iter().rposition(|line| line.contains(FAILURE))?;
+    // The lines of an error that has several begin with a bar.
+    let more = log[start + 1..]
+        .iter()
+        .take_while(|line| line.starts_with(' ') || line.trim().is_empty());
+    let text = Vec::from_iter(
+        log[start..=start]
+            .iter()
+            .chain(more)
+            .map(|line| line.trim()),
+    )
+    .join(" ");
+    let text = &text[text.find(FAILURE)?..];
+    (!text.contains(NO_DATA)).then(|| text.to_owned())
+}
+
+/// Returns the observation of an action that handles unseal shares, if the source has none.
+pub fn skip_without_shares(ctx: &Context) -> Option<Observation> {
+    let why = format!(
+        "the server unseals itself by its `{}` seal",
+        ctx.auto_seal()?.kind
+    );
+    Some(Observation::NotApplicable(why))
+}
+
+/// Returns the observation of a comparison that needs a token, if the run has none.
+pub async fn skip_without_token(ctx: &Context) -> Result<Option<Observation>> {
+    let skipped = || Observation::NotApplicable("left out: there is no token".to_owned());
+    Ok(ctx.lacks_token().await?.then(skipped))
+}

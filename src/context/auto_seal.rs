@@ -1,0 +1,91 @@
+//! A source that unseals itself: the server talks to its seal, and baoctl has no key to its data.
+
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::{
+    Context, EntryComparison, Fact, Keys, MatchingConfiguration, Result, Source, TrialResult, fact,
+};
+use crate::journal::State;
+use crate::platform::find_auto_seal;
+
+/// The seal of a source that unseals itself.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct AutoSeal {
+    /// Its type, for example `transit`.
+    pub(crate) kind: String,
+    /// True if the run started without a token.
+    pub(crate) lacks_token: bool,
+}
+
+impl AutoSeal {
+    /// True if the server reaches it over the network.
+    pub(crate) fn is_remote(&self) -> bool {
+        self.kind != "static"
+    }
+
+    /// Names the comparisons that a finished run has left out, if there are any.
+    ///
+    /// `has` tells whether its runbook has a kind of action.
+    pub(crate) fn describe_left_out(state: &State, has: impl Fn(&str) -> bool) -> Option<String> {
+        fact::<Self>(state)?;
+        let left_out = [
+            (
+                fact::<TrialResult>(state).is_some_and(|it| it.decrypted == 0),
+                "the decryption of each entry in the trial (it needs a root token)",
+            ),
+            (
+                has("compare-configuration") && fact::<MatchingConfiguration>(state).is_none(),
+                "mounts, auth methods, policies and audit devices, as the API shows them",
+            ),
+            (
+                has("compare-entries") && fact::<EntryComparison>(state).is_none(),
+                "the entries of each member after its start, and the list of voters",
+            ),
+        ];
+        let names = Vec::from_iter(
+            left_out
+                .into_iter()
+                .filter_map(|(is, name)| is.then_some(name)),
+        );
+        (!names.is_empty()).then(|| names.join("; "))
+    }
+}
+
+impl Context {
+    /// Returns the seal of a source that unseals itself, once the checks have found it.
+    pub(crate) fn auto_seal(&self) -> Option<AutoSeal> {
+        self.find()
+    }
+
+    /// Tells all later calls on this context that the source unseals itself.
+    pub(crate) async fn set_auto_seal(&self, kind: &str) {
+        let set = |lacks_token| {
+            let kind = kind.to_owned();
+            self.add_facts(
+                [(
+                    AutoSeal::NAME.to_owned(),
+                    json!(AutoSeal { kind, lacks_token }),
+                )]
+                .into(),
+            );
+        };
+        set(false);
+        set(Keys::find_old(self).await.is_ok_and(|it| !it.has_token()));
+    }
+
+    /// Asks the platform for such a seal, unless the checks have run.
+    pub(crate) async fn observe_auto_seal(&self) {
+        if self.find::<Source>().is_none()
+            && let Some(kind) = find_auto_seal(self.platform.as_ref()).await
+        {
+            self.set_auto_seal(&kind).await;
+        }
+    }
+
+    /// True if the run continues without a token. One that started with a token asks for it again.
+    pub(crate) async fn lacks_token(&self) -> Result<bool> {
+        Ok(self.auto_seal().is_some_and(|it| it.lacks_token)
+            && !Keys::find_old(self).await?.has_token())
+    }
+}

@@ -1,0 +1,59 @@
+//! Edits of a configuration's text, in HCL or JSON. All else stays byte for byte.
+
+use std::ops::Range;
+
+use super::hcl::{Block, Object, is_json};
+use super::quote;
+
+/// Replacements in a text, at places that do not overlap.
+pub(in crate::platform) struct TextEdits<'a> {
+    text: &'a str,
+    list: Vec<(Range<usize>, String)>,
+}
+
+impl<'a> TextEdits<'a> {
+    pub fn new(text: &'a str) -> Self {
+        let list = Vec::new();
+        Self { text, list }
+    }
+
+    pub fn replace(&mut self, place: &Range<usize>, new: impl Into<String>) {
+        self.list.push((place.clone(), new.into()));
+    }
+
+    /// Sets an attribute of a block to a string.
+    pub fn set(&mut self, block: &Block<'_>, name: &str, value: &str) {
+        let value = quote(value);
+        if let Some(old) = block.object.attribute(name) {
+            return self.replace(&old.span, value);
+        }
+        let brace = self.text[block.body.clone()].find('{').unwrap_or_default();
+        let at = block.body.start + brace + 1;
+        let sign = if is_json(self.text) { ":" } else { " =" };
+        self.replace(&(at..at), format!("\"{name}\"{sign} {value}, "));
+    }
+
+    /// Gives the items of this name another one, which the server ignores.
+    pub fn disable(&mut self, object: &Object, name: &str) {
+        for item in object.items(name) {
+            self.disable_at(&item.span);
+        }
+    }
+
+    /// Does that to the item at this place.
+    pub fn disable_at(&mut self, item: &Range<usize>) {
+        let at = item.start + usize::from(self.text[item.start..].starts_with('"'));
+        self.replace(&(at..at), "disabled_");
+    }
+
+    pub fn apply(mut self) -> String {
+        self.list.sort_by_key(|(place, _)| place.start);
+        // In JSON several blocks share one name.
+        self.list.dedup();
+        let mut text = self.text.to_owned();
+        for (place, new) in self.list.into_iter().rev() {
+            text.replace_range(place, &new);
+        }
+        text
+    }
+}

@@ -1,0 +1,242 @@
+//! The stanzas of a server that unseals or initialises itself, and the credentials in them.
+
+use std::fmt::Write;
+use std::ops::Range;
+
+use serde_json::{Map, Value};
+use similar::TextDiff;
+
+use super::edits::TextEdits;
+use super::hcl::{Block, Object, is_json, is_true};
+use super::quote;
+use crate::platform::{Error, Result};
+
+const SEAL: [&str; 1] = ["seal"];
+pub(in crate::platform) const INITIALIZE: &str = "initialize";
+/// The value that stands for a credential.
+const HIDDEN: &str = "\"(hidden)\"";
+/// Ends of the names of options with a credential. Source: the wrappers of go-kms-wrapping.
+const CREDENTIALS: [&str; 9] = [
+    "access_key",
+    "current_key",
+    "password",
+    "pin",
+    "previous_key",
+    "private_key",
+    "secret",
+    "secret_key",
+    "token",
+];
+/// Parts of a value that the server, Flux or a chart fills in.
+const REFERENCES: [&str; 4] = ["env://", "file://", "${", "{{"];
+
+/// Names the stanzas that bind the data to another system, or that initialise the server.
+pub(super) fn list_stanzas(body: &Object) -> Vec<String> {
+    let is_active =
+        |it: &Block<'_>| it.kind() != "shamir" && !it.object.text("disabled").is_some_and(is_true);
+    let seals = body.blocks(&SEAL).filter(is_active);
+    let others = seals.chain(body.blocks(&[INITIALIZE, "ha_storage"]));
+    let others = others.map(|it| format!("{} {:?}", it.name.to_ascii_lowercase(), it.kind()));
+    let plugins = list_seal_plugins(body).map(|it| {
+        let name = it
+            .object
+            .text("name")
+            .or(it.labels.get(1).map(String::as_str));
+        format!("plugin \"kms\" {:?}", name.unwrap_or_default())
+    });
+    others.chain(plugins).collect()
+}
+
+fn list_seal_plugins(body: &Object) -> impl Iterator<Item = Block<'_>> {
+    body.blocks(&["plugin"]).filter(|it| it.kind() == "kms")
+}
+
+/// Removes `initialize`: each empty member would become a cluster of its own by it.
+pub(crate) fn remove_initialize(text: &str) -> Result<String> {
+    let body = Object::parse(text)?;
+    if is_json(text) && body.items(INITIALIZE).next().is_some() {
+        let mut config: Map<String, Value> = serde_json::from_str(text)
+            .map_err(|_| Error::Refused("cannot parse the server's configuration".to_owned()))?;
+        config.retain(|name, _| !name.eq_ignore_ascii_case(INITIALIZE));
+        return Ok(format!("{:#}\n", Value::Object(config)));
+    }
+    let (mut new, mut from) = (String::new(), 0);
+    for item in body.items(INITIALIZE) {
+        new.push_str(&text[from..item.span.start]);
+        from = text.len() - text[item.span.end..].trim_start().len();
+        if from == text.len() {
+            return Ok(format!("{}\n", new.trim_end()));
+        }
+    }
+    Ok(new + &text[from..])
+}
+
+/// Lists the options of seals whose value is a credential itself: the name, and the value's place.
+pub(super) fn list_credentials(body: &Object) -> Vec<(&str, &Range<usize>)> {
+    let options = body.blocks(&SEAL).flat_map(|it| it.object.placed_texts());
+    let found = options.filter(|(name, value, _)| {
+        CREDENTIALS.iter().any(|end| name.ends_with(end))
+            && !value.is_empty()
+            && !REFERENCES.iter().any(|part| value.contains(part))
+    });
+    found.map(|(name, _, place)| (name, place)).collect()
+}
+
+/// Replaces the credentials of seals, and the requests of `initialize`, which often have passwords.
+pub(crate) fn hide_credentials(text: &str) -> String {
+    let Ok(body) = Object::parse(text) else {
+        return "(a configuration that cannot be parsed)\n".to_owned();
+    };
+    let mut edits = TextEdits::new(text);
+    for (_, place) in list_credentials(&body) {
+        edits.replace(place, HIDDEN);
+    }
+    for item in body.items(INITIALIZE) {
+        edits.replace(&item.value.span, "{}");
+    }
+    edits.apply()
+}
+
+/// Returns a configuration as a journal may keep it: without credentials and `initialize`.
+pub(crate) fn to_record(text: &str) -> String {
+    remove_initialize(text).map_or_else(|_| text.to_owned(), |it| hide_credentials(&it))
+}
+
+/// Returns the configuration of a record, with the credentials that the `live` one has.
+pub(crate) fn from_record(recorded: &str, live: &str) -> Result<String> {
+    if to_record(live) == recorded {
+        return Ok(live.to_owned());
+    }
+    if !recorded.contains(HIDDEN) {
+        return Ok(recorded.to_owned());
+    }
+    let (before, now) = (Object::parse(recorded)?, Object::parse(live)?);
+    let mut edits = TextEdits::new(recorded);
+    for seal in before.blocks(&SEAL) {
+        let same = now.blocks(&SEAL).find(|it| it.kind() == seal.kind());
+        for (name, _, place) in seal.object.placed_texts() {
+            if recorded[place.clone()] == *HIDDEN {
+                // Without it the server takes the credential from its environment, as it does now.
+                let value = same.and_then(|it| it.object.attribute(name));
+                edits.replace(place, value.map_or("\"\"", |it| &live[it.span.clone()]));
+            }
+        }
+    }
+    Ok(edits.apply())
+}
+
+/// Returns the difference of two configurations without credentials, with `context` lines around each change.
+pub(in crate::platform) fn diff(old: &str, new: &str, names: [&str; 2], context: usize) -> String {
+    let (old, new) = (hide_credentials(old), hide_credentials(new));
+    TextDiff::from_lines(&old, &new)
+        .unified_diff()
+        .context_radius(context)
+        .header(names[0], names[1])
+        .to_string()
+}
+
+/// Returns in HCL what another server needs of a configuration to use the same seal.
+pub(in crate::platform) fn copy_stanzas(text: &str) -> Result<String> {
+    let (body, mut copy) = (Object::parse(text)?, String::new());
+    let write = |(name, value): (&str, &str)| format!("{name} = {}\n", quote(value));
+    copy.extend(
+        body.texts()
+            .filter(|it| it.0.starts_with("plugin_"))
+            .map(write),
+    );
+    for block in body.blocks(&SEAL).chain(list_seal_plugins(&body)) {
+        if is_json(text) {
+            let labels: Vec<String> = block.labels.iter().map(|it| quote(it)).collect();
+            let options: String = block.object.texts().map(write).collect();
+            let _ = writeln!(copy, "{} {} {{\n{options}}}", block.name, labels.join(" "));
+        } else {
+            let _ = writeln!(copy, "{}", &text[block.span.clone()]);
+        }
+    }
+    Ok(copy)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const HCL: &str = r#"storage "file" { path = "/d" }
+
+initialize "admin" {
+  request "user" { data = { password = "canary" } }
+}
+
+seal "transit" {
+  address = "https://transit:8200"
+  token = "s.canary"
+  key_name = "unseal"
+}
+seal "static" {
+  disabled = "true"
+  current_key = "env://KEY"
+}
+plugin "kms" "awskms" { command = "aws" }
+plugin "secret" "other" {}
+plugin_directory = "/plugins"
+initialize "last" {}
+"#;
+    const JSON: &str = r#"{"storage": {"file": {"path": "/d"}}, "plugin_directory": "/plugins",
+        "initialize": [{"admin": {"request": [{"user": {"data": {"password": "canary"}}}]}}],
+        "seal": {"transit": {"address": "https://transit:8200", "token": "s.canary"}},
+        "plugin": {"kms": {"awskms": {"command": "aws"}}}}"#;
+
+    fn stanzas(text: &str) -> Vec<String> {
+        list_stanzas(&Object::parse(text).unwrap())
+    }
+
+    #[test]
+    fn initialize_is_removed_and_the_seal_stays() {
+        for text in [HCL, JSON] {
+            assert!(stanzas(text).contains(&"initialize \"admin\"".to_owned()));
+            let new = remove_initialize(text).unwrap();
+            assert_eq!(
+                stanzas(&new),
+                ["seal \"transit\"", "plugin \"kms\" \"awskms\""]
+            );
+            assert!(new.contains("s.canary") && !new.contains("password"));
+            assert_eq!(remove_initialize(&new).unwrap(), new);
+        }
+        let new = remove_initialize(HCL).unwrap();
+        assert!(
+            new.contains("}\n\nseal \"transit\"") && new.ends_with("\"/plugins\"\n"),
+            "{new}"
+        );
+    }
+
+    #[test]
+    fn no_diff_and_no_record_has_a_credential() {
+        for text in [HCL, JSON] {
+            let switched = remove_initialize(text)
+                .unwrap()
+                .replace("\"file\"", "\"raft\"");
+            let (shown, recorded) = (diff(text, &switched, ["a", "b"], 99), to_record(text));
+            assert!(shown.contains("https://transit:8200") && shown.contains(INITIALIZE));
+            assert!(!(shown + &recorded).contains("canary"));
+            assert_eq!(from_record(&recorded, text).unwrap(), text);
+            let rotated = switched.replace("s.canary", "s.newer");
+            assert_eq!(
+                from_record(&recorded, &rotated).unwrap(),
+                rotated.replace("\"raft\"", "\"file\"")
+            );
+        }
+        assert!(hide_credentials(HCL).contains("env://KEY"));
+    }
+
+    #[test]
+    fn copy_has_the_seal_with_its_plugin_and_nothing_else() {
+        for text in [HCL, JSON] {
+            let copy = copy_stanzas(text).unwrap();
+            assert_eq!(
+                stanzas(&copy),
+                ["seal \"transit\"", "plugin \"kms\" \"awskms\""]
+            );
+            assert!(copy.contains("s.canary") && copy.contains("/plugins"));
+            assert!(!copy.contains("other") && !copy.contains("storage"));
+        }
+    }
+}
