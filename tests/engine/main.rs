@@ -6,6 +6,7 @@
     reason = "it is all test"
 )]
 
+mod auto_unseal;
 mod backup_jobs;
 #[path = "../behaviour/mod.rs"]
 mod behaviour;

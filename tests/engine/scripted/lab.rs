@@ -118,7 +118,12 @@ impl Lab {
 
     /// Creates a lab whose Raft cluster was lost, with its snapshot.
     pub fn lost() -> Self {
-        let mut lab = Self::new("restore-snapshot", (1, 1));
+        Self::lost_for("restore-snapshot")
+    }
+
+    /// Creates such a lab for this runbook.
+    pub fn lost_for(runbook: &str) -> Self {
+        let mut lab = Self::new(runbook, (1, 1));
         *lab.world() = World::lost(lab.directory.path());
         let path = lab.path("nightly.snap");
         native::pack(&lab.lost_entries(), &path);
@@ -408,7 +413,9 @@ impl Lab {
             assert_eq!(server.storage, StorageKind::Raft, "{name}");
             assert_eq!(server.open.as_ref(), Some(&keys.name), "{name}");
             let group = world.group_of(name).unwrap();
-            assert!(group.votes(name), "{name} does not vote");
+            // Only a token shows who votes, so a run without one does not wait for that.
+            let has_token = world.secrets[&SecretName::Unseal].contains_key("root-token");
+            assert!(group.votes(name) || !has_token, "{name} does not vote");
             assert_eq!(group.peers.len(), members.len());
             assert_eq!(world.group_id(name), world.group_id(MEMBERS[0]));
             let files = world.member(name).raft.as_ref().unwrap();
@@ -417,7 +424,8 @@ impl Lab {
         assert!(MEMBERS.iter().any(|name| world.is_active(name)));
         let unseal = &world.secrets[&SecretName::Unseal];
         assert_eq!(unseal["unseal-key"].expose_secret(), keys.shares.join("\n"));
-        assert_eq!(unseal["root-token"].expose_secret(), keys.token);
+        let token = unseal.get("root-token").map(ExposeSecret::expose_secret);
+        assert!(token.map_or(world.auto_seal, |it| it == keys.token));
         if reseeded {
             // The old key allows a rollback, and the new one has a second copy.
             assert_eq!(world.secrets.len(), 3);
@@ -461,6 +469,10 @@ impl Lab {
             let listed = std::fs::read_to_string(lost.file).unwrap();
             assert!(listed.contains("mount kv/\n"), "{listed}");
             assert!(listed.contains("kv/metadata/one\n"), "{listed}");
+            return;
+        }
+        assert!(state.fact("exact-copy").is_some() || token.is_some());
+        if token.is_none() {
             return;
         }
         let compared: EntryComparison =

@@ -623,6 +623,16 @@ impl ScratchServer for ScriptedPlatform {
         Ok((self.node(SCRATCH)?, 0.0))
     }
 
+    async fn start_scratch_with_seal(
+        &self,
+        snapshot: &Path,
+        version: Option<&str>,
+        _: bool,
+        armed: &Armed,
+    ) -> Result<(Arc<dyn Node>, f64)> {
+        self.start_scratch_on(snapshot, version, armed).await
+    }
+
     async fn discard_scratch(&self, _: &Armed) -> Result<()> {
         self.act("remove scratch", |world| {
             world.members.remove(SCRATCH);

@@ -104,7 +104,7 @@ impl World {
         let narrow = |count: usize| u32::try_from(count).unwrap();
         let open = server.open.as_ref().map(|open| self.key_set(open));
         Ok(SealStatus {
-            kind: "shamir".to_owned(),
+            kind: if self.auto_seal { "transit" } else { "shamir" }.to_owned(),
             initialized: server.counts.is_some(),
             sealed: open.is_none(),
             t: narrow(t),
@@ -112,7 +112,7 @@ impl World {
             progress: narrow(server.given.len()),
             version: self.version().to_owned(),
             migration: false,
-            recovery_seal: false,
+            recovery_seal: self.auto_seal,
             storage_type: server.storage.name().to_owned(),
             cluster_name: None,
             cluster_id: open.map(|open| open.cluster_id),
@@ -232,6 +232,13 @@ impl World {
         let key = keys.map(|data| data["unseal-key"].expose_secret().to_owned());
         let shares = key.unwrap_or_default();
         for name in MEMBERS {
+            let joining = self.server(name).and_then(|it| it.challenge.clone());
+            if let Some((group, _)) =
+                joining.filter(|_| self.auto_seal && self.group_id(name).is_none())
+            {
+                // It tries again.
+                let _ = self.join(name, group);
+            }
             let waits = self.server(name).is_some_and(|server| {
                 server.open.is_none()
                     && !server.poisoned
@@ -255,6 +262,7 @@ impl World {
 
     pub fn unseal(&mut self, name: &str, share: &str) -> Answer<SealStatus> {
         let server = self.running(name)?;
+        assert!(!self.auto_seal, "{name} got a share");
         let joining = server.challenge.clone();
         let own = self.opens(name, server.storage);
         let Some(wanted) = own.clone().or(joining.clone().map(|(_, set)| set)) else {

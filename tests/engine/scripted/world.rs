@@ -145,6 +145,8 @@ pub struct World {
     pub token_left: Duration,
     /// A hook beside each server unseals it with the key in the release's Secret.
     pub hooked: bool,
+    /// Each server unseals itself when it starts or joins.
+    pub auto_seal: bool,
     /// Dangerous calls and states.
     pub violations: Vec<String>,
     /// The source has a child namespace.
@@ -218,6 +220,7 @@ impl World {
             standbys_redirect: false,
             token_left: Duration::from_hours(12),
             hooked: false,
+            auto_seal: false,
             violations: Vec::new(),
             namespaced: false,
             upgraded: false,
@@ -286,6 +289,14 @@ impl World {
         self.use_native_key();
         data_dir::plant(&self.data, &self.data_entries());
         self.baseline = data_dir::files(&self.data);
+    }
+
+    /// Takes the token from the operator.
+    pub fn remove_token(&mut self) {
+        self.secrets
+            .get_mut(&SecretName::Unseal)
+            .unwrap()
+            .remove("root-token");
     }
 
     /// Adds a child namespace to the source.
@@ -512,6 +523,7 @@ impl World {
             .map(|name| self.key_set(&name))
             .map(|set| (set.shares.len(), set.threshold));
         let mut server = Server::new(id, storage, counts);
+        server.open = self.opens(name, storage).filter(|_| self.auto_seal);
         server.isolated = name == SCRATCH || self.release.isolated;
         self.member_mut(name).server = Some(server);
         Ok(())
