@@ -4,6 +4,7 @@ use super::prelude::*;
 use super::support::cluster::start_and_unseal;
 use super::support::keys::current_keys;
 use super::support::voters::{count_voters, observe_voters};
+use crate::context::AwaitedPromotion;
 
 /// See [`super::ActionSpec::AwaitVoters`].
 pub struct AwaitVoters {
@@ -13,6 +14,19 @@ pub struct AwaitVoters {
 
 /// Seconds until new peers vote, as measured.
 const STABILIZATION: f64 = 4.0;
+/// Seconds after which a healthy peer votes: the server watches it for 10 s, then the autopilot's round comes.
+const PROMOTION: u64 = 15;
+
+impl AwaitVoters {
+    /// True if the run cannot see who votes, and has not waited for that yet.
+    async fn needs_to_wait(&self, ctx: &Context) -> Result<bool> {
+        Ok(
+            self.voters > 1
+                && ctx.find::<AwaitedPromotion>().is_none()
+                && ctx.lacks_token().await?,
+        )
+    }
+}
 
 #[async_trait]
 impl Action for AwaitVoters {
@@ -29,6 +43,9 @@ impl Action for AwaitVoters {
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
+        if self.needs_to_wait(ctx).await? {
+            return Ok(Observation::Pending);
+        }
         Observation::of_wait(observe_voters(ctx, self.voters).await)
     }
 
@@ -51,7 +68,17 @@ impl Action for AwaitVoters {
         };
         let what = count_voters(self.voters);
         let (limit, pause) = (Duration::from_mins(3), Duration::from_millis(250));
-        Ok(ctx.wait_for(&what, limit, pause, observe).await?.into())
+        let evidence = ctx.wait_for(&what, limit, pause, &observe).await?;
+        if !self.needs_to_wait(ctx).await? {
+            return Ok(evidence.into());
+        }
+        ctx.meter
+            .waiting("the time after which the new members vote");
+        tokio::time::sleep(Duration::from_secs(PROMOTION)).await;
+        let evidence = ctx.wait_for(&what, limit, pause, &observe).await?;
+        Ok(evidence
+            .with(&AwaitedPromotion { seconds: PROMOTION })
+            .into())
     }
 }
 

@@ -18,6 +18,12 @@ pub(crate) struct AutoSeal {
     pub(crate) lacks_token: bool,
 }
 
+/// The wait of a run without a token for the votes of new members, which it cannot see.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct AwaitedPromotion {
+    pub(crate) seconds: u64,
+}
+
 impl AutoSeal {
     /// True if the server reaches it over the network.
     pub(crate) fn is_remote(&self) -> bool {

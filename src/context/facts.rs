@@ -7,7 +7,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{AutoSeal, Error, Result, Timings};
+use super::{AutoSeal, AwaitedPromotion, Error, Result, Timings};
 use crate::bao::{AuditDevice, Mount};
 use crate::journal::State;
 use crate::model::{Finding, ParityCounts, StorageKind};
@@ -63,6 +63,7 @@ macro_rules! facts {
 facts! {
     Source: "source" from "preflight",
     AutoSeal: "auto-seal" from "preflight",
+    AwaitedPromotion: "awaited-promotion" from "await-voters",
     Snapshot: "snapshot" from "preflight",
     JoiningServer: "joining-server" from "preflight",
     Checks: "checks" from "preflight",

@@ -15,7 +15,7 @@ pub mod sealed_data;
 mod source_server;
 pub mod token;
 
-pub(crate) use auto_seal::AutoSeal;
+pub(crate) use auto_seal::{AutoSeal, AwaitedPromotion};
 pub use cluster_address::ClusterAddress;
 pub use configuration::{read_namespaces, read_tables};
 pub use error::{Error, Result};

@@ -244,13 +244,8 @@ fn source_without_a_token_moves_and_says_what_was_left_out() {
             )
             .1
     });
-    assert_eq!(
-        summary["data"]["config"]["servers"]
-            .as_array()
-            .unwrap()
-            .len(),
-        3
-    );
+    let servers = summary["data"]["config"]["servers"].as_array().unwrap();
+    assert_eq!(servers.iter().filter(|it| it["voter"] == true).count(), 3);
     target.assert_data("openbao-2");
 }
 

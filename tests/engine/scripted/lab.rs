@@ -413,9 +413,7 @@ impl Lab {
             assert_eq!(server.storage, StorageKind::Raft, "{name}");
             assert_eq!(server.open.as_ref(), Some(&keys.name), "{name}");
             let group = world.group_of(name).unwrap();
-            // Only a token shows who votes, so a run without one does not wait for that.
-            let has_token = world.secrets[&SecretName::Unseal].contains_key("root-token");
-            assert!(group.votes(name) || !has_token, "{name} does not vote");
+            assert!(group.votes(name), "{name} does not vote");
             assert_eq!(group.peers.len(), members.len());
             assert_eq!(world.group_id(name), world.group_id(MEMBERS[0]));
             let files = world.member(name).raft.as_ref().unwrap();
