@@ -36,7 +36,7 @@ impl Action for AwaitVoters {
 
     async fn describe(&self, _: &Context) -> Result<Vec<String>> {
         Ok(calls![
-            "each member that is down or sealed: start, PUT sys/unseal",
+            "each member that is down or sealed: start and unseal",
             "leader: GET sys/storage/raft/configuration",
             "leader: GET sys/storage/raft/autopilot/state",
         ])

@@ -18,10 +18,6 @@ async fn check_voters(ctx: &Context) -> Result<Finding> {
     let Some(leader) = active_member(ctx).await? else {
         bail!("no member leads");
     };
-    ensure!(
-        !ctx.lacks_token().await?,
-        "the list of voters needs a token"
-    );
     let token = current_keys(ctx).await?.token;
     let servers = ctx.node(&leader)?.raft_configuration(&token).await?.servers;
     let voters = servers.iter().filter(|it| it.voter).count();
@@ -98,7 +94,11 @@ impl Action for CheckGuardRails {
                 )
             })
         };
-        let mut findings = vec![or_warn(VOTERS, check_voters(ctx).await)];
+        let mut findings = Vec::new();
+        // The summary names the voters as left out.
+        if !ctx.lacks_token().await? {
+            findings.push(or_warn(VOTERS, check_voters(ctx).await));
+        }
         if ctx.platform.has_automation() {
             findings.push(or_warn(AUTOMATION, check_jobs(ctx).await));
         }

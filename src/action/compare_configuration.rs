@@ -18,7 +18,7 @@ impl Action for CompareConfiguration {
 
     async fn describe(&self, _: &Context) -> Result<Vec<String>> {
         Ok(calls![
-            "each member that is down or sealed: start, PUT sys/unseal",
+            "each member that is down or sealed: start and unseal",
             "each member: GET sys/mounts, sys/auth, sys/audit; LIST sys/policies/acl; lookup-self",
         ])
     }

@@ -52,7 +52,7 @@ impl Action for CompareEntries {
         }
         calls.extend(calls![
             "each member: GET sys/leader, sys/storage/raft/snapshot",
-            "each follower that redirects reads to the leader: restart, PUT sys/unseal",
+            "each follower that redirects reads to the leader: restart and unseal",
             "compare their entries with {values}, and with each other",
         ]);
         Ok(calls)

@@ -1,6 +1,7 @@
 //! Deletes the Secrets of the run: the keys from `init` and the stashed old key.
 
 use super::prelude::*;
+use super::support::auto_unseal::skip_without_shares;
 use super::support::keys::{
     has_foreign_stash, has_new_key, has_rotated_key, observe_returned_key, unseal_key_of,
 };
@@ -13,12 +14,18 @@ const DELETED: &str = "the run's copies of keys are deleted";
 
 #[async_trait]
 impl Action for DeleteTemporaryKeys {
+    fn applies(&self, ctx: &Context) -> bool {
+        ctx.auto_seal().is_none()
+    }
+
     fn title(&self, _: &Context) -> String {
         "delete the temporary keys and the stashed old key".to_owned()
     }
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
-        Ok(if keeps_stash(ctx).await? {
+        Ok(if !self.applies(ctx) {
+            Vec::new()
+        } else if keeps_stash(ctx).await? {
             calls!["delete the Secret with the temporary keys"]
         } else if ctx.other_cluster().is_some() {
             calls![
@@ -40,6 +47,9 @@ impl Action for DeleteTemporaryKeys {
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
+        if let Some(skipped) = skip_without_shares(ctx) {
+            return Ok(skipped);
+        }
         let temporary = ctx.platform.secret(SecretName::Temporary).await?.is_some();
         let stashed = ctx.platform.secret(SecretName::Stash).await?.is_some();
         let is_kept = keeps_stash(ctx).await?;

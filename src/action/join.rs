@@ -101,7 +101,7 @@ impl Action for Join {
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
         let first = ctx.first()?;
         Ok(calls![
-            "{first}: start if it is down, PUT sys/unseal if it is sealed",
+            "{first}: start if it is down, unseal if it is sealed",
             "each follower: start if it is down; GET sys/seal-status until it is initialized",
         ])
     }

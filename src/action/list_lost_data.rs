@@ -36,7 +36,7 @@ impl Action for ListLostData {
         let list = ctx.file(LOST_DATA);
         let list = list.display();
         Ok(calls![
-            "each member that is down or sealed: start, PUT sys/unseal",
+            "each member that is down or sealed: start and unseal",
             "leader: GET sys/mounts, sys/auth, sys/audit; LIST sys/policies/acl and the metadata \
              of each versioned mount",
             "leader: PUT sys/wrapping/wrap, valid for one second; GET sys/storage/raft/snapshot",

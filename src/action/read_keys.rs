@@ -18,6 +18,9 @@ impl Action for ReadKeys {
     }
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
+        if !self.applies(ctx) {
+            return Ok(Vec::new());
+        }
         let mut calls = if let Some(file) = &ctx.keys_file {
             vec![format!("read {}", file.display())]
         } else {

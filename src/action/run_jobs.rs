@@ -62,7 +62,7 @@ impl Action for RunJobs {
     }
 
     async fn describe(&self, _: &Context) -> Result<Vec<String>> {
-        let mut calls = calls!["each member that is down or sealed: start, PUT sys/unseal"];
+        let mut calls = calls!["each member that is down or sealed: start and unseal"];
         for job in &self.jobs {
             calls.extend(calls![
                 "create a copy of the Job {job}; wait until it is complete"

@@ -27,7 +27,10 @@ impl Action for StashUnsealKey {
         "stash the unseal key where the unseal hook does not find it".to_owned()
     }
 
-    async fn describe(&self, _: &Context) -> Result<Vec<String>> {
+    async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
+        if !self.applies(ctx) {
+            return Ok(Vec::new());
+        }
         Ok(calls![
             "copy the unseal Secret to a Secret of the run, read it back and compare",
             "empty `{UNSEAL_KEY}` in the unseal Secret",
@@ -120,7 +123,10 @@ impl Action for ReturnUnsealKey {
         "return the old unseal key to the unseal hook".to_owned()
     }
 
-    async fn describe(&self, _: &Context) -> Result<Vec<String>> {
+    async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
+        if !self.applies(ctx) {
+            return Ok(Vec::new());
+        }
         Ok(calls![
             "write `{UNSEAL_KEY}` of the stashed copy into the unseal Secret, read it back and compare"
         ])

@@ -78,7 +78,7 @@ pub(super) fn check_stanzas(ctx: &Context, release: &Release, findings: &mut Fin
     } else if release.find_stanza("initialize").is_some() {
         let hint = "the run removes `initialize`: each empty member would become a cluster of its own. Remove it in Git or \
                     your own files too";
-        findings.warn(id, found, hint);
+        findings.warn(id, "the configuration has `initialize`", hint);
     } else {
         findings.pass(id, found);
     }

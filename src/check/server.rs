@@ -60,7 +60,7 @@ pub(super) async fn check(
         findings.warn(
             "keys-token",
             "there is no token. The run compares each entry before the new server starts, but not the mounts, the voters and \
-             their entries afterwards. On Kubernetes the outage is longer, because the source must stop",
+             their entries afterwards. It stops the source instead of sealing it, which may take longer",
             "set BAO_TOKEN, or run `bao login`: `baoctl docs keys` says which rights the token needs",
         );
         return Ok(Some(status));

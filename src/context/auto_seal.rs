@@ -49,11 +49,8 @@ impl AutoSeal {
                 "the entries of each member after its start, and the list of voters",
             ),
         ];
-        let names = Vec::from_iter(
-            left_out
-                .into_iter()
-                .filter_map(|(is, name)| is.then_some(name)),
-        );
+        let names = left_out.into_iter().filter(|it| it.0).map(|it| it.1);
+        let names: Vec<&str> = names.collect();
         (!names.is_empty()).then(|| names.join("; "))
     }
 }

@@ -69,12 +69,11 @@ impl Keys {
 
     /// Finds the token alone, which may be empty. Recovery keys are of no use to a run.
     async fn find_token(ctx: &Context) -> Result<Self> {
-        let token = match Self::find_given(ctx).into_iter().next() {
-            Some(given) => Some(given?.token),
-            None => {
-                let secret = ctx.platform.secret(SecretName::Unseal).await?;
-                secret.and_then(|mut it| it.remove(ROOT_TOKEN))
-            }
+        let token = if let Some(given) = Self::find_given(ctx).into_iter().next() {
+            Some(given?.token)
+        } else {
+            let secret = ctx.platform.secret(SecretName::Unseal).await?;
+            secret.and_then(|mut it| it.remove(ROOT_TOKEN))
         };
         let (shares, token) = (Vec::new(), token.unwrap_or_default());
         Ok(Self { shares, token })

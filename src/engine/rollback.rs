@@ -95,6 +95,9 @@ impl Engine {
             },
         };
         let ctx = self.observing_context();
+        if lost_writes::needs_seal_test(&ctx).await {
+            self.test_seal(&ctx, by).await?;
+        }
         if let Some(export) = loss.as_ref().and_then(|loss| loss.export.as_deref()) {
             match lost_writes::export_new_cluster(&ctx, export).await {
                 Ok(entries) => self.note(
@@ -128,6 +131,27 @@ impl Engine {
             marked.map_err(|source| actions[0].0.failed(source))?;
         }
         Ok(())
+    }
+
+    /// Refuses to stop the cluster if the source would not start. A finished run stays finished.
+    async fn test_seal(&self, ctx: &Context, by: ApprovedBy) -> Result<()> {
+        const WHAT: &str = "test the seal on a scratch node";
+        let has_ended = self.state().ended_at().is_some();
+        if has_ended {
+            self.record(Record::resumed(None, None, false))?;
+        }
+        let armed = self
+            .journal()
+            .map(|mut it| it.intend_trial(&ctx.step, WHAT, describe_approval(by)));
+        let Some(armed) = armed.transpose()? else {
+            return Ok(());
+        };
+        self.note(Level::Info, format!("before anything stops: {WHAT}"));
+        let tested = lost_writes::test_seal_of_source(ctx, &armed).await;
+        if has_ended {
+            self.record(Record::Finished)?;
+        }
+        tested.map_err(|source| Error::CannotRollBack { source })
     }
 
     /// Counts the writes of clients that the rollback loses; `None` where there can be none.

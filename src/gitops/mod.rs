@@ -5,6 +5,7 @@
 //!
 //! Each directory imports only those after it: `publish`, `render`, `edit`, `find`, `text`.
 
+mod credentials;
 mod edit;
 mod find;
 mod program;

@@ -117,7 +117,7 @@ impl Journal {
 
     /// Records that an action is about to act.
     ///
-    /// Only this and [`Journal::intend_undo`] make an [`Armed`]: nothing acts without a record on
+    /// Only this and the next two make an [`Armed`]: nothing acts without a record on
     /// disk.
     pub fn intend(
         &mut self,
@@ -148,6 +148,22 @@ impl Journal {
         let seq = self.append(Record::Undoing {
             action: ActionId::new(step, action, kind),
             calls,
+        })?;
+        Ok(Armed::by_record(seq))
+    }
+
+    /// Records the consent to a trial outside of any action, which changes only a scratch node.
+    pub(crate) fn intend_trial(
+        &mut self,
+        step: &str,
+        what: &str,
+        approved_by: String,
+    ) -> Result<Armed> {
+        let (step, question) = (step.to_owned(), what.to_owned());
+        let seq = self.append(Record::Confirmed {
+            step,
+            question,
+            approved_by,
         })?;
         Ok(Armed::by_record(seq))
     }

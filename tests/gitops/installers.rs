@@ -482,6 +482,14 @@ fn credential_of_a_seal_is_in_no_diff_and_no_commit() {
         &["values.yaml:5: `token` of the seal"],
     );
     assert!(!said.contains("canary"));
+    let commented = values("", "\n      # previous_key = \"canary\"\n      ");
+    Repository::of(&[("values.yaml", &commented)]).preview(&[], 2, &["`previous_key` of the seal"]);
+    for reference in ["${TOKEN}", "<path:kv/data/bao#token>", "env://TOKEN"] {
+        let text = values("", &format!("token = \"{reference}\""))
+            + "      initialize \"user\" { data = { password = \"canary\" } }\n";
+        let diff = Repository::of(&[("values.yaml", &text)]).preview(&[], 0, &[reference]);
+        assert!(!diff.contains("canary"), "{diff}");
+    }
     for variables in [
         "  extraEnvironmentVars:\n    BAO_TOKEN: s.canary\n",
         "  extraEnvironmentVars: {VAULT_TOKEN: \"s.canary\"}\n",

@@ -69,10 +69,10 @@ fn static_unit_is_killed_everywhere_and_keeps_each_write() {
 fn full_transit_unit_is_killed_everywhere_and_keeps_each_write() {
     let host = start_transit_host("transit");
     kill_everywhere(&host);
-    // Only the copy of the configuration that a rollback returns has the token.
+    // Only the copies of the configuration for a rollback have the token.
     let found = find_canary(&host);
     assert!(
-        found.lines().all(|it| it.contains("openbao.hcl")),
+        found.lines().all(|it| it.contains("/configuration-")),
         "{found}"
     );
 

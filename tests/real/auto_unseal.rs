@@ -156,6 +156,16 @@ fn wrong_seal_key_is_refused_before_the_outage() {
     assert_no_outage(&target);
     fs::write(&key, &seal.credential).unwrap();
     assert_compared(&target.finish());
+
+    // Nor does a rollback stop the cluster for a source that cannot start.
+    let rollback = with(&ROLLBACK, &["--lose-writes"]);
+    fs::write(&key, [7; 32]).unwrap();
+    target.run(&rollback).expect_code(5).expect_words(&words);
+    target.assert_data("openbao-1");
+    target.run(&["status"]).expect_words(&["finished"]);
+    fs::write(&key, &seal.credential).unwrap();
+    target.run(&rollback).expect_code(0);
+    assert_back(&target);
 }
 
 /// Traps 71 and 72: the key of the seal is rotated too.
@@ -172,7 +182,7 @@ fn seal_that_is_down_after_the_trial_is_refused_before_the_outage() {
     output.expect_code(1).expect_words(&[
         "the `transit` seal does not open",
         "is sealed",
-        "Do not restart the source",
+        "Do not restart",
     ]);
     seal.assert_hidden(&target, &(output.out + &output.err));
     assert_no_outage(&target);
@@ -186,6 +196,14 @@ fn seal_that_is_down_after_the_trial_is_refused_before_the_outage() {
         &json!({"key": share.expose_secret()}),
     );
     assert_compared(&target.finish());
+
+    call(&seal.server, "PUT", "sys/seal", &json!({}));
+    let export = format!("--export={}", target.path("new.snap").display());
+    target
+        .run(&with(&ROLLBACK, &[&export]))
+        .expect_code(5)
+        .expect_words(&["`transit` seal"]);
+    target.assert_data(FIRST);
 }
 
 /// The new member cannot unseal itself, so it has served no client.

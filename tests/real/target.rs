@@ -153,7 +153,8 @@ impl TestTarget {
         let mut secret = wait(self.platform().secret(name)).unwrap()?;
         Keys::from_secret(&secret).or_else(|| {
             let (shares, token) = (Vec::new(), secret.remove("root-token")?);
-            (name == SecretName::Unseal).then_some(Keys { shares, token })
+            let stanzas = wait(self.platform().release()).ok()?.foreign_stanzas;
+            (!stanzas.is_empty()).then_some(Keys { shares, token })
         })
     }
 

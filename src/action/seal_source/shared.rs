@@ -6,15 +6,12 @@ use crate::action::prelude::*;
 use crate::action::support::configuration::read_configuration;
 use crate::action::support::entry_paths::VersionedSecrets;
 use crate::action::support::release::{check_automation_is_suspended, start_dependents};
-use crate::action::support::run_files::{STORE_SNAPSHOT, SealedCopyFiles};
+use crate::action::support::run_files::SealedCopyFiles;
 use crate::action::support::sealed_copy::copy_before_seal;
 use crate::action::support::source::find_source_obstacle;
-use crate::action::support::trial::{
-    TrialData, check_trial_age, convert_copy, raft_tls_of, start_on_store,
-};
+use crate::action::support::trial::{TrialData, check_trial_age, raft_tls_of, test_seal};
 use crate::bao::Node;
-use crate::files::remove_file;
-use crate::storage::{EntryFilter, ReadOptions, SourceState};
+use crate::storage::{ReadOptions, SourceState};
 
 /// Copies of the data that the run's directory must have room for.
 ///
@@ -131,12 +128,7 @@ pub(super) async fn copy_and_test_seal(ctx: &Context, armed: &Armed) -> Result<(
         options: ReadOptions::new(SourceState::Live),
         raft_tls: raft_tls_of(&ctx.fact()?)?,
     };
-    let snapshot = ctx.file(STORE_SNAPSHOT);
-    convert_copy(ctx, data, EntryFilter::for_seal(), snapshot.clone()).await?;
-    let opened = start_on_store(ctx, &snapshot, &mut Timings::default(), armed).await;
-    ctx.platform.discard_scratch(armed).await?;
-    remove_file(&snapshot)?;
-    opened.map(drop)
+    test_seal(ctx, data, armed).await
 }
 
 /// Ends the outage with this mark, once the member serves the source's data again.

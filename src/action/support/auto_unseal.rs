@@ -10,8 +10,8 @@ const PATIENCE: Duration = Duration::from_secs(7);
 /// Time for a server without a failure, which may have to join first.
 const LIMIT: Duration = Duration::from_mins(2);
 const LOG_LINES: usize = 20;
-/// The beginning of the server's words when its seal fails.
-const FAILURE: &str = "failed to unseal core";
+/// The beginnings of the server's words when its seal fails: in an unseal, and at a start, which then ends.
+const FAILURES: [&str; 2] = ["failed to unseal core", "Error configuring seal"];
 /// A part of those words where the server only has no data yet.
 const NO_DATA: &str = "but none were found";
 
@@ -19,8 +19,16 @@ const NO_DATA: &str = "but none were found";
 pub async fn await_own_unseal(ctx: &Context, node: &dyn Node) -> Result<()> {
     let (name, began) = (node.name(), Instant::now());
     let observe = async || {
-        if !node.seal_status().await?.sealed {
-            return Ok(Readiness::Ready(()));
+        match node.seal_status().await {
+            Ok(status) if status.sealed => {}
+            Ok(_) => return Ok(Readiness::Ready(())),
+            // Its controller starts it again, and the seal may work by then.
+            Err(error) => {
+                return find_failure(ctx, name)
+                    .await
+                    .map(Readiness::NotYet)
+                    .ok_or(error.into());
+            }
         }
         if began.elapsed() >= PATIENCE
             && let Some(failure) = find_failure(ctx, name).await
@@ -48,19 +56,19 @@ async fn find_failure(ctx: &Context, name: &str) -> Option<String> {
         ctx.platform.scratch_log(LOG_LINES).await
     };
     let log = log.ok()?;
-    let start = log.iter().rposition(|line| line.contains(FAILURE))?;
-    // The lines of an error that has several begin with a bar.
-    let more = log[start + 1..]
+    let start = log
         .iter()
-        .take_while(|line| line.starts_with(' ') || line.trim().is_empty());
-    let text = Vec::from_iter(
-        log[start..=start]
-            .iter()
-            .chain(more)
-            .map(|line| line.trim()),
-    )
-    .join(" ");
-    let text = &text[text.find(FAILURE)?..];
+        .rposition(|line| FAILURES.iter().any(|it| line.contains(it)))?;
+    // The lines of an error that has several begin with a bar.
+    let more = log[start + 1..].iter().take_while(|line| {
+        line.starts_with([' ', '*'])
+            || line.starts_with("URL: ")
+            || line.starts_with("Code: ")
+            || line.trim().is_empty()
+    });
+    let lines = log[start..=start].iter().chain(more).map(|it| it.trim());
+    let text = lines.collect::<Vec<_>>().join(" ");
+    let text = &text[FAILURES.iter().find_map(|it| text.find(it))?..];
     (!text.contains(NO_DATA)).then(|| text.to_owned())
 }
 

@@ -6,11 +6,13 @@ pub use super::cluster::observe_client_writes;
 use super::cluster::{await_active_member, list_unsealed_members};
 use super::cluster_copy::save_verified_snapshot;
 use super::keys::current_keys;
+use super::new_cluster::is_serving;
 use super::parity::{compare_with_source, parity_counts, source_configuration};
 use super::run_files::SealedCopyFiles;
 use super::sealed_copy::{can_old_keys_open, ensure_sealed_copy};
 use super::source::is_data_as_copied;
 use super::source_cluster::check_stores_exist;
+use super::trial::{TrialData, raft_tls_of, test_seal};
 use crate::action::prelude::*;
 use crate::files::remove_file;
 use crate::model::ParityCounts;
@@ -19,7 +21,7 @@ use crate::platform::PreviousRelease;
 /// Returns the member that leads the new cluster.
 async fn find_leader(ctx: &Context) -> Result<String> {
     ensure!(
-        !ctx.lacks_token().await?,
+        ctx.auto_seal().is_none() || Keys::find_old(ctx).await?.has_token(),
         "there is no token: set BAO_TOKEN"
     );
     let source: Source = ctx.fact()?;
@@ -46,8 +48,35 @@ pub async fn count_lost_writes(ctx: &Context) -> Result<Option<ParityCounts>> {
     ensure_sealed_copy(ctx).await?;
     let token = Keys::find_old(ctx).await?.token;
     let configuration = source_configuration(ctx, &leader, &token).await?;
-    let parity = compare_with_source(ctx, &leader, &token, &configuration, true).await?;
-    Ok(Some(parity_counts(&parity)))
+    let parity = compare_with_source(ctx, &leader, &token, &configuration, true).await;
+    Ok(Some(parity_counts(
+        &parity.map_err(|it| name_seal(ctx, it))?,
+    )))
+}
+
+/// Names the usual cause of a snapshot that breaks off.
+fn name_seal(ctx: &Context, error: Error) -> Error {
+    match ctx.auto_seal() {
+        Some(AutoSeal { kind, .. }) if error.status().is_none() => Error::refused(format!(
+            "{error}. The server needs its `{kind}` seal to finish a snapshot: make sure that the seal works"
+        )),
+        _ => error,
+    }
+}
+
+/// True if a rollback stops a cluster that serves, for a source that starts only with its seal.
+pub(crate) async fn needs_seal_test(ctx: &Context) -> bool {
+    ctx.auto_seal().is_some() && ctx.origin().is_served() && is_serving(ctx).await.unwrap_or(false)
+}
+
+/// Refuses a rollback unless the seal still opens the old data.
+pub(crate) async fn test_seal_of_source(ctx: &Context, armed: &Armed) -> Result<()> {
+    let (path, sha256) = (
+        SealedCopyFiles::of(ctx).snapshot,
+        ensure_sealed_copy(ctx).await?.sha256,
+    );
+    let (snapshot, raft_tls) = (Snapshot { path, sha256 }, raft_tls_of(&ctx.fact()?)?);
+    test_seal(ctx, TrialData::Snapshot { snapshot, raft_tls }, armed).await
 }
 
 /// Saves and verifies a Raft snapshot of the new cluster; returns its number of entries.

@@ -11,10 +11,11 @@ use futures_util::{TryStreamExt, stream};
 
 use super::cluster::{await_status, unseal_node};
 use super::data_keys::data_key_fingerprints;
-use super::run_files::open_run_file;
+use super::run_files::{STORE_SNAPSHOT, open_run_file};
 use super::stopwatch::Stopwatch;
 use crate::action::prelude::*;
 use crate::bao::{Health, Node};
+use crate::files::remove_file;
 use crate::model::Unit;
 use crate::storage::key_index::KeyIndex;
 use crate::storage::{
@@ -238,11 +239,21 @@ pub async fn start_on_store(
     };
     start.await.map_err(|error| match &seal {
         Some(AutoSeal { kind, .. }) if !error.is_transient() => Error::refused(format!(
-            "a server with the `{kind}` seal does not open a copy of the data, so neither the new one nor the source would \
-             start. Do not restart the source: repair the seal, then resume. Cause: {error}"
+            "a server with the `{kind}` seal does not open a copy of the data, so no server would start. Do not \
+             restart one that runs: repair the seal, then try again. Cause: {error}"
         )),
         _ => error,
     })
+}
+
+/// Lets a scratch node open the keyring of this data with the seal, and removes the node.
+pub async fn test_seal(ctx: &Context, data: TrialData, armed: &Armed) -> Result<()> {
+    let snapshot = ctx.file(STORE_SNAPSHOT);
+    convert_copy(ctx, data, EntryFilter::for_seal(), snapshot.clone()).await?;
+    let opened = start_on_store(ctx, &snapshot, &mut Timings::default(), armed).await;
+    ctx.platform.discard_scratch(armed).await?;
+    remove_file(&snapshot)?;
+    opened.map(drop)
 }
 
 /// Returns the Raft TLS keyring that the scratch node has made.

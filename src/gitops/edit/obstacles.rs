@@ -4,6 +4,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
+use crate::gitops::credentials;
 use crate::gitops::find::values::Values;
 use crate::gitops::text::shell::matches;
 use crate::gitops::{Error, Part, Release, Result};
@@ -28,11 +29,9 @@ pub fn check(found: &Values<'_>, release: &Release) -> Result<Part> {
             found.place_of_stanza("ha_storage")
         )));
     }
-    if let Some(option) = found
-        .config
-        .credential
-        .as_ref()
-        .filter(|_| !found.is_on_raft())
+    let has_seal = found.config.foreign.iter().any(|it| it.starts_with("seal"));
+    if let Some(option) =
+        credentials::find_in_seal(&found.config_text).filter(|_| has_seal && !found.is_on_raft())
     {
         return Err(Error::Refused(format!(
             "{}: `{option}` of the seal stands in Git in clear, and the commit would have it again. Put it into a Secret, \

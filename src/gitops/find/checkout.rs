@@ -13,6 +13,7 @@ use super::document::{Document, Edit, normalize, split};
 use super::namespaces::add_namespaces;
 use super::variables::Variables;
 use crate::files::{self, file_error};
+use crate::gitops::credentials;
 use crate::gitops::program::git;
 use crate::gitops::text::style;
 use crate::gitops::text::yaml::{Change, apply};
@@ -278,11 +279,11 @@ impl Checkout {
         changes.into_iter().map(change).collect()
     }
 
-    /// Returns the difference to new texts, as `git diff` shows it, but without the credentials of seals.
+    /// Returns the difference to new texts, as `git diff` shows it, but without credentials.
     pub fn diff(&self, new: &BTreeMap<PathBuf, String>) -> String {
         let of_file = |(file, text): (&PathBuf, &String)| {
             let old = self.read_as_is(file).unwrap_or_default();
-            let (old, text) = (hide_credentials(&old), hide_credentials(text));
+            let (old, text) = (credentials::hide(&old), credentials::hide(text));
             let diff = TextDiff::from_lines(&old, &text);
             let file = file.display();
             let (old, new) = (format!("a/{file}"), format!("b/{file}"));
@@ -309,19 +310,6 @@ impl Checkout {
     /// Returns its directory.
     pub fn root(&self) -> &Path {
         &self.root
-    }
-}
-
-/// Replaces the values of a seal's options and variables that are credentials, and no references to one.
-fn hide_credentials(text: &str) -> String {
-    const CREDENTIAL: &str = concat!(
-        r#"(?m)(\b(?:(?:token|pin|client_secret|(?:secret|current|previous)_key) *=|"#,
-        r"(?:(?:BAO|VAULT|AWS|AZURE|ALICLOUD)_\w*(?:TOKEN|SECRET|PIN|_KEY))",
-        r#"(?:"? *:|"?\s+value:)) *["']?)([\w+/=.~-]{4,})(["']? *(?:[,}#].*)?\r?$)"#,
-    );
-    match regex::Regex::new(CREDENTIAL) {
-        Ok(pattern) => pattern.replace_all(text, "${1}(hidden)${3}").into_owned(),
-        Err(error) => error.to_string(),
     }
 }
 

@@ -32,8 +32,6 @@ pub(crate) struct ServerConfig {
     pub(crate) audit: BTreeMap<String, AuditDevice>,
     /// See [`crate::platform::Release::foreign_stanzas`].
     pub(crate) foreign: Vec<String>,
-    /// The first option of a seal that has a credential as its value.
-    pub(crate) credential: Option<String>,
     /// The host at which programs on the same machine reach the first TCP listener.
     pub(crate) host: String,
     /// The port of that listener.
@@ -84,9 +82,6 @@ impl ServerConfig {
                 .filter_map(|it| parse_audit_stanza(&it))
                 .collect(),
             foreign: seal::list_stanzas(body),
-            credential: seal::list_credentials(body)
-                .first()
-                .map(|it| it.0.to_owned()),
             host: match host {
                 "" | "0.0.0.0" | "[::]" => LOOPBACK.to_owned(),
                 host => host.to_owned(),
@@ -112,7 +107,9 @@ impl ServerConfig {
         let listener = |config: &Self| (config.port, config.tls, config.certificate.clone());
         let kept = |config: &Self| {
             let stanzas = config.foreign.iter().cloned();
-            Vec::from_iter(stanzas.filter(|it| !it.starts_with(seal::INITIALIZE)))
+            stanzas
+                .filter(|it| !it.starts_with(seal::INITIALIZE))
+                .collect::<Vec<_>>()
         };
         [
             (

@@ -71,15 +71,15 @@ pub(crate) fn remove_initialize(text: &str) -> Result<String> {
     Ok(new + &text[from..])
 }
 
-/// Lists the options of seals whose value is a credential itself: the name, and the value's place.
-pub(super) fn list_credentials(body: &Object) -> Vec<(&str, &Range<usize>)> {
+/// Lists the places of those values in seals that are a credential itself.
+fn list_credentials(body: &Object) -> Vec<&Range<usize>> {
     let options = body.blocks(&SEAL).flat_map(|it| it.object.placed_texts());
     let found = options.filter(|(name, value, _)| {
         CREDENTIALS.iter().any(|end| name.ends_with(end))
             && !value.is_empty()
             && !REFERENCES.iter().any(|part| value.contains(part))
     });
-    found.map(|(name, _, place)| (name, place)).collect()
+    found.map(|(_, _, place)| place).collect()
 }
 
 /// Replaces the credentials of seals, and the requests of `initialize`, which often have passwords.
@@ -88,7 +88,7 @@ pub(crate) fn hide_credentials(text: &str) -> String {
         return "(a configuration that cannot be parsed)\n".to_owned();
     };
     let mut edits = TextEdits::new(text);
-    for (_, place) in list_credentials(&body) {
+    for place in list_credentials(&body) {
         edits.replace(place, HIDDEN);
     }
     for item in body.items(INITIALIZE) {

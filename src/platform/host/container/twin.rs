@@ -105,14 +105,23 @@ impl Container {
     fn list_network_flags(&self, has_network: bool) -> Vec<String> {
         let (config, host) = (&self.found.config.more, &self.found.host_config);
         let flags = |flag: &str, values: Vec<String>| {
-            Vec::from_iter(values.iter().map(|it| format!("--{flag}={it}")))
+            values
+                .iter()
+                .map(|it| format!("--{flag}={it}"))
+                .collect::<Vec<_>>()
         };
         if !has_network {
             // On a network this name would lead clients to the twin.
             let name = flags("hostname", list_values(&config["Hostname"]));
             return [vec!["--network=none".to_owned()], name].concat();
         }
-        let mut networks = Vec::from_iter(self.found.network_settings.networks.keys().cloned());
+        let mut networks: Vec<String> = self
+            .found
+            .network_settings
+            .networks
+            .keys()
+            .cloned()
+            .collect();
         let mode = &host.network_mode;
         if networks.is_empty() || mode == "host" || mode.contains(':') {
             networks = vec![mode.clone()];
