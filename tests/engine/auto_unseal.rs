@@ -116,7 +116,7 @@ fn rollback_asks_before_it_loses_what_clients_wrote_after_a_restart() {
             ProcessEnd::Returned(Ok(RunOutcome::RolledBack))
                 if written != Some(StorageKind::Raft) =>
             {
-                lab.check_rolled_back()
+                lab.check_rolled_back();
             }
             ended => return Err(format!("written to {written:?}: {}", ended.message())),
         }

@@ -131,7 +131,8 @@ impl Seal {
         for (name, bytes) in files {
             assert!(
                 !String::from_utf8_lossy(&bytes).contains(&self.credential),
-                "{name:?}"
+                "{}",
+                name.display()
             );
         }
     }
