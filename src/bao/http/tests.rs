@@ -94,6 +94,14 @@ where
     (address, came)
 }
 
+/// Keeps a connection open and silent, and lets the clock jump to the client's deadline.
+///
+/// On a busy machine a short deadline in real time passes before the server has seen the call.
+async fn stall(_open: TcpStream) -> io::Result<()> {
+    tokio::time::pause();
+    std::future::pending().await
+}
+
 /// Reads the head of a request.
 async fn head(stream: &mut TcpStream) -> io::Result<String> {
     let mut head = Vec::new();

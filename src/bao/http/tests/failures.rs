@@ -139,12 +139,10 @@ async fn stalled_response_times_out() {
         stream
             .write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\n{\"type\":")
             .await?;
-        tokio::time::sleep(LONG).await;
-        Ok(())
+        stall(stream).await
     })
     .await;
-    let call = Duration::from_millis(100);
-    let node = node(&address, Deadlines { call, ..patient() });
+    let node = node(&address, patient());
     let error = node.seal_status().await.unwrap_err();
     assert!(matches!(error, Error::Timeout { .. }), "{error:?}");
     assert_eq!(came.load(Ordering::SeqCst), 1);

@@ -47,34 +47,26 @@ fn names(directory: &tempfile::TempDir) -> Vec<String> {
         .collect()
 }
 
-fn idle(milliseconds: u64) -> Deadlines {
+fn idle(seconds: u64) -> Deadlines {
     Deadlines {
-        idle: Duration::from_millis(milliseconds),
+        idle: Duration::from_secs(seconds),
         ..patient()
     }
 }
 
-/// Starts a server that sends `parts` with pauses, and then ends like `end`.
-async fn sending(
-    parts: Vec<&'static [u8]>,
-    pause: Duration,
-    end: End,
-) -> (String, Arc<AtomicUsize>) {
+/// Starts a server that sends `parts`, and then ends like `end`.
+async fn sending(parts: Vec<&'static [u8]>, end: End) -> (String, Arc<AtomicUsize>) {
     bare(move |mut stream| {
         let parts = parts.clone();
         async move {
             head(&mut stream).await?;
             for part in parts {
                 stream.write_all(part).await?;
-                tokio::time::sleep(pause).await;
             }
             match end {
                 End::Close => stream.shutdown().await,
                 End::Reset => stream.set_zero_linger(),
-                End::Stall => {
-                    tokio::time::sleep(LONG).await;
-                    Ok(())
-                }
+                End::Stall => stall(stream).await,
             }
         }
     })
@@ -119,7 +111,7 @@ async fn truncated_snapshot_download_fails_and_leaves_no_file() {
         (chunked, End::Close),
         (chunked, End::Reset),
     ] {
-        let (address, came) = sending(vec![head], Duration::ZERO, end).await;
+        let (address, came) = sending(vec![head], end).await;
         let (directory, to) = directory();
         let error = node(&address, patient())
             .save_snapshot(&token(), &to, &SilentMeter)
@@ -149,7 +141,7 @@ async fn empty_snapshot_download_is_refused() {
 #[tokio::test]
 async fn failed_snapshot_download_keeps_the_older_file() {
     let head: &[u8] = b"HTTP/1.1 200 OK\r\nContent-Length: 1000\r\n\r\nabc";
-    let (address, _) = sending(vec![head], Duration::ZERO, End::Close).await;
+    let (address, _) = sending(vec![head], End::Close).await;
     let (directory, to) = directory();
     std::fs::write(&to, "an older one").unwrap();
     let node = node(&address, patient());
@@ -182,14 +174,15 @@ async fn stalled_snapshot_download_times_out() {
     let refused: &[u8] = b"HTTP/1.1 403 Forbidden\r\nContent-Length: 1000\r\n\r\n{";
     // Midway, midway in an error response, and before the first byte.
     for parts in [vec![head], vec![refused], vec![]] {
-        let (address, came) = sending(parts, Duration::ZERO, End::Stall).await;
+        let (address, came) = sending(parts, End::Stall).await;
         let (directory, to) = directory();
-        let error = node(&address, idle(150))
+        let error = node(&address, idle(15))
             .save_snapshot(&token(), &to, &SilentMeter)
             .await
             .unwrap_err();
+        tokio::time::resume();
         assert!(
-            matches!(error, Error::Timeout { after, .. } if after == Duration::from_millis(150)),
+            matches!(error, Error::Timeout { after, .. } if after == Duration::from_secs(15)),
             "{error:?}"
         );
         assert!(names(&directory).is_empty());
@@ -199,12 +192,22 @@ async fn stalled_snapshot_download_times_out() {
 
 #[tokio::test]
 async fn slow_but_steady_snapshot_download_succeeds() {
-    let head: &[u8] = b"HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\n";
-    let mut parts = vec![head];
-    parts.extend([b"x".as_slice(); 10]);
-    let (address, _) = sending(parts, Duration::from_millis(120), End::Stall).await;
+    let (address, _) = bare(|mut stream| async move {
+        head(&mut stream).await?;
+        stream.set_nodelay(true)?;
+        let head = b"HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\n";
+        stream.write_all(head).await?;
+        tokio::time::pause();
+        for _ in 0..10 {
+            tokio::time::sleep(Duration::from_secs(2)).await;
+            stream.write_all(b"x").await?;
+        }
+        tokio::time::resume();
+        Ok(())
+    })
+    .await;
     let (_directory, to) = directory();
-    let length = node(&address, idle(1_000))
+    let length = node(&address, idle(15))
         .save_snapshot(&token(), &to, &SilentMeter)
         .await
         .unwrap();
@@ -259,19 +262,17 @@ fn large() -> (tempfile::TempDir, PathBuf, u64) {
 async fn snapshot_upload_that_the_server_does_not_read_times_out() {
     let (address, came) = bare(|mut stream| async move {
         head(&mut stream).await?;
-        tokio::time::sleep(LONG).await;
-        drop(stream);
-        Ok(())
+        stall(stream).await
     })
     .await;
     let (_directory, from, length) = large();
     let meter = Counting::default();
-    let error = node(&address, idle(300))
+    let error = node(&address, idle(15))
         .restore_snapshot(&token(), &from, &meter, &armed())
         .await
         .unwrap_err();
     assert!(
-        matches!(error, Error::Timeout { after, .. } if after == Duration::from_millis(300)),
+        matches!(error, Error::Timeout { after, .. } if after == Duration::from_secs(15)),
         "{error:?}"
     );
     assert!(error.is_outcome_unknown());
@@ -326,7 +327,7 @@ async fn snapshot_upload_refused_midway_reports_the_servers_error() {
     })
     .await;
     let (_directory, from, _) = large();
-    let error = node(&address, idle(5_000))
+    let error = node(&address, patient())
         .restore_snapshot(&token(), &from, &SilentMeter, &armed())
         .await
         .unwrap_err();
