@@ -2,6 +2,8 @@
 
 use regex::{Captures, Regex};
 
+use crate::platform::config::is_reference;
+
 /// An option in HCL or JSON: all before its value, its name, and the value.
 const OPTION: &str = r#"(\b(\w*(?:pass|password|secret|token|(?:access|current|previous|private|secret)_key)|pin)(?: *=|" *:) *")([^"\n]+)"#;
 /// A variable in YAML: all before its value, the value, and the rest of the line.
@@ -10,11 +12,9 @@ const VARIABLE: &str = concat!(
     r#"([\w+/=.~-]{4,})(["']? *(?:[,}#].*)?\r?$)"#,
 );
 const SEAL: &str = r#"\bseal\b[^{\n]*\{(?:"[^"]*"|[^}"])*"#;
-/// Parts of a value that the server, Flux, a chart or a plugin of Argo CD fills in.
-const REFERENCES: [&str; 5] = ["env://", "file://", "${", "{{", "<"];
 
 fn is_literal(option: &Captures<'_>) -> bool {
-    !REFERENCES.iter().any(|it| option[3].contains(it))
+    !is_reference(&option[3])
 }
 
 /// Returns the name of an option of a seal that has a credential as its value, also in a comment.

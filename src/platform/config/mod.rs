@@ -10,6 +10,7 @@ use std::fmt::Write;
 use serde_json::{Value, json};
 
 use self::hcl::{Block, Object, is_json, is_true};
+pub(crate) use self::seal::is_reference;
 use crate::bao::AuditDevice;
 use crate::model::StorageKind;
 use crate::platform::{AUTOPILOT_INTERVAL, Error, RaftSwitch, Result};

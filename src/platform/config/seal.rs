@@ -27,8 +27,12 @@ const CREDENTIALS: [&str; 9] = [
     "secret_key",
     "token",
 ];
-/// Parts of a value that the server, Flux or a chart fills in.
-const REFERENCES: [&str; 4] = ["env://", "file://", "${", "{{"];
+
+/// True for a value that the server, Flux, a chart or a plugin of Argo CD fills in.
+pub(crate) fn is_reference(value: &str) -> bool {
+    let parts = ["env://", "file://", "${", "{{", "<path:"];
+    parts.iter().any(|it| value.contains(it)) || value.starts_with('<') && value.ends_with('>')
+}
 
 /// Names the stanzas that bind the data to another system, or that initialise the server.
 pub(super) fn list_stanzas(body: &Object) -> Vec<String> {
@@ -77,7 +81,7 @@ fn list_credentials(body: &Object) -> Vec<&Range<usize>> {
     let found = options.filter(|(name, value, _)| {
         CREDENTIALS.iter().any(|end| name.ends_with(end))
             && !value.is_empty()
-            && !REFERENCES.iter().any(|part| value.contains(part))
+            && !is_reference(value)
     });
     found.map(|(_, _, place)| place).collect()
 }
@@ -225,6 +229,12 @@ initialize "last" {}
             );
         }
         assert!(hide_credentials(HCL).contains("env://KEY"));
+    }
+
+    #[test]
+    fn only_a_whole_placeholder_in_angle_brackets_is_a_reference() {
+        assert!(is_reference("<token>") && is_reference("s.<path:kv/bao#token>"));
+        assert!(!is_reference("pa<ss") && !is_reference("<pass"));
     }
 
     #[test]
