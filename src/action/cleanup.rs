@@ -13,6 +13,8 @@ use uuid::Uuid;
 
 use super::prelude::*;
 use super::support::entry_paths::SOURCE_PATHS;
+use super::support::return_point::RETURN_POINT;
+use super::support::rolling::OUTDATED;
 use super::support::run_files::{JOB_SNAPSHOT, STORE_SNAPSHOT, WRITTEN_STORE};
 use super::support::voters::observe_voters;
 use crate::files::remove_file;
@@ -45,6 +47,8 @@ pub const COPIES: [&str; 11] = [
 ];
 /// Copies that only a killed process leaves.
 const STORES: [&str; 3] = [STORE_SNAPSHOT, "trial-store.snap.db", WRITTEN_STORE];
+/// Files of a run that changes a cluster on Raft.
+const OF_REQUESTS: [&str; 3] = [RETURN_POINT, OUTDATED, crate::platform::KEPT_SETTINGS];
 /// Lists of the entries in those copies.
 const LISTS: [&str; 4] = [
     "final.snap.values",
@@ -225,7 +229,11 @@ impl Action for RemoveLeftovers {
 }
 
 fn list_copies(ctx: &Context) -> Vec<PathBuf> {
-    let names = COPIES.into_iter().chain(STORES).chain(LISTS);
+    let names = COPIES
+        .into_iter()
+        .chain(STORES)
+        .chain(OF_REQUESTS)
+        .chain(LISTS);
     let paths = names.flat_map(|name| [ctx.file(name), ctx.file(&format!("{name}.temp"))]);
     paths.filter(|path| path.is_file()).collect()
 }

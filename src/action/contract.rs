@@ -87,6 +87,18 @@ pub trait Action: Send + Sync {
         "the server does not show it"
     }
 
+    /// Says what it means for clients, a line each, if that is not the outage of a migration.
+    #[doc(hidden)]
+    fn describe_consequences(&self, _: &Context) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// Refuses a rollback that cannot undo it. Returns why the undo loses writes of clients, if it does.
+    #[doc(hidden)]
+    async fn check_undo(&self, _: &Context) -> Result<Option<String>> {
+        Ok(None)
+    }
+
     /// Lists the calls that would undo its effect, one per line.
     ///
     /// The list is empty if there is nothing to undo.

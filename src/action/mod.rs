@@ -6,6 +6,7 @@ mod await_storage;
 mod await_voters;
 mod back_up;
 mod back_up_volume;
+mod change_seal;
 mod check_guard_rails;
 pub mod cleanup;
 mod command;
@@ -31,10 +32,13 @@ mod read_keys;
 mod replace_source;
 mod restore;
 mod return_to_source;
+mod roll_members;
+mod rotate_keys;
 mod route_clients;
 mod run_backup_jobs;
 mod run_jobs;
 mod seal_source;
+mod set_version;
 mod spec;
 mod stash_unseal_key;
 mod stop_other_cluster;
@@ -46,7 +50,9 @@ mod switch_to_raft;
 mod sync_clients;
 mod trial_restore;
 mod trial_store;
+mod try_change;
 mod unseal;
+mod update_unseal_secret;
 pub mod write_migration_lock;
 mod write_repository;
 mod write_store;
@@ -56,16 +62,19 @@ use std::time::Duration;
 pub use contract::{Action, Evidence, Observation, Outcome};
 pub use return_to_source::ReturnToSource;
 pub use spec::{
-    ADD_MEMBERS, ActionSpec, DeclaredImpact, JOIN_CLUSTER, Key, Members, STOP_SOURCE, STORE_KEYS,
+    ADD_MEMBERS, ActionSpec, DeclaredImpact, JOIN_CLUSTER, Key, Members, RollTo, STOP_SOURCE,
+    STORE_KEYS,
 };
 pub(crate) use support::credentials;
 pub use support::{live_copy::copy_live_data, lost_writes, program::OUTPUT_DIRECTORY};
 pub(crate) use support::{new_cluster, source::ROLLBACK_HINT, undo_role::UndoRole};
 
 use crate::model::Impact;
+use crate::platform::SealStage;
 
 impl ActionSpec {
     /// Builds the action with its parameters. `voters` is the number of its runbook.
+    #[expect(clippy::too_many_lines, reason = "a table")]
     pub fn build(&self, voters: u32) -> Box<dyn Action> {
         match self.clone() {
             Self::Preflight {} => Box::new(preflight::Preflight),
@@ -127,6 +136,19 @@ impl ActionSpec {
             Self::VerifyBackups {} => Box::new(run_backup_jobs::VerifyBackups),
             Self::CheckGuardRails {} => Box::new(check_guard_rails::CheckGuardRails),
             Self::ListLostData {} => Box::new(list_lost_data::ListLostData),
+            Self::TryChange {} => Box::new(try_change::TryChange),
+            Self::SetVersion {} => Box::new(set_version::SetVersion),
+            Self::SaveReturnPoint {} => Box::new(set_version::SaveReturnPoint),
+            Self::AddSeal {} => Box::new(change_seal::ChangeSeal {
+                stage: SealStage::Forward,
+            }),
+            Self::SettleSeal {} => Box::new(change_seal::ChangeSeal {
+                stage: SealStage::Done,
+            }),
+            Self::RollMembers { to } => Box::new(roll_members::RollMembers { to }),
+            Self::MakeKeys {} => Box::new(rotate_keys::MakeKeys),
+            Self::ActivateKeys {} => Box::new(rotate_keys::ActivateKeys),
+            Self::UpdateUnsealSecret {} => Box::new(update_unseal_secret::UpdateUnsealSecret),
             Self::Command {
                 title,
                 run,

@@ -47,6 +47,10 @@ impl Action for Preflight {
         .with(&source)
         .with(&ctx.platform.release().await?)
         .with(&Checks(checked.findings));
+        let evidence = ctx
+            .find::<CheckedCluster>()
+            .iter()
+            .fold(evidence, Evidence::with);
         Ok(Observation::Done(match &checked.snapshot {
             Some(snapshot) => evidence.with(snapshot),
             None => evidence,
@@ -93,6 +97,12 @@ fn describe_group(ctx: &Context, group: CheckGroup) -> Result<Vec<String>> {
             ];
             [calls, of_members].concat()
         }
+        CheckGroup::Request => calls![
+            "each member: GET sys/leader, sys/seal-status",
+            "leader: GET sys/storage/raft/configuration, autopilot/state and snapshot, auth/token/lookup-self; PUT \
+             sys/capabilities-self",
+            "preview the change of the release",
+        ],
         CheckGroup::JoiningServer => {
             let at = &ctx.cluster()?.api;
             calls![

@@ -147,6 +147,27 @@ pub enum ActionSpec {
     WriteRepository {},
     /// Lists data of the source that the new cluster does not have.
     ListLostData {},
+    /// Opens a harmless copy on a scratch node, with the version and the seal that the members get.
+    TryChange {},
+    /// Gives the release the version of `baoctl upgrade`. No member restarts by it.
+    SetVersion {},
+    /// Saves the snapshot that a rollback restores once the new version has led.
+    SaveReturnPoint {},
+    /// Gives the release the seal of `baoctl migrate-seal` beside its old one, without hook and strict probes.
+    AddSeal {},
+    /// Leaves the release with the new seal alone, once the data has it. The probes return.
+    SettleSeal {},
+    /// Restarts one outdated member at a time, each caught up before the next, the leader last.
+    RollMembers {
+        /// Where it stops.
+        to: RollTo,
+    },
+    /// Makes the shares of `baoctl rotate-keys` and stores them. They are not in force yet.
+    MakeKeys {},
+    /// Gives the stored shares to the server's verification, which puts them in force.
+    ActivateKeys {},
+    /// Writes new unseal shares into the unseal Secret, or removes recovery keys that the operator holds.
+    UpdateUnsealSecret {},
     /// Runs a program on this machine, without a shell.
     Command {
         /// One line about what it does.
@@ -212,6 +233,18 @@ pub enum Members {
     /// All members but the first.
     Followers,
     /// All members.
+    All,
+}
+
+/// The end of a round of restarts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum RollTo {
+    /// Only the leader is outdated.
+    Followers,
+    /// A member that has restarted leads.
+    NewLeader,
+    /// No member is outdated.
     All,
 }
 
@@ -312,6 +345,15 @@ impl ActionSpec {
             Self::SyncClients {} => ("sync-clients", Change),
             Self::WriteRepository {} => ("write-repository", Change),
             Self::ListLostData {} => ("list-lost-data", Change),
+            Self::TryChange {} => ("try-change", Change),
+            Self::SetVersion {} => ("set-version", Outage),
+            Self::SaveReturnPoint {} => ("save-return-point", Read),
+            Self::AddSeal {} => ("add-seal", Outage),
+            Self::SettleSeal {} => ("settle-seal", Change),
+            Self::RollMembers { .. } => ("roll-members", Outage),
+            Self::MakeKeys {} => ("make-keys", Outage),
+            Self::ActivateKeys {} => ("activate-keys", Change),
+            Self::UpdateUnsealSecret {} => ("update-unseal-secret", Change),
             Self::Command { impact, .. } => match impact {
                 DeclaredImpact::Read => ("command", Read),
                 DeclaredImpact::Change => ("command", Change),

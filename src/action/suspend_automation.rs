@@ -77,8 +77,11 @@ impl Action for SuspendAutomation {
         // The run had ended, and the sources of the reconcilers may have been changed since.
         let resumed = resume(ctx, &armed, |it| !it.reconciles).await?;
         let all = ctx.platform.find_automation().await?;
-        let why = "it would switch the release to Raft again. Once its source has file storage, \
-                   resume it";
+        let why = if ctx.request.is_some() {
+            "Git may have the change by now. Once it has the release as it runs, resume it"
+        } else {
+            "it would switch the release to Raft again. Once its source has file storage, resume it"
+        };
         let mut results = vec![resumed];
         results.extend(remind_to_resume(ctx, &all, why));
         Ok(results.join("; "))
@@ -127,7 +130,7 @@ impl Action for ResumeAutomation {
     async fn describe(&self, _: &Context) -> Result<Vec<String>> {
         Ok(calls![
             "resume each Job and CronJob that this run suspended; reconcilers stay suspended \
-             until their source has Raft"
+             until Git has the release as it runs"
         ])
     }
 
@@ -170,7 +173,7 @@ fn evidence(ctx: &Context, all: &[Automation]) -> Evidence {
         "the Jobs of the release run again".to_owned()
     } else {
         let done = if ctx.origin() == DataOrigin::Cluster {
-            "members added"
+            "the cluster is changed"
         } else {
             "migrated"
         };

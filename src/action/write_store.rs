@@ -83,7 +83,7 @@ impl Action for WriteStore {
             let (snapshot, out) = (SealedCopyFiles::of(ctx).snapshot, store.clone());
             let edits = split_mount_tables(ctx, StoredCopy::Snapshot(snapshot.clone())).await?;
             let written = edits.clone();
-            blocking(move || storage::write_edited_store(&snapshot, &written, &voter, &out))
+            blocking(move || storage::write_edited_store(&snapshot, &written, &[voter], &out))
                 .await?;
             check_written_store(ctx, &store, edits).await
         };

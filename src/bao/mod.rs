@@ -8,6 +8,7 @@ mod http;
 mod keys;
 mod model;
 mod node;
+mod rotation;
 
 pub(crate) use environment::read_variable;
 pub use error::{Error, Result};
@@ -23,3 +24,6 @@ pub use model::{
     VoterState,
 };
 pub use node::Node;
+pub(crate) use rotation::rotation_path;
+#[doc(hidden)]
+pub use rotation::{Rotation, RotationCall};

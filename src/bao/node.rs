@@ -10,8 +10,8 @@ use serde_json::Value;
 use zeroize::Zeroizing;
 
 use super::{
-    AuditDevice, Health, Keys, Leader, Mount, RaftConfiguration, Result, SealStatus, TokenDetails,
-    VoterState,
+    AuditDevice, Error, Health, Keys, Leader, Mount, RaftConfiguration, Result, Rotation,
+    RotationCall, SealStatus, TokenDetails, VoterState,
 };
 use crate::journal::Armed;
 use crate::model::Meter;
@@ -42,6 +42,22 @@ pub trait Node: Send + Sync {
         deadline: Duration,
         armed: &Armed,
     ) -> Result<SealStatus>;
+    /// `PUT sys/unseal` with one share and `migrate`, for a server that starts with another seal.
+    #[doc(hidden)]
+    async fn unseal_to_migrate(&self, _share: &SecretString, _: &Armed) -> Result<()> {
+        Err(lacks_call(self.name(), "PUT sys/unseal"))
+    }
+    /// Makes a call of the rotation of the unseal keys, or of the recovery keys.
+    #[doc(hidden)]
+    async fn rotate_keys(
+        &self,
+        _token: &SecretString,
+        _is_recovery: bool,
+        _: RotationCall<'_>,
+        _: &Armed,
+    ) -> Result<Rotation> {
+        Err(lacks_call(self.name(), "POST sys/rotate"))
+    }
     /// `PUT sys/unseal` with `reset`: discards the shares received so far.
     async fn reset_unseal(&self, armed: &Armed) -> Result<SealStatus>;
     /// `PUT sys/seal`; deadline 120 s. The data no longer changes when it returns.
@@ -141,4 +157,12 @@ pub trait Node: Send + Sync {
     async fn list(&self, token: &SecretString, path: &str) -> Result<Vec<String>>;
     /// `GET <path>` on the data API: returns the whole response, `None` for 404.
     async fn read(&self, token: &SecretString, path: &str) -> Result<Option<Value>>;
+}
+
+fn lacks_call(node: &str, call: &str) -> Error {
+    Error::Unreachable {
+        node: node.to_owned(),
+        call: call.to_owned(),
+        why: "this client does not have the call".to_owned(),
+    }
 }

@@ -5,10 +5,12 @@
 
 use std::collections::BTreeMap;
 
+use secrecy::SecretString;
+
 use super::Findings;
 use super::data::TESTED_VERSION;
-use crate::bao::Mount;
-use crate::context::Configuration;
+use crate::bao::{Mount, Node};
+use crate::context::{Configuration, Result, read_namespaces, read_tables};
 use crate::model::StorageKind;
 
 /// One of the two kinds of plugin that a mount table names.
@@ -134,6 +136,66 @@ pub(super) fn check_target_engines(
         format!("not built into OpenBao {version}: {removed}"),
         format!("install the empty release with OpenBao {TESTED_VERSION}, and repeat the command"),
     );
+}
+
+/// Refuses an upgrade that ends a mount of any namespace, unless its plugin is registered.
+///
+/// Its clients would be refused by a cluster that looks healthy, and a write to it ends each upgraded standby.
+pub(super) async fn check_upgraded_engines(
+    node: &dyn Node,
+    token: &SecretString,
+    version: &str,
+    findings: &mut Findings,
+) -> Result<()> {
+    let id = "server-engines";
+    let mut configuration = read_tables(node, token).await?;
+    match read_namespaces(node, token).await {
+        Ok(namespaces) => configuration.namespaces = namespaces,
+        Err(error) if error.status() == Some(403) => {
+            let hint = "the token must list `sys/namespaces`, and read the mounts of each: see `baoctl docs upgrade`";
+            findings.fail(
+                id,
+                format!("cannot read the mounts of child namespaces: {error}"),
+                hint,
+            );
+            return Ok(());
+        }
+        Err(error) => return Err(error),
+    }
+    let mut removed = find_removed(&configuration);
+    removed.retain(|_| !StorageKind::File.is_served_by(version));
+    if !removed.is_empty() {
+        // Without the right to read the catalog, no plugin counts as registered.
+        let catalog = node
+            .read(token, "sys/plugins/catalog")
+            .await
+            .ok()
+            .flatten()
+            .unwrap_or_default();
+        let plugins = catalog["data"]["detailed"].as_array().into_iter().flatten();
+        for plugin in plugins.filter(|it| it["builtin"] == false) {
+            let kind = if plugin["type"] == "auth" {
+                AUTH_METHODS.name
+            } else {
+                ENGINES.name
+            };
+            let name = format!(" ({}: ", plugin["name"].as_str().unwrap_or_default());
+            removed.retain(|it| !(it.starts_with(kind) && it.contains(&name)));
+        }
+    }
+    if removed.is_empty() {
+        findings.pass(
+            id,
+            format!("OpenBao {version} loses no engine and no auth method"),
+        );
+    } else {
+        findings.fail(
+            id,
+            format!("not built into OpenBao {version}: {}", removed.join(", ")),
+            "install each plugin on every member and register it (github.com/openbao/openbao-plugins), or disable the mount",
+        );
+    }
+    Ok(())
 }
 
 /// Warns of mounts that this version of OpenBao keeps, but cannot serve by itself.

@@ -12,6 +12,7 @@ mod other_cluster;
 mod other_release;
 mod release;
 mod repository;
+mod request;
 mod seal;
 mod server;
 mod snapshot;
@@ -21,12 +22,16 @@ mod stopped_server;
 
 use std::sync::Arc;
 
+use serde_json::json;
+
 pub use data::{NAMESPACE_RUNBOOK, NOT_MOVED};
 pub use other_release::{find_source_reconcilers, split_source_reconcilers};
 pub use repository::{compare_unseal_key, wanted_release};
 pub use snapshot::find_existing_data;
 
-use crate::context::{CheckGroup, Context, Error, JoiningServer, Result, Snapshot, Source};
+use crate::context::{
+    CheckGroup, CheckedCluster, Context, Error, Fact, JoiningServer, Result, Snapshot, Source,
+};
 use crate::event::{Event, Observer};
 use crate::model::{CheckStatus, Finding, StorageKind};
 use crate::platform::{self, RaftSwitch, Volume};
@@ -115,6 +120,16 @@ pub async fn run_checks(ctx: &Context) -> Result<Checked> {
             CheckGroup::OtherRelease => source = other_release::check(ctx, findings).await?,
             CheckGroup::NewMembers => source = cluster::check(ctx, findings).await?,
             CheckGroup::Server => source = cluster::check_server(ctx, findings).await?,
+            CheckGroup::Request => {
+                let (found, cluster) = Box::pin(request::check(ctx, findings)).await?.unzip();
+                source = found;
+                ctx.add_facts(
+                    cluster
+                        .map(|it| (CheckedCluster::NAME.to_owned(), json!(it)))
+                        .into_iter()
+                        .collect(),
+                );
+            }
             CheckGroup::Snapshot => {
                 let checked = snapshot::check(ctx, ctx.given_snapshot()?, findings).await?;
                 (source, snapshot) = checked.unzip();

@@ -7,7 +7,7 @@ use crate::model::parse_version;
 use crate::platform::Release;
 
 /// Seals that need no plugin from OpenBao 2.7 on. Source: `builtinWrappers` of the server.
-const BUILT_IN: [&str; 3] = ["kmip", "static", "transit"];
+const BUILT_IN: [&str; 4] = ["kmip", "shamir", "static", "transit"];
 /// The next step for a runbook that restores into a temporary cluster.
 const NEEDS_SHARES: &str = "this runbook needs unseal shares. `baoctl migrate-raft` and `baoctl restore` choose one that \
                             keeps the seal, if you name no runbook and no step: `baoctl docs auto-unseal`";
@@ -82,29 +82,38 @@ pub(super) fn check_stanzas(ctx: &Context, release: &Release, findings: &mut Fin
     } else {
         findings.pass(id, found);
     }
-    if let Some(seal) = seal.filter(|it| !BUILT_IN.contains(it)) {
-        check_plugin(release, seal, findings);
+    if let Some(seal) = seal {
+        check_plugin_at(release, seal, &release.version, findings);
     }
 }
 
-fn check_plugin(release: &Release, seal: &str, findings: &mut Findings) {
+/// Checks that this version of OpenBao has a seal, or that the release has its plugin.
+pub(super) fn check_plugin_at(
+    release: &Release,
+    seal: &str,
+    version: &str,
+    findings: &mut Findings,
+) {
+    if BUILT_IN.contains(&seal) {
+        return;
+    }
     let (id, stanza) = ("release-seal-plugin", format!("plugin \"kms\" \"{seal}\""));
     let found = format!(
         "OpenBao 2.7 has no built-in `{seal}` seal, and the configuration has no `{stanza}`"
     );
     if release.foreign_stanzas.contains(&stanza) {
         findings.pass(id, format!("the configuration has `{stanza}`"));
-    } else if parse_version(&release.version) >= vec![2, 7] {
+    } else if parse_version(version) >= vec![2, 7] {
         findings.fail(
             id,
             found,
-            "install that plugin and add its stanza, or return to OpenBao 2.6 for the move",
+            format!("install openbao-plugin-kms-{seal} (github.com/openbao/openbao-plugins) and add its stanza, or use OpenBao 2.6"),
         );
     } else {
         findings.warn(
             id,
             found,
-            "the move does not need it. Add it before you upgrade",
+            "OpenBao 2.6 does not need it. Add it before you upgrade",
         );
     }
 }

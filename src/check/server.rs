@@ -222,7 +222,7 @@ pub(super) async fn check_unseal_secret(
 }
 
 /// Returns true if the token is valid long enough and may make each call.
-async fn check_token(
+pub(super) async fn check_token(
     findings: &mut Findings,
     node: &dyn Node,
     token: &SecretString,

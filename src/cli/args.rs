@@ -129,7 +129,7 @@ pub struct RunbookArgs {
     /// Members of the cluster afterwards: 1, 3 or 5 [default: as the runbook says, 3]. A single one has no failover: clients
     /// wait while it restarts
     #[arg(long, value_name = "N", value_parser = parse_voters)]
-    voters: Option<u32>,
+    pub(super) voters: Option<u32>,
 }
 
 impl RunbookArgs {
@@ -265,6 +265,14 @@ impl SnapshotArgs {
                 return Err(
                     CommandError::new(Exit::Usage, why).hint("baoctl join ADDRESS --dry-run")
                 );
+            }
+            kind @ (RunKind::MigrateSeal | RunKind::RotateKeys | RunKind::Upgrade) => {
+                let (why, command) = (
+                    format!("the runbook `{name}` needs the arguments of its command"),
+                    kind.details(),
+                );
+                let next = format!("baoctl {}{} --dry-run", command.name, command.arguments);
+                return Err(CommandError::new(Exit::Usage, why).hint(next));
             }
             RunKind::Restore => true,
             RunKind::Migrate | RunKind::Reseed | RunKind::Scale => false,

@@ -9,8 +9,8 @@ use super::args::OutputArgs;
 use super::target::RELEASE;
 use super::{
     attach, check, cleanup, completions, docs, earlier, hosts, join, land, man, migrate_raft,
-    migrate_vault, rehearse, report, reseed, restore, resume, rollback, runbook, scale, snapshot,
-    status, watch,
+    migrate_seal, migrate_vault, rehearse, report, reseed, restore, resume, rollback, rotate_keys,
+    runbook, scale, snapshot, status, upgrade, watch,
 };
 use crate::attach::{can_ask, is_run_process};
 use crate::session::{Exit, OrExit, Result, stop_on_signal};
@@ -49,9 +49,13 @@ Exit codes:
 
 Documentation: `baoctl docs` lists the guides, and `man baoctl` has the commands";
 
+/// The commands that change a cluster on Raft as it is.
+const ON_RAFT: [&str; 3] = ["migrate-seal", "rotate-keys", "upgrade"];
+
 /// True for a flag that a command shares with others and has no use for.
 fn is_useless(command: &str, flag: &str) -> bool {
     match flag {
+        "max_outage" | "voters" | "values" if ON_RAFT.contains(&command) => true,
         "host" => !hosts::COMMANDS.contains(&command),
         "unit" | "container" => {
             ["migrate-vault", "restore", "reseed", "scale", "land"].contains(&command)
@@ -67,7 +71,7 @@ fn is_useless(command: &str, flag: &str) -> bool {
 }
 
 /// The commands by task, in the order of `baoctl --help`.
-const TASKS: [(&str, &[&str]); 7] = [
+const TASKS: [(&str, &[&str]); 8] = [
     (
         "Migrate",
         &[
@@ -81,7 +85,11 @@ const TASKS: [(&str, &[&str]); 7] = [
         ],
     ),
     ("During a run", &["status", "attach", "resume", "rollback"]),
-    ("After it", &["report", "land", "cleanup", "scale"]),
+    ("After it", &["report", "land", "cleanup"]),
+    (
+        "Change a cluster on Raft",
+        &["scale", "migrate-seal", "rotate-keys", "upgrade"],
+    ),
     ("Practise on this machine", &["rehearse"]),
     ("Data", &["snapshot"]),
     ("Write runbooks", &["runbook"]),
@@ -113,6 +121,9 @@ enum Command {
     Land(land::Args),
     Cleanup(cleanup::Args),
     Scale(scale::Args),
+    MigrateSeal(migrate_seal::Args),
+    RotateKeys(rotate_keys::Args),
+    Upgrade(upgrade::Args),
     Rehearse(rehearse::Args),
     Snapshot(snapshot::Args),
     Runbook(runbook::Args),
@@ -192,6 +203,9 @@ impl Command {
             Self::Restore(args) => args.start.output_of_run(),
             Self::Reseed(args) => args.start.output_of_run(),
             Self::Scale(args) => args.start.output_of_run(),
+            Self::MigrateSeal(args) => args.start.output_of_run(),
+            Self::RotateKeys(args) => args.start.output_of_run(),
+            Self::Upgrade(args) => args.start.output_of_run(),
             Self::Join(args) => args.start.output_of_run(),
             Self::Resume(args) => Some(args.run.output()),
             Self::Rollback(args) if !args.dry_run => Some(args.run.output()),
@@ -223,6 +237,9 @@ fn run(command: Command) -> Result<Exit> {
         Command::Restore(args) => wait_for(restore::run(args)),
         Command::Reseed(args) => wait_for(reseed::run(args)),
         Command::Scale(args) => wait_for(scale::run(args)),
+        Command::MigrateSeal(args) => wait_for(migrate_seal::run(args)),
+        Command::RotateKeys(args) => wait_for(rotate_keys::run(args)),
+        Command::Upgrade(args) => wait_for(upgrade::run(args)),
         Command::Join(args) => wait_for(join::run(args)),
         Command::Rehearse(args) => wait_for(rehearse::run(args)),
         Command::Resume(args) => wait_for(resume::run(args)),

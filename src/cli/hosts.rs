@@ -3,6 +3,7 @@
 //! Each machine runs its own `baoctl`, with its own journal. This process asks each where it stands, and
 //! starts or resumes what is missing, in order. It keeps nothing, so it can be killed and started again.
 
+mod rolling;
 mod ssh;
 mod status;
 
@@ -22,8 +23,10 @@ use crate::ui;
 /// The flag that names the machines.
 pub(super) const HOST: &str = "host";
 /// The commands that have this flag.
-pub(super) const COMMANDS: [&str; 6] = [
+pub(super) const COMMANDS: [&str; 8] = [
     "check",
+    "upgrade",
+    "migrate-seal",
     "migrate-raft",
     "resume",
     "status",
@@ -94,7 +97,12 @@ pub(super) async fn run(matches: ArgMatches, root: clap::Command) -> Result<Exit
     };
     if !COMMANDS.contains(&name) {
         let why = format!("`baoctl {name}` has no --host");
-        let next = "baoctl migrate-raft --host MACHINE,MACHINE,MACHINE --keys-file FILE    # one cluster on these machines";
+        let next = match name {
+            "rotate-keys" => "the same command with --platform host, on the machine that leads",
+            _ => {
+                "baoctl migrate-raft --host MACHINE,MACHINE,MACHINE --keys-file FILE    # one cluster on these machines"
+            }
+        };
         return Err(CommandError::new(Exit::Usage, why).hint(next));
     }
     if name != "status" {
@@ -112,7 +120,9 @@ pub(super) async fn run(matches: ArgMatches, root: clap::Command) -> Result<Exit
     for machine in &hosts.machines {
         machine.install()?;
     }
+    let rolling = hosts.find_rolling()?;
     let exit = match name {
+        _ if let Some(rolling) = rolling => hosts.roll(rolling, given),
         "status" | "cleanup" => hosts.each(),
         "rollback" => hosts.roll_back(given),
         "check" => hosts.check(),

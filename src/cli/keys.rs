@@ -11,7 +11,7 @@ use secrecy::SecretString;
 use super::args::absolute;
 use crate::bao::{CliToken, SealStatus};
 use crate::context::Keys;
-use crate::session::{CommandError, Exit, OpenTarget, OrExit, Result, RunOptions};
+use crate::session::{CommandError, Exit, OpenTarget, OrExit, Result, RunOptions, find_request};
 use crate::ui::Prompt;
 
 /// Sources of the unseal shares and a token. Without a flag they come from the release's Secret.
@@ -72,7 +72,9 @@ impl KeysArgs {
     /// Reads the keys, and adds them to a run's options. A file is only checked: the run reads it
     /// again when it needs the keys.
     pub(super) async fn add_to(&self, own: RunOptions, target: &OpenTarget) -> Result<RunOptions> {
-        let status = if self.are_given() {
+        // Such a run may need recovery keys, or new shares: the server does not say how many.
+        let recorded = || find_request(&target.state()?.header()?.inputs);
+        let status = if self.are_given() && own.request.is_none() && recorded().is_none() {
             observe_status(target).await
         } else {
             None

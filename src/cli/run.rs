@@ -1,11 +1,14 @@
 //! Flags of the commands that start or reopen a run, and the run itself.
 
-use super::args::{OutputArgs, RunArgs, RunbookArgs, StepArgs, add_cluster_id};
+use super::args::{
+    OutputArgs, RepositoryArgs, RunArgs, RunbookArgs, StepArgs, add_cluster_id, parse_voters,
+};
 use super::target::{PlatformKind, TargetArgs};
+use crate::context::Request;
 use crate::journal::State;
 use crate::model::Mode;
 use crate::session::{
-    CommandError, Exit, OpenTarget, Result, RunCommand, RunKind, RunOptions, RunSession,
+    CommandError, Exit, OpenTarget, OrExit, Result, RunCommand, RunKind, RunOptions, RunSession,
     check_range,
 };
 
@@ -51,7 +54,40 @@ impl StartArgs {
         Box::pin(self.start_with(kind, |_| Ok(own))).await
     }
 
-    /// The same with options that depend on the target.
+    /// Starts a run that changes a cluster on Raft. It has as many voters as the release has members.
+    pub(super) async fn start_request(
+        mut self,
+        kind: RunKind,
+        repository: RepositoryArgs,
+        request: impl AsyncFnOnce(&OpenTarget) -> Result<Request>,
+    ) -> Result<Exit> {
+        if self.steps.max_outage.is_some() {
+            let why = format!(
+                "`baoctl {}` has no outage that --max-outage could limit",
+                kind.command()
+            );
+            return Err(CommandError::new(Exit::Usage, why).hint("the same command without it"));
+        }
+        let target = Box::pin(self.target.open(true, None)).await?;
+        let members = target
+            .platform
+            .release()
+            .await
+            .or_exit(Exit::Failed, &[&target.command("status")])?
+            .replicas;
+        let voters = parse_voters(&members.to_string())
+            .map_err(|why| format!("the release has {members} members, and {why}"));
+        self.runbook.voters = Some(voters.or_exit(Exit::Preflight, &[&target.command("status")])?);
+        let options = RunOptions {
+            request: Some(request(&target).await?),
+            repository: repository.source()?,
+            ..RunOptions::default()
+        };
+        drop(target);
+        self.start(kind, options).await
+    }
+
+    /// Starts a run with options that depend on the target.
     pub(super) async fn start_with(
         self,
         kind: RunKind,

@@ -286,6 +286,7 @@ fn print_json(target: &OpenTarget, status: &Status) {
             "runbook": header.runbook.name,
             "finished": state.ended_at().is_some(),
             "rolling_back": state.is_rolling_back(),
+            "blocks_new_run": crate::session::blocks_new_run(state),
             "running": status.locked_by.is_some(),
             "progress": describe_progress(target, status, state),
             "in_outage": state.is_in_outage(),

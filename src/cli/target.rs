@@ -52,7 +52,7 @@ pub struct TargetArgs {
     )]
     pub container: Option<String>,
     /// Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check,
-    /// migrate-raft, status, resume, rollback and cleanup
+    /// migrate-raft, migrate-seal, upgrade, status, resume, rollback and cleanup
     #[arg(
         long,
         value_name = "USER@HOST,…",

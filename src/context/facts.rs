@@ -7,7 +7,10 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{AutoSeal, AwaitedPromotion, Error, Result, Timings};
+use super::{
+    Achievement, AutoSeal, AwaitedPromotion, CheckedCluster, Error, FormerShares, NewShares,
+    Result, ReturnPoint, RolledMembers, Timings, TriedChange,
+};
 use crate::bao::{AuditDevice, Mount};
 use crate::journal::State;
 use crate::model::{Finding, ParityCounts, StorageKind};
@@ -98,6 +101,13 @@ facts! {
     EntryComparison: "entry-comparison" from "compare-entries",
     ExactCopy: "exact-copy" from "restore`, `operator-migrate` or `write-store",
     LaterChanges: "later-changes" from "compare-entries",
+    CheckedCluster: "checked-cluster" from "preflight",
+    TriedChange: "tried-change" from "try-change",
+    RolledMembers: "rolled-members" from "roll-members",
+    ReturnPoint: "return-point" from "save-return-point",
+    NewShares: "new-shares" from "make-keys",
+    FormerShares: "former-shares" from "update-unseal-secret",
+    Achievement: "achievement" from "roll-members` or `activate-keys",
 }
 
 /// The source, a server or a snapshot of one, as preflight found it.

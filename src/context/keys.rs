@@ -13,6 +13,9 @@ use crate::platform::{SecretData, SecretName};
 impl Keys {
     /// Finds the source's keys, with the token of the operator's shell if they need it.
     pub async fn find_old(ctx: &Context) -> Result<Self> {
+        if ctx.request.is_some() {
+            return Self::find_any(ctx).await;
+        }
         let mut keys = Self::find_stored(ctx).await?;
         if let Some(token) = &ctx.cli_token {
             token.complete(&mut keys);
@@ -80,7 +83,7 @@ impl Keys {
     }
 
     /// Returns the keys that the operator gave to this process or in the keys file.
-    fn find_given(ctx: &Context) -> Vec<Result<Self>> {
+    pub(crate) fn find_given(ctx: &Context) -> Vec<Result<Self>> {
         let given = ctx.keys_given.clone().map(Ok);
         let file = ctx.keys_file.as_deref().map(Self::from_file);
         given.into_iter().chain(file).collect()
@@ -156,5 +159,27 @@ impl Keys {
             hash.update([0]);
         }
         hex::encode(&hash.finalize()[..8])
+    }
+
+    /// Returns such a fingerprint of each share, in whichever encoding it is.
+    pub(crate) fn fingerprint_each(&self, run: uuid::Uuid) -> Vec<String> {
+        let hash = |share| {
+            let share = decode_share(share).unwrap_or_default();
+            hex::encode(
+                &Sha256::new()
+                    .chain_update(run)
+                    .chain_update(&*share)
+                    .finalize()[..8],
+            )
+        };
+        self.shares.iter().map(hash).collect()
+    }
+
+    /// Keeps the shares that have one of these fingerprints, each once.
+    pub(crate) fn select(mut self, fingerprints: &[String], run: uuid::Uuid) -> Self {
+        let own = self.fingerprint_each(run);
+        let find = |it| Some(self.shares[own.iter().position(|own| own == it)?].clone());
+        self.shares = fingerprints.iter().filter_map(find).collect();
+        self
     }
 }

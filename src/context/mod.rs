@@ -10,6 +10,7 @@ mod keys;
 mod member_health;
 pub mod migration_lock;
 mod origin;
+mod request;
 mod run_context;
 pub mod sealed_data;
 mod source_server;
@@ -25,6 +26,11 @@ pub use facts::*;
 pub use keys::{Keys, ROOT_TOKEN, UNSEAL_KEY, decode_share, read_shares};
 pub use member_health::{MemberHealth, observe_member_health};
 pub use origin::{CheckGroup, DataOrigin};
+pub(crate) use request::{
+    Achievement, CheckedCluster, FormerShares, NewShares, ReturnPoint, RolledMembers, TriedChange,
+};
+#[doc(hidden)]
+pub use request::{KeyRequest, Request};
 pub use run_context::{
     ADD_MEMBERS, API_LIMIT, CLUSTER_SNAPSHOT, CONVERTED_DIRECTORY, ChildNamespaces, Context,
     CopyWaiter, DATA_ACTIONS, JOIN_CLUSTER, Marker, Readiness, RepositorySource, STORE_KEYS,

@@ -77,6 +77,8 @@ pub enum CheckGroup {
     JoiningServer,
     /// A server that stays on its storage.
     Server,
+    /// A cluster that gets another version, seal or keys, with its platform.
+    Request,
 }
 
 impl Context {

@@ -93,6 +93,9 @@ pub struct Context {
     pub sops_file: Option<PathBuf>,
     /// The Git repository with the release, which gets its change.
     pub repository: Option<RepositorySource>,
+    /// What the operator wants of a cluster on Raft.
+    #[doc(hidden)]
+    pub request: Option<super::Request>,
     /// The directory of the runbook and its programs.
     pub directory: PathBuf,
     /// The running action's step.
@@ -179,6 +182,7 @@ impl Context {
             take_services: false,
             sops_file: None,
             repository: None,
+            request: None,
             directory: PathBuf::new(),
             step: String::new(),
             action_index: 0,

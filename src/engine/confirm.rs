@@ -59,7 +59,13 @@ impl Engine {
             step.title
         );
         let time_to_serve = estimate_time_to_serve(&self.plan, &state);
-        let mut consequences = vec![match impact {
+        let own = step
+            .actions
+            .iter()
+            .flat_map(|it| it.inner.describe_consequences(&self.context(it)));
+        let mut consequences: Vec<String> = own.collect();
+        let has_outage = consequences.is_empty();
+        let usual = match impact {
             _ if is_down && !state.may_have_client_writes() => match time_to_serve {
                 Some(expected) if impact > Impact::Change => format!(
                     "the server is down already; clients are served again after about {:.0}s",
@@ -76,10 +82,13 @@ impl Engine {
                     expected.seconds
                 ),
             },
-        }];
+        };
+        consequences.extend(has_outage.then_some(usual));
         if asks_consent && !state.is_in_outage() {
-            let seconds = time_to_serve.map(|it| it.seconds);
-            consequences.extend(warn_of_outage(&self.context(&step.actions[0]), seconds).await);
+            if has_outage {
+                let seconds = time_to_serve.map(|it| it.seconds);
+                consequences.extend(warn_of_outage(&self.context(&step.actions[0]), seconds).await);
+            }
             let checks = fact::<Checks>(&state).map(|it| it.0).unwrap_or_default();
             let warnings = checks.iter().filter(|it| it.status == CheckStatus::Warn);
             let faster = crate::operation::faster_runbook(&self.plan.name).filter(|_| !is_down);
@@ -108,7 +117,7 @@ impl Engine {
             let later = later.join(", ");
             consequences.push(format!("baoctl then continues without questions: {later}"));
             let limit = self.describe_rollback_limit(&state);
-            consequences.extend(limit.filter(|_| !is_down));
+            consequences.extend(limit.filter(|_| !is_down && has_outage));
             consequences.extend(manual.map(|it| format!("manual step afterwards: {it}")));
             // The consent covers this step, too.
             rollback = &steps[until].rollback;

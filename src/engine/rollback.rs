@@ -242,6 +242,12 @@ impl Engine {
                 "the run has opened the new cluster to clients".to_owned(),
             ));
         }
+        for (action, _) in self.actions_to_undo() {
+            let found = action.inner.check_undo(&self.context(action)).await;
+            if let Some(why) = found.map_err(|source| Error::CannotRollBack { source })? {
+                return Ok(Some(why));
+            }
+        }
         for action in self.plan.actions() {
             if DATA_ACTIONS.contains(&action.kind) {
                 let found = lost_writes::observe_client_writes(&self.context(action)).await;

@@ -54,7 +54,10 @@ impl Operation for Migrate {
     }
 
     fn list_leftovers(&self, state: &State) -> Vec<String> {
-        vec![source::describe_old_data(state)]
+        [source::describe_old_data(state)]
+            .into_iter()
+            .chain(super::request::suggest_next(state))
+            .collect()
     }
 
     fn lasting_task(&self, _: &State) -> Option<&'static str> {

@@ -3,14 +3,18 @@
 //! An action of the runbook marks its operation, so a journal records nothing more than the runbook.
 
 mod join;
+mod keys;
 mod migrate;
 mod plain;
 mod progress;
+mod request;
 mod reseed;
 mod restore;
 mod route;
 mod scale;
+mod seal;
 mod source;
+mod upgrade;
 mod vault;
 
 pub(crate) use migrate::faster_runbook;
@@ -125,6 +129,12 @@ pub enum RunKind {
     Scale,
     /// Makes a server a member of a cluster on other machines.
     Join,
+    /// Gives a cluster another seal.
+    MigrateSeal,
+    /// Gives a cluster new unseal or recovery keys.
+    RotateKeys,
+    /// Gives a cluster a newer version.
+    Upgrade,
 }
 
 impl RunKind {
@@ -141,6 +151,9 @@ impl RunKind {
             Self::Reseed => &reseed::COMMAND,
             Self::Scale => &scale::COMMAND,
             Self::Join => &join::COMMAND,
+            Self::MigrateSeal => &seal::COMMAND,
+            Self::RotateKeys => &keys::COMMAND,
+            Self::Upgrade => &upgrade::COMMAND,
         }
     }
 
@@ -156,12 +169,15 @@ impl RunKind {
 }
 
 /// The operations with a marker. Those before the migration seal a source too.
-const MARKED: [&dyn Operation; 6] = [
+const MARKED: [&dyn Operation; 9] = [
     &vault::Vault,
     &restore::Restore,
     &reseed::Reseed,
     &scale::Scale,
     &join::Join,
+    &seal::MigrateSeal,
+    &keys::RotateKeys,
+    &upgrade::Upgrade,
     &migrate::Migrate,
 ];
 

@@ -4,7 +4,12 @@ use crate::journal::{Phase, State};
 use crate::model::Impact;
 
 /// Kinds of action that leave server and release as they were.
-const HARMLESS: [&str; 3] = ["trial-restore", "trial-store", "prepare-followers"];
+const HARMLESS: [&str; 4] = [
+    "trial-restore",
+    "trial-store",
+    "try-change",
+    "prepare-followers",
+];
 const COMMAND: &str = "command";
 
 /// An action that has an intent.

@@ -15,6 +15,7 @@ mod release;
 mod scratch;
 mod secrets;
 mod servers;
+mod settings;
 mod volumes;
 
 use std::path::Path;
@@ -35,6 +36,9 @@ pub(crate) use release::{describe_unseal, find_auto_seal};
 pub use scratch::{ScratchServer, TriedTarget};
 pub use secrets::{SecretData, SecretName, Secrets, UNSEAL_KEY};
 pub use servers::{Instance, Servers};
+pub(crate) use settings::KEPT_SETTINGS;
+#[doc(hidden)]
+pub use settings::{NewSeal, SealStage, ServerChange, ServerSettings, TransitAccess};
 pub use volumes::{Volume, Volumes};
 
 use crate::journal::Armed;

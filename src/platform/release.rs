@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{Platform, Result};
+use super::{Platform, Result, ServerSettings};
 use crate::bao::{AuditDevice, SealStatus};
 use crate::journal::Armed;
 use crate::model::{Finding, Meter, StorageKind};
@@ -285,6 +285,11 @@ pub trait ReleaseControl: Send + Sync {
     /// Returns the release as one in a cluster; `None` on other platforms.
     #[doc(hidden)]
     fn in_cluster(&self) -> Option<&dyn ClusterRelease> {
+        None
+    }
+    /// Returns what changes the version and the seal; `None` if the platform cannot.
+    #[doc(hidden)]
+    fn settings(&self) -> Option<&dyn ServerSettings> {
         None
     }
     /// True if the platform can apply [`RaftSwitch::version`].

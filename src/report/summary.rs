@@ -6,8 +6,8 @@ use std::path::Path;
 use super::leftovers::list_leftovers;
 use super::report_beside;
 use crate::context::{
-    AutoSeal, Backup, EntryComparison, ExactCopy, KeysFingerprint, LaterChanges, SealedCopy,
-    Snapshot, SyncedClients,
+    Achievement, AutoSeal, Backup, EntryComparison, ExactCopy, KeysFingerprint, LaterChanges,
+    SealedCopy, Snapshot, SyncedClients,
 };
 use crate::engine::{ExecutionPlan, estimate_outage, fact};
 use crate::event::{StepSummary, Summary};
@@ -53,6 +53,9 @@ pub fn summarize(
 ) -> Summary {
     if let Some(SyncedClients { summary, .. }) = fact(state) {
         facts.insert("clients".to_owned(), summary);
+    }
+    if let Some(Achievement(text)) = fact(state) {
+        facts.insert(crate::ui::blocks::RESULT.to_owned(), text);
     }
     if let Some(ExactCopy { entries }) = fact(state) {
         let found = format!("{entries} entries identical to the source, byte for byte");

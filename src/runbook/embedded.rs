@@ -11,7 +11,7 @@ use super::model::Runbook;
 use crate::journal::RunbookText;
 
 /// The built-in runbooks, as name and YAML.
-pub const EMBEDDED: [(&str, &str); 11] = [
+pub const EMBEDDED: [(&str, &str); 14] = [
     (
         "migrate-raft",
         include_str!("../../runbooks/migrate-raft.yaml"),
@@ -47,6 +47,15 @@ pub const EMBEDDED: [(&str, &str); 11] = [
         "restore-direct",
         include_str!("../../runbooks/restore-direct.yaml"),
     ),
+    (
+        "migrate-seal",
+        include_str!("../../runbooks/migrate-seal.yaml"),
+    ),
+    (
+        "rotate-keys",
+        include_str!("../../runbooks/rotate-keys.yaml"),
+    ),
+    ("upgrade", include_str!("../../runbooks/upgrade.yaml")),
 ];
 
 /// A runbook with its text and its file.

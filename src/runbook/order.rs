@@ -8,7 +8,7 @@ use serde_saphyr::Location;
 
 use super::error::Findings;
 use super::validate::LocatedAction;
-use crate::action::{ActionSpec, Key};
+use crate::action::{ActionSpec, Key, RollTo};
 use crate::context::DATA_ACTIONS;
 use crate::model::StorageKind;
 
@@ -19,7 +19,8 @@ const ONE_OF: [&str; 2] = [
 ];
 
 /// A second one has nothing left to do, or does harm.
-const AT_MOST_ONE: [&str; 16] = [
+const AT_MOST_ONE: [&str; 17] = [
+    "set-version or add-seal or make-keys",
     "add-members",
     "abandon-data",
     "init",
@@ -63,6 +64,10 @@ impl ActionSpec {
             Self::AwaitStorage {
                 storage: StorageKind::Raft,
             } => "await-storage: {storage: raft}",
+            Self::RollMembers {
+                to: RollTo::NewLeader,
+            } => "roll-members: {to: new-leader}",
+            Self::RollMembers { to: RollTo::All } => "roll-members: {to: all}",
             _ => self.kind(),
         }
     }
@@ -276,13 +281,51 @@ impl ActionSpec {
                 Prerequisite("list-clients", "it compares the clients with those before the outage"),
                 Prerequisite("compare-entries", "clients would get data that is not compared"),
             ],
+            Self::TryChange {} => &[
+                Prerequisite("preflight", "the cluster must be checked first"),
+                Prerequisite("back-up", "the copy is made of its snapshot"),
+            ],
+            Self::SetVersion {} => &[
+                Prerequisite("try-change", "the new version may not open the data"),
+                Prerequisite("suspend-automation", "a reconciler would set the version back"),
+                FollowUp("roll-members: {to: all}", "members would keep the old version"),
+            ],
+            Self::SaveReturnPoint {} => &[
+                Prerequisite("set-version", "only an upgrade returns to it"),
+                Deadline("roll-members: {to: new-leader} or roll-members: {to: all}", "the old version must still lead"),
+            ],
+            Self::AddSeal {} => &[
+                Prerequisite("try-change", "the members may not reach the seal"),
+                Prerequisite("suspend-automation", "a reconciler would remove the seal"),
+                FollowUp("settle-seal", "the probes would stay away"),
+            ],
+            Self::SettleSeal {} => &[
+                Prerequisite("add-seal", "there is no new seal before that"),
+                Prerequisite("roll-members: {to: new-leader}", "only a new leader migrates the data"),
+                FollowUp("roll-members: {to: all}", "no member would have started with the new seal alone"),
+            ],
+            Self::RollMembers { .. } => &[
+                Prerequisite("set-version or add-seal", "no member is outdated before that"),
+            ],
+            Self::MakeKeys {} => &[
+                Prerequisite("try-change", "the snapshot must open with the old keys"),
+                Prerequisite("suspend-automation", "a reconciler would write the old key back"),
+                FollowUp("activate-keys", "the stored shares would never be in force"),
+            ],
+            Self::ActivateKeys {} => &[
+                Prerequisite("make-keys", "shares must be stored before they are in force"),
+                FollowUp("update-unseal-secret", "a hook would keep the old key"),
+            ],
+            Self::UpdateUnsealSecret {} => &[
+                Prerequisite("activate-keys or roll-members: {to: all}", "a hook needs its key until then"),
+            ],
             Self::WriteRepository {} => &[
-                Prerequisite("restore or operator-migrate or write-store or store-keys or add-members",
+                Prerequisite("restore or operator-migrate or write-store or store-keys or add-members or roll-members: {to: all} or activate-keys",
                     "a merge would start an empty cluster"),
             ],
             Self::ResumeAutomation {} => &[
                 Prerequisite("suspend-automation", "nothing is suspended before that"),
-                Prerequisite("restore or operator-migrate or write-store or store-keys or add-members",
+                Prerequisite("restore or operator-migrate or write-store or store-keys or add-members or roll-members: {to: all} or activate-keys",
                     "a Job could initialise the empty server"),
             ],
         }

@@ -114,10 +114,10 @@ pub(super) async fn check_last_run(
     }
 }
 
-/// True for a finished run that has started servers on Raft.
+/// True for a finished run that has changed the servers.
 fn has_finished(state: &State) -> bool {
     let has_ended = state.ended_at().is_some() && !state.is_rolling_back();
-    has_ended && operation::of_run(state).profile().starts_raft.is_some()
+    has_ended && operation::of_run(state).profile().marker.is_some()
 }
 
 /// Refuses a new run on a release that a run has already moved to Raft.

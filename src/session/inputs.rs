@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use super::target::Inputs;
 use super::{Exit, OpenTarget, Result, RunOptions};
-use crate::context::{ClusterAddress, RepositorySource, SnapshotSource};
+use crate::context::{ClusterAddress, RepositorySource, Request, SnapshotSource};
 use crate::journal::Header;
 
 pub(super) const KEYS_FILE: &str = "keys-file";
@@ -26,6 +26,12 @@ pub(super) const SOPS_FILE: &str = "sops-file";
 pub(super) const REPOSITORY: &str = "repo";
 pub(super) const CLUSTER_DIRECTORY: &str = "cluster-dir";
 const REPOSITORY_BRANCH: &str = "repo-branch";
+const REQUEST: &str = "request";
+
+/// Returns the request among the inputs of a run.
+pub(crate) fn find_request(inputs: &Inputs) -> Option<Request> {
+    serde_json::from_str(inputs.get(REQUEST)?).ok()
+}
 
 impl RunOptions {
     /// Returns the inputs that the journal of a new run records.
@@ -47,6 +53,12 @@ impl RunOptions {
             (
                 CLUSTER_CERTIFICATE,
                 cluster.and_then(|it| it.certificate.clone()),
+            ),
+            (
+                REQUEST,
+                self.request
+                    .as_ref()
+                    .map(|it| serde_json::json!(it).to_string()),
             ),
             (LOSE_DATA, self.lose_data.then(|| "yes".to_owned())),
             (SINGLE_BACKUP, self.single_backup.then(|| "yes".to_owned())),
@@ -87,6 +99,7 @@ impl RunOptions {
             api: api.clone(),
             certificate: header.inputs.get(CLUSTER_CERTIFICATE).cloned(),
         });
+        self.request = find_request(&header.inputs);
         self.lose_data |= header.inputs.contains_key(LOSE_DATA);
         self.single_backup |= header.inputs.contains_key(SINGLE_BACKUP);
         self.take_services |= header.inputs.contains_key(TAKE_SERVICES);

@@ -23,6 +23,7 @@ pub use crate::operation::RunKind;
 pub use error::{CommandError, Exit, OrExit, Result};
 pub use finish::describe_max_outage;
 pub use guard::{DRIVER, check_no_outage, check_range, check_unlocked};
+pub(crate) use inputs::find_request;
 pub use inputs::{CLUSTER_ID, VAULT};
 pub use members::{MemberStatus, STOPPED, contradict_journal, find_leader, observe_members};
 pub(crate) use members::{describe_service, find_serving};

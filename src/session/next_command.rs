@@ -91,7 +91,10 @@ pub(super) fn replace_runbook(runbook: &Loaded, name: &str) -> Option<Loaded> {
 pub(super) fn start_command(runbook: &Loaded, inputs: &Inputs) -> String {
     let kind = RunKind::of(&runbook.runbook);
     let argument = inputs.get(FROM_SNAPSHOT).or(inputs.get(CLUSTER_ADDRESS));
-    let argument = argument.map_or_else(String::new, |it| format!(" {}", quote(it)));
+    let argument = argument.map(|it| format!(" {}", quote(it)));
+    let argument = argument
+        .or_else(|| super::find_request(inputs).map(|it| it.to_flags()))
+        .unwrap_or_default();
     let (runbook, flags) = (
         runbook_flags(runbook, kind.default_runbook()),
         format_flags(inputs, &START),

@@ -51,6 +51,9 @@ pub struct RunOptions {
     pub sops_file: Option<PathBuf>,
     /// Git repository that gets the change of the release.
     pub repository: Option<RepositorySource>,
+    /// The arguments of a command that changes a cluster on Raft.
+    #[doc(hidden)]
+    pub request: Option<crate::context::Request>,
     /// Continue without the `sops` file that the run was started with.
     pub no_sops_file: bool,
     /// Continue with a runbook that was edited after the run started.
@@ -200,6 +203,7 @@ impl RunSession {
             take_services: options.take_services,
             sops_file: options.sops_file.clone(),
             repository: options.repository.clone(),
+            request: options.request.clone(),
             directory: self.runbook.directory(),
             marker: self.marker(),
             source: self.target.source.clone(),

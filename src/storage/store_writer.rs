@@ -28,7 +28,7 @@ const FREE_LIST_PAGE: u64 = 2;
 /// The Raft index of the data. A follower that has less gets the whole store.
 const INDEX: u64 = 100;
 
-/// The only voter of a written store. With another id than its own, a server never leads.
+/// A voter of a written store. With another id than its own, a server never leads.
 #[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoreVoter {
@@ -41,14 +41,19 @@ pub struct StoreVoter {
 /// Writes the entries of a snapshot as a store, which appears whole or not at all.
 #[doc(hidden)]
 pub fn write_store(snapshot: &Path, voter: &StoreVoter, out: &Path) -> Result<(), StorageError> {
-    write_edited_store(snapshot, &EntryEdits::new(), voter, out)
+    write_edited_store(
+        snapshot,
+        &EntryEdits::new(),
+        std::slice::from_ref(voter),
+        out,
+    )
 }
 
-/// Writes such a store, in which entries are added, replaced or removed.
+/// Writes such a store, in which entries are added, replaced or removed. Each voter needs the same.
 pub(crate) fn write_edited_store(
     snapshot: &Path,
     edits: &EntryEdits,
-    voter: &StoreVoter,
+    voters: &[StoreVoter],
     out: &Path,
 ) -> Result<(), StorageError> {
     let failed = |error: io::Error| StorageError::from(file_error("write", out)(error));
@@ -75,20 +80,22 @@ pub(crate) fn write_edited_store(
     })?;
     pending.try_for_each(|(key, value)| push(key, value.as_deref()))?;
     let root = data.finish(&mut pages).map_err(failed)?;
-    write_top(&mut pages, root, voter).map_err(failed)?;
+    write_top(&mut pages, root, voters).map_err(failed)?;
     Ok(pages.file.publish()?)
 }
 
 /// Writes what is above the entries: the configuration, the buckets and the meta pages.
-fn write_top(pages: &mut Pages, data: u64, voter: &StoreVoter) -> io::Result<()> {
-    let address = voter.address.rsplit("://").next().unwrap_or_default();
-    let server = Server {
-        id: voter.id.clone(),
-        address: address.trim_end_matches('/').to_owned(),
+fn write_top(pages: &mut Pages, data: u64, voters: &[StoreVoter]) -> io::Result<()> {
+    let server = |voter: &StoreVoter| {
+        let address = voter.address.rsplit("://").next().unwrap_or_default();
+        Server {
+            id: voter.id.clone(),
+            address: address.trim_end_matches('/').to_owned(),
+        }
     };
     let members = ConfigurationValue {
         index: 1,
-        servers: vec![server],
+        servers: voters.iter().map(server).collect(),
     };
     let index = IndexValue {
         term: 1,

@@ -194,6 +194,8 @@ pub(crate) fn was_compared(summary: &Summary) -> bool {
 
 /// The name of the summary's fact about the comparison of the new store with the source.
 pub(crate) const EXACT_COPY: &str = "before the first unseal";
+/// The fact that heads the summary of a run that moves no entries.
+pub(crate) const RESULT: &str = "result";
 
 /// Says what holds of the data where the members were not compared.
 pub(crate) fn describe_uncompared(summary: &Summary) -> &'static str {
@@ -227,7 +229,11 @@ pub(super) fn format_summary(summary: &Summary, theme: Theme) -> Vec<Line> {
     let entries = format_count(summary.entries);
     let lead = Text::new(role, format!("{mark} ")).and(Role::Strong, "Done: ");
     let end = Text::from(format!("{entries} entries, ")).and(role, data);
-    let end = Line::new("done", lead, end.and(Role::Strong, format!(", {outage}")));
+    let end = match summary.facts.get(RESULT) {
+        Some(result) => Text::new(Role::Strong, result),
+        None => end.and(Role::Strong, format!(", {outage}")),
+    };
+    let end = Line::new("done", lead, end);
     let mut lines = vec![end.after_gap().at_verbosity(Verbosity::Quiet)];
 
     let mut rows = Vec::new();

@@ -272,7 +272,12 @@ pub async fn unseal_node(ctx: &Context, node: &dyn Node, keys: &Keys, armed: &Ar
 }
 
 /// Gives a sealed node the key once, in as many shares as it expects.
-async fn give_shares(ctx: &Context, node: &dyn Node, keys: &Keys, armed: &Armed) -> Result<()> {
+pub(super) async fn give_shares(
+    ctx: &Context,
+    node: &dyn Node,
+    keys: &Keys,
+    armed: &Armed,
+) -> Result<()> {
     let status = node.seal_status().await?;
     if !status.sealed {
         return Ok(());
@@ -290,7 +295,14 @@ async fn give_shares(ctx: &Context, node: &dyn Node, keys: &Keys, armed: &Armed)
         let taken = given + 1;
         ctx.meter
             .waiting(&format!("{} takes share {taken} of {needed}", node.name()));
-        if let Err(error) = node.unseal(share, Duration::from_mins(1), armed).await {
+        let answer = if status.migration {
+            node.unseal_to_migrate(share, armed).await
+        } else {
+            node.unseal(share, Duration::from_mins(1), armed)
+                .await
+                .map(drop)
+        };
+        if let Err(error) = answer {
             if let Some(400) = error.status() {
                 return Err(Error::WrongKey {
                     member: node.name().to_owned(),

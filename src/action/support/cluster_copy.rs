@@ -4,6 +4,7 @@ use std::fs::File;
 use std::path::Path;
 
 use super::cluster::await_active_member;
+use super::rolling::{await_spokesman, has_remote_voters};
 use super::run_files::SealedCopyFiles;
 use super::stopwatch::Stopwatch;
 use crate::action::prelude::*;
@@ -27,7 +28,12 @@ pub async fn save_verified_snapshot(
 
 /// Backs up a cluster that serves.
 pub async fn back_up_cluster(ctx: &Context) -> Result<Backup> {
-    let (leader, keys) = (await_active_member(ctx).await?, Keys::find_old(ctx).await?);
+    let leader = if has_remote_voters(ctx) {
+        await_spokesman(ctx).await?
+    } else {
+        await_active_member(ctx).await?
+    };
+    let keys = Keys::find_old(ctx).await?;
     let archive = ctx.file("backup.snap");
     let mut watch = Stopwatch::start();
     let (entries, bytes) = save_verified_snapshot(ctx, &leader, &keys.token, &archive).await?;

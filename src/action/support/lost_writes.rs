@@ -8,6 +8,7 @@ use super::cluster_copy::save_verified_snapshot;
 use super::keys::current_keys;
 use super::new_cluster::is_serving;
 use super::parity::{compare_with_source, parity_counts, source_configuration};
+use super::return_point;
 use super::run_files::SealedCopyFiles;
 use super::sealed_copy::{can_old_keys_open, ensure_sealed_copy};
 use super::source::is_data_as_copied;
@@ -45,6 +46,11 @@ pub async fn count_lost_writes(ctx: &Context) -> Result<Option<ParityCounts>> {
         return Ok(None);
     }
     let leader = find_leader(ctx).await?;
+    if ctx.request.is_some() {
+        return return_point::count_lost_writes(ctx, &leader)
+            .await
+            .map(Some);
+    }
     ensure_sealed_copy(ctx).await?;
     let token = Keys::find_old(ctx).await?.token;
     let configuration = source_configuration(ctx, &leader, &token).await?;
@@ -66,7 +72,11 @@ fn name_seal(ctx: &Context, error: Error) -> Error {
 
 /// True if a rollback stops a cluster that serves, for a source that starts only with its seal.
 pub(crate) async fn needs_seal_test(ctx: &Context) -> bool {
-    ctx.auto_seal().is_some() && ctx.origin().is_served() && is_serving(ctx).await.unwrap_or(false)
+    let has_source = !matches!(
+        ctx.origin(),
+        DataOrigin::Cluster | DataOrigin::StoppedServer | DataOrigin::Snapshot
+    );
+    ctx.auto_seal().is_some() && has_source && is_serving(ctx).await.unwrap_or(false)
 }
 
 /// Refuses a rollback unless the seal still opens the old data.
@@ -88,7 +98,7 @@ pub async fn export_new_cluster(ctx: &Context, to: &Path) -> Result<u64> {
 
 /// Refuses a rollback while members on other machines would serve the new cluster's data.
 pub async fn check_no_other_members(ctx: &Context) -> Result<()> {
-    if matches!(ctx.platform.cluster_address(), Ok(None)) {
+    if ctx.request.is_some() || matches!(ctx.platform.cluster_address(), Ok(None)) {
         return Ok(());
     }
     let (first, token) = (ctx.first()?, current_keys(ctx).await?.token);
@@ -157,7 +167,8 @@ pub async fn check_source_is_intact(ctx: &Context) -> Result<()> {
         ),
         DataOrigin::StoppedServer => (false, false),
         DataOrigin::Server | DataOrigin::OtherRelease => (true, false),
-        DataOrigin::RaftRelease | DataOrigin::Cluster => (true, true),
+        DataOrigin::RaftRelease => (true, true),
+        DataOrigin::Cluster => return return_point::find_snapshot(ctx).await.map(drop),
     };
     // A rescue returns to a server that did not run.
     if was_served {

@@ -318,7 +318,7 @@ pub async fn convert_copy(
 }
 
 /// Waits until the scratch node is active.
-async fn await_scratch_leader(ctx: &Context, node: &dyn Node) -> Result<()> {
+pub async fn await_scratch_leader(ctx: &Context, node: &dyn Node) -> Result<()> {
     let observe = async || {
         Ok(match node.health().await? {
             Health::Active => Readiness::Ready(()),

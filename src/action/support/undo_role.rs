@@ -19,8 +19,8 @@ impl UndoRole {
         match kind {
             "write-migration-lock" | "seal-source" => Self::OpensSource,
             "command" => Self::Foreign,
-            "trial-restore" | "open-ports" | "prepare-followers" | "run-backup-jobs"
-            | "write-repository" => Self::Leftover,
+            "trial-restore" | "try-change" | "open-ports" | "prepare-followers"
+            | "run-backup-jobs" | "write-repository" => Self::Leftover,
             _ => Self::Ordered,
         }
     }

@@ -13,8 +13,8 @@ use zeroize::Zeroizing;
 use super::body::{Autopilot, Names, Peers, Raw, RootAttempt, RootProgress};
 use super::client::HttpNode;
 use crate::bao::{
-    AuditDevice, Health, Keys, Leader, Mount, Node, RaftConfiguration, Result, SealStatus,
-    TokenDetails, VoterState,
+    AuditDevice, Health, Keys, Leader, Mount, Node, RaftConfiguration, Result, Rotation,
+    RotationCall, SealStatus, TokenDetails, VoterState, rotation_path,
 };
 use crate::journal::Armed;
 use crate::model::Meter;
@@ -77,6 +77,51 @@ impl Node for HttpNode {
             .send()
             .await?
             .parse()
+    }
+
+    async fn unseal_to_migrate(&self, share: &SecretString, _armed: &Armed) -> Result<()> {
+        #[derive(serde::Serialize)]
+        struct Body<'a> {
+            key: &'a str,
+            migrate: bool,
+        }
+        let (key, migrate) = (share.expose_secret(), true);
+        let request = self
+            .request(Method::PUT, UNSEAL)
+            .within(self.deadlines.init);
+        let request = request.carrying(share).json(&Body { key, migrate })?;
+        request.send().await.map(drop)
+    }
+
+    async fn rotate_keys(
+        &self,
+        token: &SecretString,
+        is_recovery: bool,
+        call: RotationCall<'_>,
+        _armed: &Armed,
+    ) -> Result<Rotation> {
+        let request = |method, name| {
+            self.request(method, &rotation_path(is_recovery, name))
+                .token(token)
+        };
+        let give = |name, share: &SecretString, nonce| {
+            let body = BTreeMap::from([("key", share.expose_secret()), ("nonce", nonce)]);
+            request(Method::POST, name)?.carrying(share).json(&body)
+        };
+        let request = match call {
+            RotationCall::Start { shares, threshold } => request(Method::POST, "init")?.json(
+                &json!({"secret_shares": shares, "secret_threshold": threshold, "require_verification": true}),
+            ),
+            RotationCall::Authorize { share, nonce } => give("update", share, nonce),
+            RotationCall::RestartVerification => request(Method::DELETE, "verify"),
+            RotationCall::Verify { share, nonce } => give("verify", share, nonce),
+            RotationCall::Cancel => request(Method::DELETE, "init"),
+        };
+        let answer = request?.send().await?;
+        if answer.body.is_empty() {
+            return Ok(Rotation::default());
+        }
+        answer.data()
     }
 
     async fn reset_unseal(&self, _armed: &Armed) -> Result<SealStatus> {

@@ -16,17 +16,21 @@ pub(super) struct Status {
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
+#[expect(clippy::struct_excessive_bools, reason = "the fields of the JSON")]
 pub(super) struct Run {
     pub runbook: String,
     running: bool,
     pub finished: bool,
     pub rolling_back: bool,
+    /// True if it has changes that must be finished or undone.
+    pub blocks_new_run: bool,
 }
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 struct Member {
     seal_status: Option<Storage>,
+    role: String,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -49,6 +53,16 @@ pub(super) enum Next {
 }
 
 impl Status {
+    /// True if the server leads.
+    pub fn leads(&self) -> bool {
+        self.members.iter().any(|it| it.role == "active")
+    }
+
+    /// True if the server leads or follows with the seal of the data. Any other is the next to restart.
+    pub fn serves(&self) -> bool {
+        self.leads() || self.members.iter().any(|it| it.role == "standby")
+    }
+
     /// Returns what the server says, if it runs.
     fn server(&self) -> Option<&Storage> {
         self.members.first()?.seal_status.as_ref()

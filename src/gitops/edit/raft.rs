@@ -143,15 +143,11 @@ fn compute_change(
         version: release.version.clone(),
         ..RaftSwitch::new(release.replicas, release.max_entry_size)
     };
-    let (members, seal, mut values) = (release.replicas, None, Vec::new());
+    let (members, mut values) = (release.replicas, Vec::new());
     let config = without_variables(&found.config_text, |config| {
         let edit = change_release(
             &CurrentRelease { config, ..now },
-            &WantedRelease {
-                switch,
-                members,
-                seal,
-            },
+            &WantedRelease { switch, members },
         )?;
         values = edit.values;
         platform::Result::Ok(edit.config)

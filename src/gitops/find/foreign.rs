@@ -182,7 +182,6 @@ pub fn ask_for_values(why: &str, release: &Release) -> String {
     let wanted = WantedRelease {
         switch: &RaftSwitch::new(release.replicas, release.max_entry_size),
         members: release.replicas,
-        seal: None,
     };
     let values = change_release(&now, &wanted)
         .map(ReleaseEdit::overlay)

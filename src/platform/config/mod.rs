@@ -2,6 +2,7 @@
 
 pub(in crate::platform) mod edits;
 pub(in crate::platform) mod hcl;
+mod new_seal;
 pub(in crate::platform) mod seal;
 
 use std::collections::BTreeMap;
@@ -10,6 +11,7 @@ use std::fmt::Write;
 use serde_json::{Value, json};
 
 use self::hcl::{Block, Object, is_json, is_true};
+pub(crate) use self::new_seal::{SHAMIR, change_seals, list_seals};
 pub(crate) use self::seal::is_reference;
 use crate::bao::AuditDevice;
 use crate::model::StorageKind;
@@ -233,21 +235,6 @@ pub(crate) fn switch_to_raft(text: &str, switch: &RaftSwitch, peers: &RaftPeers)
         new.push_str("service_registration \"kubernetes\" {}\n");
     }
     Ok(new)
-}
-
-/// Replaces the `seal` stanzas of a configuration in HCL by this text. An empty one leaves Shamir.
-pub(crate) fn replace_seal(text: &str, stanza: &str) -> Result<String> {
-    if is_json(text) {
-        let why = "cannot add a `seal` stanza to a configuration in JSON: write it in HCL";
-        return Err(Error::Refused(why.to_owned()));
-    }
-    let (body, mut new) = (Object::parse(text)?, text.to_owned());
-    let seals: Vec<_> = body.blocks(&["seal"]).map(|it| it.span.clone()).collect();
-    for seal in seals.into_iter().rev() {
-        new.replace_range(seal, "");
-    }
-    let new = format!("{}\n\n{stanza}", new.trim_end());
-    Ok(format!("{}\n", new.trim_end()))
 }
 
 /// Switches a configuration in JSON.

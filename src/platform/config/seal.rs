@@ -11,7 +11,7 @@ use super::hcl::{Block, Object, is_json, is_true};
 use super::quote;
 use crate::platform::{Error, Result};
 
-const SEAL: [&str; 1] = ["seal"];
+pub(super) const SEAL: [&str; 1] = ["seal"];
 pub(in crate::platform) const INITIALIZE: &str = "initialize";
 /// The value that stands for a credential.
 const HIDDEN: &str = "\"(hidden)\"";
@@ -34,10 +34,18 @@ pub(crate) fn is_reference(value: &str) -> bool {
     parts.iter().any(|it| value.contains(it)) || value.starts_with('<') && value.ends_with('>')
 }
 
+/// True for a seal by which the server unseals itself.
+pub(super) fn is_active(seal: &Block<'_>) -> bool {
+    seal.kind() != "shamir" && !seal.object.text("disabled").is_some_and(is_true)
+}
+
+/// True if a seal has a credential itself as a value.
+pub(super) fn has_credentials(body: &Object) -> bool {
+    !list_credentials(body).is_empty()
+}
+
 /// Names the stanzas that bind the data to another system, or that initialise the server.
 pub(super) fn list_stanzas(body: &Object) -> Vec<String> {
-    let is_active =
-        |it: &Block<'_>| it.kind() != "shamir" && !it.object.text("disabled").is_some_and(is_true);
     let seals = body.blocks(&SEAL).filter(is_active);
     let others = seals.chain(body.blocks(&[INITIALIZE, "ha_storage"]));
     let others = others.map(|it| format!("{} {:?}", it.name.to_ascii_lowercase(), it.kind()));

@@ -90,6 +90,12 @@ impl Configuration {
         Ok(changed)
     }
 
+    /// Returns the configuration with other seals in one of its files.
+    pub fn with_file(mut self, file: &Path, text: String) -> Self {
+        *self.other_texts.get_mut(file).unwrap_or(&mut self.text) = text;
+        self
+    }
+
     /// Returns the text of each file.
     pub fn texts(&self) -> BTreeMap<PathBuf, String> {
         let mut texts = self.other_texts.clone();

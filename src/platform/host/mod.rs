@@ -10,6 +10,7 @@ mod platform;
 mod process;
 mod program;
 mod release;
+mod settings;
 mod start;
 mod supervisor;
 mod trial;

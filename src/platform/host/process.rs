@@ -265,6 +265,13 @@ pub(super) fn is_bao(program: &str) -> bool {
     name.is_some_and(|name| name == "bao" || name == "openbao")
 }
 
+/// Returns a variable of a running process.
+pub(super) fn read_variable(id: u32, name: &str) -> Option<secrecy::SecretString> {
+    let all = zeroize::Zeroizing::new(read_words(id, "environ"));
+    all.iter()
+        .find_map(|it| Some(it.strip_prefix(name)?.strip_prefix('=')?.into()))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

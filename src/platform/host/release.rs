@@ -18,7 +18,7 @@ use crate::platform::config::seal;
 use crate::platform::local::Machine;
 use crate::platform::prelude::*;
 use crate::platform::{
-    Error, PreviousRelease, RaftSwitch, Release, ReleaseChange, Result, SwitchPlan,
+    Error, PreviousRelease, RaftSwitch, Release, ReleaseChange, Result, ServerSettings, SwitchPlan,
 };
 
 /// The beginning of the names of replaced configuration files.
@@ -175,6 +175,10 @@ impl ReleaseControl for HostPlatform {
             self.end_empty_server(armed).await?;
         }
         Ok(())
+    }
+
+    fn settings(&self) -> Option<&dyn ServerSettings> {
+        Some(self)
     }
 
     async fn isolation_obstacle(&self) -> Result<Option<String>> {

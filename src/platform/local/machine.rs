@@ -58,11 +58,11 @@ pub(in crate::platform) trait Machine: Send + Sync + Sized {
     }
     /// Starts the scratch server as a process with a configuration of its own.
     async fn start_own_scratch(&self) -> Result<Arc<dyn Node>> {
-        servers::start_own_scratch(self).await
+        servers::start_own_scratch(self, &self.scratch_seal()).await
     }
     /// Starts that process on a store of a snapshot. Also returns the seconds of writing it.
     async fn start_own_scratch_on(&self, snapshot: &Path) -> Result<(Arc<dyn Node>, f64)> {
-        servers::start_own_scratch_on(self, snapshot).await
+        servers::start_own_scratch_on(self, snapshot, &self.scratch_seal()).await
     }
     /// Stops that process, and removes the directory of the scratch server.
     async fn discard_own_scratch(&self) -> Result<()> {

@@ -18,6 +18,7 @@ mod sample;
 mod sandbox;
 mod secrets;
 mod servers;
+mod settings;
 mod topology;
 mod volume;
 

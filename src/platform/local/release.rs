@@ -17,7 +17,8 @@ use crate::journal::Armed;
 use crate::model::{Meter, StorageKind};
 use crate::platform::config::{ServerConfig, seal};
 use crate::platform::{
-    PreviousRelease, RaftSwitch, Release, ReleaseControl, Result, Servers, SwitchPlan,
+    PreviousRelease, RaftSwitch, Release, ReleaseControl, Result, ServerSettings, Servers,
+    SwitchPlan,
 };
 
 #[async_trait]
@@ -111,6 +112,10 @@ impl ReleaseControl for LocalPlatform {
     ) -> Result<()> {
         self.change_release(|topology| topology.switch_back(&previous.revision), armed)
             .await
+    }
+
+    fn settings(&self) -> Option<&dyn ServerSettings> {
+        Some(self)
     }
 
     async fn is_isolated(&self) -> Result<bool> {

@@ -89,7 +89,7 @@ impl<T: Machine> Servers for T {
 impl ScratchServer for LocalPlatform {
     async fn start_scratch(&self, _: Option<&str>, armed: &Armed) -> Result<Arc<dyn Node>> {
         self.discard_scratch(armed).await?;
-        start_own_scratch(self).await
+        self.start_own_scratch().await
     }
 
     async fn start_scratch_on(
@@ -127,13 +127,13 @@ impl ScratchServer for LocalPlatform {
 }
 
 /// Starts the scratch server as a process with a configuration of its own.
-pub(super) async fn start_own_scratch(machine: &impl Machine) -> Result<Arc<dyn Node>> {
+pub(super) async fn start_own_scratch(machine: &impl Machine, seal: &str) -> Result<Arc<dyn Node>> {
     let files = NodeFiles::new(machine.directory(), SCRATCH);
     let member = machine.scratch()?;
     let api = HttpNode::new(SCRATCH, &member.api())?;
     let server = OwnProcess {
         program: machine.program(),
-        config: config::scratch(&member, &files) + &machine.scratch_seal(),
+        config: config::scratch(&member, &files) + seal,
         member,
         files,
     };
@@ -146,6 +146,7 @@ pub(super) async fn start_own_scratch(machine: &impl Machine) -> Result<Arc<dyn 
 pub(super) async fn start_own_scratch_on(
     machine: &impl Machine,
     snapshot: &Path,
+    seal: &str,
 ) -> Result<(Arc<dyn Node>, f64)> {
     let (data, began) = (
         NodeFiles::new(machine.directory(), SCRATCH).data(),
@@ -161,7 +162,7 @@ pub(super) async fn start_own_scratch_on(
     })
     .await?;
     let seconds = began.elapsed().as_secs_f64();
-    Ok((start_own_scratch(machine).await?, seconds))
+    Ok((start_own_scratch(machine, seal).await?, seconds))
 }
 
 /// Stops that process, and removes the directory of the scratch server.

@@ -24,9 +24,9 @@ use crate::bao::{HttpNode, Node, Transport};
 use crate::files::{self, file_error};
 use crate::journal::Armed;
 use crate::model::Meter;
-use crate::platform::local::{Machine, SCRATCH, Service};
+use crate::platform::local::{Machine, NODE_ID, SCRATCH, Service};
 use crate::platform::{Error, RaftSwitch, Result, ScratchServer, TriedTarget, Volumes};
-use crate::storage::write_store;
+use crate::storage::{StoreVoter, write_store};
 
 /// The beginning of the names of trial units and containers.
 pub(super) const PREFIX: &str = "baoctl-trial-";
@@ -61,7 +61,8 @@ impl ScratchServer for HostPlatform {
         if is_plain() {
             return self.start_own_scratch().await;
         }
-        let (config, trial) = self.create_trial(false)?;
+        let config = self.configuration_on_raft()?;
+        let trial = self.create_trial(&config, false)?;
         let hint = format!(
             ". Correct what its log names, then resume. The trial has no network and other ports: if it fails only \
              for that, resume with {PLAIN_TRIAL}=1 in the environment"
@@ -77,24 +78,8 @@ impl ScratchServer for HostPlatform {
         is_remote: bool,
         armed: &Armed,
     ) -> Result<(Arc<dyn Node>, f64)> {
-        self.discard_scratch(armed).await?;
-        self.version().await?;
-        let (config, trial) = self.create_trial(is_remote)?;
-        if !trial.data.is_dir() {
-            return Err(Error::Refused(
-                "the trial has no data directory of its own for a store".to_owned(),
-            ));
-        }
-        let (name, began) = (&self.installation.name, Instant::now());
-        let (snapshot, store) = (snapshot.to_owned(), trial.data.join("vault.db"));
-        let (voter, owner) = (config.raft_member(name)?.into(), self.owner_model(name)?);
-        blocking(move || {
-            write_store(&snapshot, &voter, &store)?;
-            Ok(files::copy_owner(&owner, &store)?)
-        })
-        .await?;
-        let seconds = began.elapsed().as_secs_f64();
-        Ok((self.start_trial(&trial, &config, "").await?, seconds))
+        self.start_trial_on(self.configuration_on_raft()?, snapshot, is_remote, armed)
+            .await
     }
 
     async fn scratch_log(&self, lines: usize) -> Result<Vec<String>> {
@@ -181,22 +166,77 @@ impl HostPlatform {
         Path::new("/run").join(self.trial_name())
     }
 
-    /// Makes the trial of the server on Raft, and returns it with the configuration that it is made of.
-    fn create_trial(&self, has_network: bool) -> Result<(Configuration, TrialServer)> {
+    fn configuration_on_raft(&self) -> Result<Configuration> {
         let config = self.configuration()?;
-        let text = config.on_raft(&RaftSwitch::new(1, None), &self.installation)?;
-        let config = config.with_text(text)?;
+        config.with_text(config.on_raft(&RaftSwitch::new(1, None), &self.installation)?)
+    }
+
+    /// Starts the trial on a store of a snapshot. Also returns the seconds of writing it.
+    pub(super) async fn start_trial_on(
+        &self,
+        config: Configuration,
+        snapshot: &Path,
+        is_remote: bool,
+        armed: &Armed,
+    ) -> Result<(Arc<dyn Node>, f64)> {
+        self.discard_scratch(armed).await?;
+        self.version().await?;
+        let trial = self.create_trial(&config, is_remote)?;
+        if !trial.data.is_dir() {
+            return Err(Error::Refused(
+                "the trial has no data directory of its own for a store".to_owned(),
+            ));
+        }
+        let (name, began) = (&self.installation.name, Instant::now());
+        let id_file = trial.data.join(NODE_ID);
+        let (snapshot, store) = (snapshot.to_owned(), trial.data.join("vault.db"));
+        let (voter, owner) = (self.identify_trial(&config)?, self.owner_model(name)?);
+        blocking(move || {
+            write_store(&snapshot, &voter, &store)?;
+            // A server reads it if its configuration names no id.
+            files::write_private(&id_file, voter.id.as_bytes())?;
+            files::copy_owner(&owner, &id_file)?;
+            Ok(files::copy_owner(&owner, &store)?)
+        })
+        .await?;
+        let seconds = began.elapsed().as_secs_f64();
+        Ok((self.start_trial(&trial, &config, "").await?, seconds))
+    }
+
+    /// Returns the trial as the only voter of its store. It calls no address, so that may be any.
+    fn identify_trial(&self, config: &Configuration) -> Result<StoreVoter> {
+        let id = config.parsed.node_id.clone().ok_or_else(|| {
+            Error::Refused(format!(
+                "{} names no `node_id`, which the trial needs",
+                self.installation.name
+            ))
+        })?;
+        Ok(StoreVoter {
+            id,
+            address: "127.0.0.1:1".to_owned(),
+        })
+    }
+
+    /// Returns the id of the process that listens on the trial's socket.
+    pub(super) async fn find_trial_process(&self) -> Result<u32> {
+        let link = self.socket_link();
+        let peer = tokio::net::UnixStream::connect(&link)
+            .await
+            .and_then(|it| it.peer_cred());
+        let id = peer.map_err(file_error("connect to", &link))?.pid();
+        Ok(id.unwrap_or_default().unsigned_abs())
+    }
+
+    /// Makes the trial of the server with this configuration.
+    fn create_trial(&self, config: &Configuration, has_network: bool) -> Result<TrialServer> {
         // While it exists, `leftovers` names the trial.
         let directory = self.files(SCRATCH)?.directory().to_owned();
         files::create_private_directory(&directory)?;
         let (process, name) = (&self.installation.process, self.trial_name());
-        let trial = match &self.installation.runner {
-            Runner::Unit(real) => unit::create(real, process, &name, &config, has_network)?,
-            Runner::Container(real) => {
-                self.create_container(real, &config, &directory, has_network)?
-            }
-        };
-        Ok((config, trial))
+        match &self.installation.runner {
+            Runner::Unit(real) => unit::create(real, process, &name, config, has_network),
+            Runner::Container(real) => self.create_container(real, config, &directory, has_network),
+        }
     }
 
     /// Starts the trial. `hint` follows the reason why it does not start.

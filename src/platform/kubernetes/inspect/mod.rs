@@ -9,6 +9,8 @@ pub mod guard_rails;
 pub mod permissions;
 pub mod template;
 
+use k8s_openapi::api::apps::v1::StatefulSet;
+
 use self::audit::check_audit_space;
 use self::automation::{check_automation, check_backup_jobs, check_unseal_secret};
 use self::clients::check_clients;
@@ -24,7 +26,7 @@ use self::template::{
 use crate::model::Finding;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::secrets::mounts::containers_with_fixed_key;
-use crate::platform::{Error, Result, Servers};
+use crate::platform::{Error, Result, ServerChange, Servers};
 
 /// Makes every check. One that fails is a finding too, and does not prevent the others.
 ///
@@ -97,6 +99,36 @@ pub(crate) async fn inspect_release(
     let all = of_template.into_iter().chain(of_key).chain(optional);
     let all = all.chain(of_cluster).chain([("cluster-clients", clients)]);
     Ok(all.map(|(id, finding)| with_id(id, finding)).collect())
+}
+
+/// Checks a release on Raft whose members restart one by one, or whose keys change.
+pub(crate) async fn inspect_rolling(
+    platform: &KubernetesPlatform,
+    set: &StatefulSet,
+    change: &ServerChange,
+    writes_key: bool,
+    has_hook: bool,
+) -> Vec<Finding> {
+    let mut found = vec![
+        ("cluster-permissions", check_permissions(platform).await),
+        ("cluster-automation", check_automation(platform).await),
+    ];
+    if *change != ServerChange::default() {
+        found.push(("cluster-update-strategy", Ok(check_update_strategy(set))));
+    }
+    if writes_key {
+        found.push(("cluster-unseal-secret", check_unseal_secret(platform).await));
+    }
+    if writes_key && has_hook && change.seal.is_none() {
+        let why = "a hook unseals the members: the unseal Secret will have the new shares, one on each line";
+        let hint =
+            "make sure that the hook gives each line, or replace it first: `baoctl migrate-seal`";
+        found.push(("cluster-unseal-hook", Ok(warn(why, hint))));
+    }
+    let finding = |(id, found): (&str, Result<Finding>)| {
+        with_id(id, found.unwrap_or_else(|it| failed_check(&it)))
+    };
+    found.into_iter().map(finding).collect()
 }
 
 /// Checks a release that is stopped once its data has moved to another one: the data must outlive that.

@@ -137,6 +137,20 @@ pub(crate) fn image_of_version(image: &str, version: Option<&str>) -> String {
     format!("{name}:{version}")
 }
 
+/// Returns the tag of an image, or a tag, with another version. What surrounds the version stays.
+pub(crate) fn tag_of_version(image: &str, version: &str) -> String {
+    let name = image.split('@').next().and_then(|it| it.rsplit('/').next());
+    let tag = name
+        .and_then(|it| it.rsplit(':').next())
+        .unwrap_or_default();
+    let number = tag.strip_prefix('v').unwrap_or(tag);
+    let suffix = number.trim_start_matches(|it: char| it.is_ascii_digit() || it == '.');
+    if suffix == number {
+        return version.to_owned();
+    }
+    format!("{}{version}{suffix}", &tag[..tag.len() - number.len()])
+}
+
 impl KubernetesPlatform {
     /// Returns the version of the template's image.
     ///

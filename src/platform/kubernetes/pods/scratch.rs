@@ -96,14 +96,8 @@ impl ScratchServer for KubernetesPlatform {
         _: bool,
         armed: &Armed,
     ) -> Result<(Arc<dyn Node>, f64)> {
-        self.discard_scratch(armed).await?;
-        let text = self.config_text().await?;
-        let data = ServerConfig::parse(&text)?.path;
-        let config = CONFIG.replace(&quote(DATA), &quote(&data)) + &copy_stanzas(&text)?;
-        let pod = Box::pin(self.build_like_member(NAME, VOTER, &config, armed)).await?;
-        self.create_scratch(self.add_receiver(pod, &data), &config, version, armed)
-            .await?;
-        self.send_store(snapshot, &data, armed).await
+        let (set, text) = (self.stateful_set().await?, self.config_text().await?);
+        Box::pin(self.start_like_member(set, &text, snapshot, version, armed)).await
     }
 
     async fn scratch_log(&self, lines: usize) -> Result<Vec<String>> {
@@ -142,6 +136,24 @@ impl ScratchServer for KubernetesPlatform {
 }
 
 impl KubernetesPlatform {
+    /// Starts the scratch server in a pod of this StatefulSet, with the seals of a configuration.
+    pub(crate) async fn start_like_member(
+        &self,
+        set: StatefulSet,
+        text: &str,
+        snapshot: &Path,
+        version: Option<&str>,
+        armed: &Armed,
+    ) -> Result<(Arc<dyn Node>, f64)> {
+        self.discard_scratch(armed).await?;
+        let data = ServerConfig::parse(text)?.path;
+        let config = CONFIG.replace(&quote(DATA), &quote(&data)) + &copy_stanzas(text)?;
+        let pod = Box::pin(self.build_like_member(set, NAME, VOTER, &config, armed)).await?;
+        self.create_scratch(self.add_receiver(pod, &data), &config, version, armed)
+            .await?;
+        self.send_store(snapshot, &data, armed).await
+    }
+
     async fn build_scratch(&self) -> Result<Pod> {
         let set = self.stateful_set().await?;
         server_pod(&set, NAME, NAME, &labels(&self.options.release))

@@ -53,8 +53,6 @@ pub(crate) struct WantedRelease<'a> {
     pub(crate) switch: &'a RaftSwitch,
     /// The members at the end of the run, which may switch to fewer first.
     pub(crate) members: u32,
-    /// The stanza that replaces those of the seal; `None` keeps them.
-    pub(crate) seal: Option<&'a str>,
 }
 
 /// The change of a release.
@@ -86,9 +84,6 @@ pub(crate) fn change_release(
         ..RaftPeers::default()
     };
     let mut config = config::switch_to_raft(&end_isolation(now.config), switch, &peers)?;
-    if let Some(stanza) = wanted.seal {
-        config = config::replace_seal(&config, stanza)?;
-    }
     if switch.isolated {
         config = isolate(&config)?;
     }
@@ -122,13 +117,7 @@ pub(crate) fn change_release(
 impl ReleaseEdit {
     /// Returns the values that helm lays over those of the release.
     pub(crate) fn overlay(self) -> Value {
-        let mut all = Value::Null;
-        for (path, value) in self.values {
-            *path
-                .split('.')
-                .fold(&mut all["server"], |it, key| &mut it[key]) = value;
-        }
-        all
+        set_values(Value::Null, self.values)
     }
 
     /// Names the values for the operator.
@@ -142,6 +131,16 @@ impl ReleaseEdit {
             values.join(", ")
         )
     }
+}
+
+/// Sets values by their path below `server`.
+pub(super) fn set_values(mut all: Value, values: Vec<(&str, Value)>) -> Value {
+    for (path, value) in values {
+        *path
+            .split('.')
+            .fold(&mut all["server"], |it, key| &mut it[key]) = value;
+    }
+    all
 }
 
 /// True for a value that switches a part of the chart on.
@@ -167,19 +166,11 @@ mod tests {
 
     const FILE: &str = "listener \"tcp\" {\n  tls_client_ca_file = \"/clients.crt\"\n}\nseal \"old\" {}\nstorage \"file\" {\n  path = \"/d\"\n}\n";
 
-    fn change(now: &CurrentRelease<'_>, members: u32, seal: Option<&str>) -> ReleaseEdit {
+    fn change(now: &CurrentRelease<'_>, members: u32, version: Option<&str>) -> ReleaseEdit {
         let mut switch = RaftSwitch::new(members, None);
-        switch.version = seal.map(|_| "2.7.2".to_owned());
+        switch.version = version.map(str::to_owned);
         let switch = &switch;
-        change_release(
-            now,
-            &WantedRelease {
-                switch,
-                members,
-                seal,
-            },
-        )
-        .unwrap()
+        change_release(now, &WantedRelease { switch, members }).unwrap()
     }
 
     #[test]
@@ -195,12 +186,8 @@ mod tests {
                 && kept.contains("seal \"old\"")
         );
         now.ca_file = Some("/ca.crt");
-        let edit = change(&now, 3, Some("seal \"transit\" {}"));
+        let edit = change(&now, 3, Some("2.7.2"));
         assert!(edit.config.contains("leader_ca_cert_file = \"/ca.crt\""));
-        assert_eq!(
-            ServerConfig::parse(&edit.config).unwrap().foreign,
-            ["seal \"transit\""]
-        );
         assert!(edit.describe().contains("server.ha.replicas: 3, "));
         assert_eq!(edit.overlay()["server"]["image"]["tag"], "2.7.2");
     }

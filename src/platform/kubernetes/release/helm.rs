@@ -178,6 +178,13 @@ pub(crate) enum Values {
 }
 
 impl Values {
+    const fn reuse_flag(&self) -> &'static str {
+        match self {
+            Self::Whole(_) => "--reset-values",
+            _ => REUSE_VALUES,
+        }
+    }
+
     /// Returns the argument of `-f` and the text for the standard input.
     fn input(&self) -> (&OsStr, Option<String>) {
         match self {
@@ -276,6 +283,14 @@ impl Helm {
         self.query("get values", &["--all"]).await
     }
 
+    /// Returns the values of a revision: the user's own, and those with the chart's defaults.
+    pub(crate) async fn values_at(&self, revision: &str) -> Result<(Value, Value)> {
+        let revision = format!("--revision={revision}");
+        let own: Option<Value> = self.query("get values", &[&revision]).await?;
+        let all = self.query("get values", &[&revision, "--all"]).await?;
+        Ok((own.unwrap_or_else(|| serde_json::json!({})), all))
+    }
+
     /// Runs the upgrade as a dry run on the server.
     pub(crate) async fn dry_run(&self, upgrade: &Upgrade) -> Result<Rendered> {
         let name = "upgrade --dry-run=server";
@@ -306,10 +321,7 @@ impl Helm {
 
     async fn run_upgrade(&self, name: &str, upgrade: &Upgrade) -> Result<Vec<u8>> {
         let (file, stdin) = upgrade.values.input();
-        let reuse = match upgrade.values {
-            Values::Whole(_) => "--reset-values",
-            _ => REUSE_VALUES,
-        };
+        let reuse = upgrade.values.reuse_flag();
         let packed;
         let chart = match &upgrade.chart {
             ChartSource::Named(name) => OsStr::new(name),
@@ -390,10 +402,11 @@ impl Helm {
             " --post-renderer <patches of the HelmRelease>"
         };
         format!(
-            "helm upgrade {} {} --version {} {REUSE_VALUES} -f {values}{patches} {}",
+            "helm upgrade {} {} --version {} {} -f {values}{patches} {}",
             self.release,
             upgrade.chart,
             upgrade.version,
+            upgrade.values.reuse_flag(),
             self.describe_flags(true)
         )
     }

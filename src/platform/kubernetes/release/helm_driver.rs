@@ -68,7 +68,7 @@ impl KubernetesPlatform {
     }
 
     /// Returns the named chart, or the installed one from helm's record.
-    async fn find_chart(&self, installed: &Chart) -> Result<ChartSource> {
+    pub(super) async fn find_chart(&self, installed: &Chart) -> Result<ChartSource> {
         if let Some(chart) = &self.options.chart {
             return Ok(ChartSource::Named(chart.clone()));
         }
@@ -86,7 +86,7 @@ impl KubernetesPlatform {
     }
 
     /// Returns a chart with the version that it has in its repository.
-    fn published(&self, chart: &Chart) -> Chart {
+    pub(super) fn published(&self, chart: &Chart) -> Chart {
         match self.driver {
             DriverKind::Flux => chart.without_digest(),
             _ => chart.clone(),
@@ -283,7 +283,7 @@ fn find_object<'a>(objects: &'a [Value], kind: &str, name: &str) -> Result<&'a V
     found.ok_or_else(|| Error::Refused(format!("the chart renders no {kind} {name}")))
 }
 
-fn parse_set(set: &Value) -> Result<StatefulSet> {
+pub(super) fn parse_set(set: &Value) -> Result<StatefulSet> {
     serde_json::from_value(set.clone())
         .map_err(|error| Error::Refused(format!("cannot parse the rendered StatefulSet: {error}")))
 }

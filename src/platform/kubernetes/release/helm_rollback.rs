@@ -101,7 +101,7 @@ impl KubernetesPlatform {
     }
 }
 
-fn parse_revision(revision: &str) -> Result<u64> {
+pub(super) fn parse_revision(revision: &str) -> Result<u64> {
     let number = revision.trim().parse();
     number.map_err(|_| Error::Refused(format!("{revision:?} is not a revision of a helm release")))
 }

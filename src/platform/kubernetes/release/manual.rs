@@ -97,7 +97,7 @@ fn whole_diff(now: &str, then: &str) -> String {
 }
 
 /// Waits until nothing is missing. `command` repeats the instructions.
-async fn await_change<F>(
+pub(super) async fn await_change<F>(
     meter: &dyn Meter,
     what: &str,
     command: &str,

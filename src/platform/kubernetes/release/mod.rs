@@ -21,6 +21,8 @@ pub mod post_render;
 pub mod record;
 pub mod revisions;
 pub mod routes;
+pub mod server_change;
+pub mod settings;
 pub mod spec;
 pub mod switch;
 pub mod target;

@@ -21,7 +21,7 @@ use crate::platform::kubernetes::pods::members::spec_replicas;
 use crate::platform::kubernetes::pods::probe;
 use crate::platform::{
     ClientService, ClusterRelease, Error, PreviousRelease, RaftSwitch, Release, ReleaseChange,
-    ReleaseControl, Result, SwitchPlan,
+    ReleaseControl, Result, ServerSettings, SwitchPlan,
 };
 
 /// The label by which a Service selects the leader, and the one with its release.
@@ -207,6 +207,10 @@ impl ReleaseControl for KubernetesPlatform {
         Some(self)
     }
 
+    fn settings(&self) -> Option<&dyn ServerSettings> {
+        Some(self)
+    }
+
     fn can_set_version(&self) -> bool {
         self.generates_values()
     }
@@ -379,15 +383,8 @@ impl KubernetesPlatform {
             liveness_path: probe::liveness_path(&set),
             budget,
         };
-        let (members, seal) = (self.options.members, None);
-        change_release(
-            &now,
-            &WantedRelease {
-                switch,
-                members,
-                seal,
-            },
-        )
+        let members = self.options.members;
+        change_release(&now, &WantedRelease { switch, members })
     }
 
     /// True if an existing Service selects the leader by its labels.

@@ -52,6 +52,14 @@ impl Secrets for KubernetesPlatform {
     }
 }
 
+impl KubernetesPlatform {
+    /// Lists the names of a Secret's fields; `None` if it does not exist.
+    pub(crate) async fn list_secret_fields(&self, name: &str) -> Result<Option<Vec<String>>> {
+        let found = self.secrets.find(name).await?;
+        Ok(found.map(|it| take_fields(it).into_keys().collect()))
+    }
+}
+
 /// Reads and writes the Secrets of a release.
 #[derive(Debug, Clone)]
 pub(crate) struct SecretStore {

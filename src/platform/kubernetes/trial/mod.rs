@@ -11,6 +11,7 @@ mod policies;
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::try_join_all;
+use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{ConfigMap, Pod, Service};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use kube::ResourceExt;
@@ -92,16 +93,17 @@ impl KubernetesPlatform {
         )))
     }
 
-    /// Builds a pod like that of a member as it is now, for a server that is alone on this configuration.
+    /// Builds a pod like a member of this StatefulSet, for a server that is alone on this configuration.
     pub(super) async fn build_like_member(
         &self,
+        set: StatefulSet,
         name: &str,
         node_id: &str,
         config: &str,
         armed: &Armed,
     ) -> Result<Pod> {
         let release = SwitchedRelease {
-            set: self.stateful_set().await?,
+            set,
             config: config.to_owned(),
             objects: Vec::new(),
         };

@@ -1,0 +1,164 @@
+//! Gives the release another seal in two changes, and returns to the old seal.
+
+use super::RollTo;
+use super::prelude::*;
+use super::support::rolling::{Pass, has_remote_voters};
+use super::support::settings::{
+    apply_change, describe_change, describe_restarts, has_change, read_seal_of_data,
+};
+use crate::platform::{NewSeal, SealStage, ServerChange};
+
+/// See [`super::ActionSpec::AddSeal`] and [`super::ActionSpec::SettleSeal`].
+pub struct ChangeSeal {
+    pub stage: SealStage,
+}
+
+fn new_seal(ctx: &Context) -> Result<&NewSeal> {
+    match ctx.request()? {
+        Request::Seal(seal, _) => Ok(seal),
+        _ => bail!("this runbook changes the seal: use `baoctl migrate-seal`"),
+    }
+}
+
+/// Refuses to drop a seal that the data may still need: no member would start without it.
+async fn check_data_has(ctx: &Context, kind: &str) -> Result<()> {
+    let found = read_seal_of_data(ctx).await?;
+    let next = if has_remote_voters(ctx) {
+        "Run the command on each other machine, the leader's last, then resume here"
+    } else {
+        "See the leader's log for `seal migration`"
+    };
+    ensure!(
+        found == kind,
+        "the data still has the `{found}` seal, and not `{kind}`. {next}"
+    );
+    Ok(())
+}
+
+/// Returns the seal of the data. Without a leader it first opens the members, as the release is now.
+async fn find_seal_of_data(ctx: &Context, armed: &Armed) -> Result<String> {
+    let request = ctx.request()?;
+    for stage in [SealStage::Forward, SealStage::Done, SealStage::Backward] {
+        let change = request.change_at(stage);
+        if has_change(ctx, &change).await? {
+            // A member that does not start with the new seal may be the reason of the rollback.
+            let opened = Pass::open(ctx, &format!("{stage:?}"), &change)
+                .await?
+                .open_for_leader(armed)
+                .await;
+            if let Err(error) = opened {
+                ctx.note(Level::Warn, format!("no member leads: {error}"));
+                let has_migrated = ctx
+                    .state
+                    .actions()
+                    .values()
+                    .any(|it| it.kind == "settle-seal");
+                return Ok(if has_migrated {
+                    new_seal(ctx)?.kind.clone()
+                } else {
+                    ctx.fact::<CheckedCluster>()?.seal
+                });
+            }
+            return read_seal_of_data(ctx).await;
+        }
+    }
+    Ok(ctx.fact::<CheckedCluster>()?.seal)
+}
+
+#[async_trait]
+impl Action for ChangeSeal {
+    fn title(&self, _: &Context) -> String {
+        match self.stage {
+            SealStage::Done => "leave the release with the new seal alone, and with its probes",
+            _ => {
+                "give the release the new seal, and take probes and the unseal hook out of the way"
+            }
+        }
+        .to_owned()
+    }
+
+    fn describe_consequences(&self, ctx: &Context) -> Vec<String> {
+        let mut lines = describe_restarts(ctx);
+        if new_seal(ctx).is_ok_and(|it| !it.stanza.is_empty()) {
+            let why = "afterwards only the new seal opens the data and later snapshots: if it is lost, no share helps";
+            lines.push(why.to_owned());
+        }
+        lines
+    }
+
+    async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
+        new_seal(ctx)?;
+        describe_change(ctx, &ctx.request()?.change_at(self.stage)).await
+    }
+
+    /// From shares on a host, both stages have the same configuration. So only an intent counts.
+    async fn observe(&self, ctx: &Context) -> Result<Observation> {
+        if self.stage == SealStage::Done {
+            check_data_has(ctx, &new_seal(ctx)?.kind).await?;
+        }
+        let has_intent = ctx
+            .state
+            .action(&ctx.step, ctx.action_index)
+            .is_some_and(|it| it.intents > 0);
+        let is_done = has_intent && has_change(ctx, &ctx.request()?.change_at(self.stage)).await?;
+        Ok(Observation::done_if(
+            is_done,
+            "running members keep their seal",
+        ))
+    }
+
+    async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
+        apply_change(ctx, &ctx.request()?.change_at(self.stage), &armed).await?;
+        Ok(Evidence::new("running members keep their seal").into())
+    }
+
+    async fn check_undo(&self, ctx: &Context) -> Result<Option<String>> {
+        let (old, needed) = (
+            ctx.fact::<CheckedCluster>()?.seal,
+            ctx.fact::<Source>()?.threshold,
+        );
+        ensure!(
+            Keys::find_old(ctx).await?.count_distinct_shares() >= needed as usize,
+            "the way back needs {needed} of the shares: give them with --keys-file or --ask-keys"
+        );
+        ensure!(
+            !has_remote_voters(ctx) || !read_seal_of_data(ctx).await.is_ok_and(|it| it != old),
+            "the cluster has migrated, and its way back is another migration on all machines, which loses nothing: \
+             finish this run, clean up, then run `baoctl migrate-seal` with the `{old}` seal"
+        );
+        Ok(None)
+    }
+
+    /// The first of the two undoes both, and the restarts.
+    fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {
+        let old = ctx.fact::<CheckedCluster>()?.seal;
+        Ok(match self.stage {
+            SealStage::Done => Vec::new(),
+            _ => calls![
+                "if the data has the new seal: disable that, restart the followers, PUT sys/unseal with `migrate`, let the leader step down",
+                "return the release to the `{old}` seal, its probes and its hook",
+                "each member: restart, unseal; the leader last",
+            ],
+        })
+    }
+
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+        let old = ctx.fact::<CheckedCluster>()?.seal;
+        if find_seal_of_data(ctx, &armed).await? != old {
+            let change = ctx.request()?.change_at(SealStage::Backward);
+            apply_change(ctx, &change, &armed).await?;
+            Pass::open(ctx, "Backward", &change)
+                .await?
+                .run(RollTo::NewLeader, &armed)
+                .await?;
+            check_data_has(ctx, &old).await?;
+        }
+        let change = ServerChange::default();
+        apply_change(ctx, &change, &armed).await?;
+        Pass::open(ctx, "back", &change)
+            .await?
+            .run(RollTo::All, &armed)
+            .await?;
+        Ok(format!("each member runs with the `{old}` seal"))
+    }
+}

@@ -1,0 +1,259 @@
+//! Replaces the unseal or recovery keys: the new shares are stored first, and take effect afterwards.
+
+use super::prelude::*;
+use super::support::key_files;
+use super::support::rolling::{await_caught_up, open_server};
+use super::support::rotation::{Rotator, find_new_shares, key_request};
+use crate::bao::RotationCall;
+
+/// See [`super::ActionSpec::MakeKeys`].
+pub struct MakeKeys;
+
+/// See [`super::ActionSpec::ActivateKeys`].
+pub struct ActivateKeys;
+
+/// A member that restarts sooner after a rotation takes neither the old shares nor the new ones.
+const SETTLE: Duration = Duration::from_secs(1);
+
+fn describe_keys(ctx: &Context) -> &'static str {
+    ctx.auto_seal().map_or("unseal shares", |_| "recovery keys")
+}
+
+/// Starts and unseals members: one that has missed the rotation takes the old shares only.
+async fn open_members(ctx: &Context, new: Option<&Keys>, armed: &Armed) -> Result<()> {
+    let old = Keys::find_old(ctx).await?;
+    for member in ctx.platform.members() {
+        if ctx.platform.instance(&member).await?.is_none() {
+            ctx.platform.start_server(&member, armed).await?;
+        }
+        let node = ctx.node(&member)?;
+        match (
+            open_server(ctx, node.as_ref(), &old, false, armed).await,
+            new,
+        ) {
+            (Err(Error::WrongKey { .. }), Some(new)) => {
+                open_server(ctx, node.as_ref(), new, false, armed).await?
+            }
+            (opened, _) => opened?,
+        }
+    }
+    await_caught_up(ctx, armed).await
+}
+
+#[async_trait]
+impl Action for MakeKeys {
+    async fn lacks(&self, ctx: &Context) -> Result<Option<String>> {
+        let request = key_request(ctx)?.clone();
+        Ok(blocking(move || key_files::try_storing(&request))
+            .await
+            .err()
+            .map(|it| it.to_string()))
+    }
+
+    fn title(&self, ctx: &Context) -> String {
+        format!("make new {}, and store them", describe_keys(ctx))
+    }
+
+    fn describe_consequences(&self, ctx: &Context) -> Vec<String> {
+        let keys = describe_keys(ctx);
+        let mut lines = vec![format!(
+            "clients are served as before; the old {keys} stop to work once the new ones are verified"
+        )];
+        lines.extend(
+            ctx.auto_seal()
+                .is_none()
+                .then(|| "older snapshots still need the old shares".to_owned()),
+        );
+        lines
+    }
+
+    async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
+        let KeyRequest {
+            shares,
+            threshold,
+            out,
+            ..
+        } = key_request(ctx)?;
+        let (out, path) = (
+            out.display(),
+            crate::bao::rotation_path(ctx.auto_seal().is_some(), ""),
+        );
+        Ok(calls![
+            "leader: POST {path}init, {threshold} of {shares} shares, with verification",
+            "leader: POST {path}update, with each old share",
+            "write {out}, and read it back",
+        ])
+    }
+
+    async fn observe(&self, ctx: &Context) -> Result<Observation> {
+        Ok(Observation::done_if(
+            ctx.find::<NewShares>().is_some(),
+            "the new shares are stored",
+        ))
+    }
+
+    /// It replaces shares of an earlier attempt only after the server has accepted the old ones.
+    async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
+        let (request, is_repeated) = (
+            key_request(ctx)?.clone(),
+            ctx.state.count_intents("make-keys") > 0,
+        );
+        let out = request.out.display().to_string();
+        ensure!(
+            is_repeated || !request.out.exists(),
+            "{out} exists, and may hold keys: move it away, then resume"
+        );
+        open_members(ctx, None, &armed).await?;
+        let (rotator, old) = (Rotator::find(ctx).await?, Keys::find_old(ctx).await?);
+        let Some(made) = rotator.start(&request, &old, is_repeated, &armed).await? else {
+            bail!(
+                "the server refuses the given {}: resume with those that are valid now",
+                describe_keys(ctx)
+            );
+        };
+        let new = Keys {
+            shares: made.shares,
+            token: SecretString::default(),
+        };
+        ensure!(
+            new.count_distinct_shares() == request.shares as usize
+                && new.find_bad_share(request.threshold).is_none(),
+            "the server's new shares do not belong together. The old ones stay valid"
+        );
+        let fact = NewShares {
+            nonce: made.nonce,
+            fingerprints: new.fingerprint_each(ctx.run),
+        };
+        blocking(move || key_files::store(&request, &new.shares)).await?;
+        Ok(Evidence::new(format!("in {out}, not in force yet"))
+            .with(&fact)
+            .into())
+    }
+
+    async fn check_undo(&self, ctx: &Context) -> Result<Option<String>> {
+        let Source {
+            shares, threshold, ..
+        } = ctx.fact()?;
+        let out = key_request(ctx)?.out.display();
+        ensure!(
+            ctx.find::<Achievement>().is_none(),
+            "the shares in {out} are in force, and the old ones never will be again. For the old numbers, clean up and \
+             run `baoctl rotate-keys --shares {shares} --threshold {threshold}`"
+        );
+        let is_sent = ctx.state.count_intents("activate-keys") > 0 && !ctx.state.is_rolling_back();
+        if let Some(made) = ctx.find::<NewShares>().filter(|_| is_sent) {
+            ensure!(
+                Rotator::find(ctx).await?.read().await?.nonce == made.nonce,
+                "the shares in {out} may be in force: keep them. `baoctl resume` finds out"
+            );
+        }
+        Ok(None)
+    }
+
+    fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {
+        let out = key_request(ctx)?.out.display();
+        Ok(calls![
+            "leader: cancel the rotation, and show that the old shares are valid",
+            "remove the unused shares in {out}"
+        ])
+    }
+
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+        open_members(ctx, None, &armed).await?;
+        let (request, rotator) = (key_request(ctx)?, Rotator::find(ctx).await?);
+        let is_valid = rotator
+            .start(request, &Keys::find_old(ctx).await?, true, &armed)
+            .await?
+            .is_some();
+        rotator.call(RotationCall::Cancel, &armed).await?;
+        let out = request.out.display();
+        if !is_valid && request.out.exists() {
+            return Ok(format!(
+                "to do: the given shares are not the valid ones, so {out} stays. Remove it once the old ones work"
+            ));
+        }
+        key_files::remove(request)?;
+        Ok(format!("the unused shares in {out} are removed"))
+    }
+}
+
+#[async_trait]
+impl Action for ActivateKeys {
+    fn title(&self, _: &Context) -> String {
+        "verify the stored shares, which puts them in force".to_owned()
+    }
+
+    async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
+        let path = crate::bao::rotation_path(ctx.auto_seal().is_some(), "verify");
+        Ok(calls![
+            "each voter: wait until it has the leader's Raft index",
+            "leader: POST {path}, with different new shares as they are read back",
+            "each member: wait until it has the new keys",
+        ])
+    }
+
+    async fn observe(&self, ctx: &Context) -> Result<Observation> {
+        if ctx.find::<Achievement>().is_some() {
+            return Ok(Observation::Done(Evidence::new(
+                "the new shares are in force",
+            )));
+        }
+        // Without the shares there is no intent, and a rollback knows that they are not in force.
+        Ok(match find_new_shares(ctx).await {
+            Err(Error::Refused { why }) => Observation::Conflict(why),
+            found => found.map(|_| Observation::Pending)?,
+        })
+    }
+
+    async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
+        let (request, new) = (key_request(ctx)?, find_new_shares(ctx).await?);
+        open_members(ctx, Some(&new), &armed).await?;
+        let rotator = Rotator::find(ctx).await?;
+        if rotator.read().await?.nonce == ctx.fact::<NewShares>()?.nonce {
+            // An interrupted attempt has left shares, and a server before 2.7.3 counts one twice.
+            rotator
+                .call(RotationCall::RestartVerification, &armed)
+                .await?;
+            let (nonce, mut is_complete) = (&rotator.read().await?.verification_nonce, false);
+            for share in &new.shares[..request.threshold as usize] {
+                is_complete = rotator
+                    .call(RotationCall::Verify { share, nonce }, &armed)
+                    .await?
+                    .complete;
+            }
+            ensure!(
+                is_complete,
+                "the server wants more shares than were asked for: the old ones stay valid"
+            );
+        } else if rotator
+            .start(request, &new, ctx.earlier_intents() > 0, &armed)
+            .await?
+            .is_some()
+        {
+            // Only valid shares start a rotation.
+            rotator.call(RotationCall::Cancel, &armed).await?;
+        } else {
+            let why = "the leader has forgotten the rotation, so its shares will never be in force: making others".to_owned();
+            return Ok(Outcome::Rewind {
+                to: ctx.step.clone(),
+                why,
+            });
+        }
+        open_members(ctx, Some(&new), &armed).await?;
+        tokio::time::sleep(SETTLE).await;
+        let KeyRequest {
+            shares,
+            threshold,
+            out,
+            ..
+        } = request;
+        let result = format!(
+            "{threshold} of {shares} new {} are in force: {}",
+            describe_keys(ctx),
+            out.display()
+        );
+        Ok(Evidence::new("each voter has them")
+            .with(&Achievement(result))
+            .into())
+    }
+}

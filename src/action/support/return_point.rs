@@ -1,0 +1,144 @@
+//! The way back from an upgrade whose new version has led: the snapshot from right before that.
+
+use std::path::Path;
+
+use super::rolling::{await_spokesman, find_leader, has_remote_voters, read_voters};
+use super::run_files::WRITTEN_STORE;
+use crate::action::prelude::*;
+use crate::files::{hash_file, remove_file};
+use crate::model::ParityCounts;
+use crate::storage::barrier::offline::{EntryEdits, split_namespace};
+use crate::storage::snapshot::merge_digests;
+use crate::storage::{self, SnapshotDigests, SnapshotReader, StoreVoter};
+
+/// The file of that snapshot in the run's directory.
+pub const RETURN_POINT: &str = "before-upgrade.snap";
+
+/// Returns the version of the leader, wherever it runs.
+pub async fn read_leading_version(ctx: &Context) -> Result<String> {
+    let member = await_spokesman(ctx).await?;
+    let node = ctx.node(&member)?;
+    if !has_remote_voters(ctx) || find_leader(ctx).await?.is_some() {
+        return Ok(node.seal_status().await?.version);
+    }
+    let voters = read_voters(ctx, node.as_ref()).await?;
+    let leader = voters.iter().find(|it| it["status"] == "leader");
+    Ok(leader
+        .and_then(|it| it["version"].as_str())
+        .unwrap_or_default()
+        .to_owned())
+}
+
+/// True if the old version can no longer lead on the data.
+///
+/// An old leader disproves that. Without any leader, an unsealed majority proves it.
+pub async fn is_passed(ctx: &Context) -> Result<bool> {
+    let (members, mut unsealed) = (ctx.platform.members(), 0);
+    for member in ctx.running().await? {
+        unsealed += usize::from(ctx.node(&member)?.leader().await.is_ok());
+    }
+    if unsealed <= members.len() / 2 {
+        return Ok(ctx.find::<Achievement>().is_some() && !ctx.state.is_restore_received());
+    }
+    match read_leading_version(ctx).await {
+        Ok(version) => Ok(version != ctx.fact::<Source>()?.version),
+        Err(Error::Stuck { .. }) => Ok(true),
+        Err(error) => Err(error),
+    }
+}
+
+/// Returns the last snapshot of the old version. Refuses one that is gone or changed.
+pub async fn find_snapshot(ctx: &Context) -> Result<Snapshot> {
+    let Backup {
+        archive: path,
+        sha256,
+        ..
+    } = ctx.fact()?;
+    let mut snapshot = ctx
+        .find::<ReturnPoint>()
+        .map_or(Snapshot { path, sha256 }, |it| it.0);
+    // Another machine has its own directory.
+    snapshot.path = ctx
+        .platform
+        .run_dir()
+        .join(snapshot.path.file_name().unwrap_or_default());
+    let path = snapshot.path.clone();
+    ensure!(
+        blocking(move || hash_file(&path))
+            .await
+            .is_ok_and(|it| it == snapshot.sha256),
+        "the snapshot from before the upgrade is missing or changed: put it back as {} (SHA-256 {})",
+        snapshot.path.display(),
+        snapshot.sha256
+    );
+    Ok(snapshot)
+}
+
+/// Counts what the cluster has and that snapshot lacks.
+pub async fn count_lost_writes(ctx: &Context, leader: &str) -> Result<ParityCounts> {
+    let (before, now) = (find_snapshot(ctx).await?.path, ctx.file(CLUSTER_SNAPSHOT));
+    let token = Keys::find_old(ctx).await?.token;
+    ctx.node(leader)?
+        .save_snapshot(&token, &now, ctx.meter.as_ref())
+        .await?;
+    blocking(move || -> Result<ParityCounts> {
+        let [left, right] = [&before, &now].map(|it| SnapshotReader::open(it).map(SnapshotDigests));
+        remove_file(&now)?;
+        let mut counts = ParityCounts::default();
+        merge_digests(&mut left?, &mut right?, &mut |key, before, now| {
+            let of_clients = ["logical/", "auth/"]
+                .iter()
+                .any(|it| split_namespace(key).1.starts_with(it));
+            *match now {
+                _ if now == before => &mut counts.identical,
+                _ if !of_clients => &mut counts.volatile,
+                Some(_) => &mut counts.written,
+                None => &mut counts.deleted,
+            } += 1;
+        })?;
+        Ok(counts)
+    })
+    .await
+}
+
+/// Stops all members, and gives each the store of that snapshot. Their Raft files move aside.
+pub async fn place_stores(ctx: &Context, armed: &Armed) -> Result<()> {
+    let (snapshot, store) = (find_snapshot(ctx).await?.path, ctx.file(WRITTEN_STORE));
+    let (members, label) = (ctx.platform.members(), format!("rolled-back-{}", ctx.run));
+    for member in members.iter().rev() {
+        ctx.platform.stop_server(member, armed).await?;
+    }
+    for member in &members {
+        let (from, to) = (snapshot.clone(), store.clone());
+        blocking(move || write_store(&from, &to)).await?;
+        ctx.platform
+            .place_raft_store(member, &store, &label, ctx.meter.as_ref(), armed)
+            .await?;
+    }
+    remove_file(&store)?;
+    ctx.mark(Mark::RestoreReceived).await
+}
+
+/// Writes the store of a snapshot with the voters that it names, so that no member has to join.
+fn write_store(snapshot: &Path, to: &Path) -> Result<()> {
+    let mut reader = SnapshotReader::open(snapshot)?;
+    reader.next_entry()?;
+    let servers = reader
+        .meta()
+        .and_then(|it| it.configuration.servers.clone())
+        .unwrap_or_default();
+    let voters: Vec<StoreVoter> = servers
+        .into_iter()
+        .map(|it| StoreVoter {
+            id: it.id,
+            address: it.address,
+        })
+        .collect();
+    ensure!(!voters.is_empty(), "{} names no voters", snapshot.display());
+    Ok(storage::write_edited_store(
+        snapshot,
+        &EntryEdits::new(),
+        &voters,
+        to,
+    )?)
+}

@@ -1,0 +1,373 @@
+//! Restarts the members of a cluster one at a time, the leader last.
+//!
+//! `sys/health` and `sys/seal-status` answer 500 on a standby whose seal is not that of the data. So
+//! a member's state comes from `sys/leader`.
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+
+use super::auto_unseal::await_own_unseal;
+use super::cluster::give_shares;
+use super::voters::await_applied_index;
+use crate::action::RollTo;
+use crate::action::prelude::*;
+use crate::bao::Node;
+use crate::files::{read_if_exists, remove_file, write_private};
+
+/// The file with the name of a pass, and the servers that ran when it began.
+pub const OUTDATED: &str = "outdated.json";
+const LIMIT: Duration = Duration::from_mins(1);
+const PAUSE: Duration = Duration::from_millis(100);
+
+/// What a member is doing, in the order in which the members are restarted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Role {
+    Down,
+    Sealed,
+    /// Its seal is no longer that of the data, so its probes fail.
+    Stale,
+    Standby,
+    Leader,
+}
+
+async fn observe_role(ctx: &Context, member: &str) -> Result<Role> {
+    if ctx.platform.instance(member).await?.is_none() {
+        return Ok(Role::Down);
+    }
+    let node = ctx.node(member)?;
+    Ok(match (node.leader().await, node.seal_status().await) {
+        (Ok(leader), _) if leader.is_self => Role::Leader,
+        (Ok(_), Ok(_)) => Role::Standby,
+        (Ok(_), Err(_)) => Role::Stale,
+        (Err(_), Ok(status)) if status.sealed => Role::Sealed,
+        (Err(error), _) => return Err(error.into()),
+    })
+}
+
+/// True if the cluster has voters on other machines, which have runs of their own.
+pub fn has_remote_voters(ctx: &Context) -> bool {
+    ctx.find::<CheckedCluster>()
+        .is_some_and(|it| it.voters > ctx.platform.members().len())
+}
+
+/// Returns the member that leads, if one of this platform does.
+pub async fn find_leader(ctx: &Context) -> Result<Option<String>> {
+    for member in ctx.platform.members() {
+        if matches!(observe_role(ctx, &member).await, Ok(Role::Leader)) {
+            return Ok(Some(member));
+        }
+    }
+    Ok(None)
+}
+
+/// Waits for a leader. Returns it, or the only member if the leader is on another machine.
+pub async fn await_spokesman(ctx: &Context) -> Result<String> {
+    let observe = async || {
+        if let Some(leader) = find_leader(ctx).await? {
+            return Ok(Readiness::Ready(leader));
+        }
+        let first = ctx.first()?;
+        if has_remote_voters(ctx) && !ctx.node(&first)?.leader().await?.leader_address.is_empty() {
+            return Ok(Readiness::Ready(first));
+        }
+        Ok(Readiness::NotYet("none leads".to_owned()))
+    };
+    ctx.wait_for("a leader", LIMIT, PAUSE, observe).await
+}
+
+/// Returns what the leader knows of each voter: `status`, `version`, `healthy`, `last_index`.
+pub async fn read_voters(ctx: &Context, node: &dyn Node) -> Result<Vec<Value>> {
+    let token = Keys::find_old(ctx).await?.token;
+    let state = node
+        .read(&token, "sys/storage/raft/autopilot/state")
+        .await?
+        .unwrap_or_default();
+    Ok(state["data"]["servers"]
+        .as_object()
+        .into_iter()
+        .flat_map(|it| it.values().cloned())
+        .collect())
+}
+
+/// Waits until every voter has a write that is made now.
+pub async fn await_caught_up(ctx: &Context, armed: &Armed) -> Result<()> {
+    let token = Keys::find_old(ctx).await?.token;
+    let write = async || {
+        let node = ctx.node(&await_spokesman(ctx).await?)?;
+        match node.write_probe(&token, armed).await {
+            // The leader has just changed.
+            Err(error)
+                if matches!(error.status(), Some(500 | 503))
+                    || matches!(error, crate::bao::Error::Redirected { .. }) =>
+            {
+                Ok(Readiness::NotYet(error.to_string()))
+            }
+            written => Ok(written.map(|()| Readiness::Ready(node))?),
+        }
+    };
+    let node = ctx
+        .wait_for("the cluster to take a write", LIMIT, PAUSE, write)
+        .await?;
+    let index = node.leader().await?.raft_applied_index;
+    for member in ctx.platform.members() {
+        await_applied_index(ctx, ctx.node(&member)?.as_ref(), index).await?;
+    }
+    if !has_remote_voters(ctx) {
+        return Ok(());
+    }
+    // The leader's view of the voters is up to 2 s old.
+    let mut needed = None;
+    let observe = || async { read_voters(ctx, node.as_ref()).await.map(Readiness::Ready) };
+    let deadline = tokio::time::Instant::now() + LIMIT;
+    loop {
+        let voters = ctx
+            .wait_for("the state of the voters", LIMIT, PAUSE, observe)
+            .await?;
+        let last = |it: &Value| it["last_index"].as_u64().unwrap_or_default();
+        let needed = *needed.get_or_insert_with(|| voters.iter().map(last).fold(index, u64::max));
+        let Some(late) = voters
+            .iter()
+            .find(|it| it["healthy"] != true || last(it) < needed)
+        else {
+            return Ok(());
+        };
+        ensure!(
+            tokio::time::Instant::now() < deadline,
+            "the voter {} is not healthy, or lags behind: start and unseal it, then resume",
+            late["id"]
+        );
+        tokio::time::sleep(5 * PAUSE).await;
+    }
+}
+
+/// Unseals a member or the scratch node in the way that its seal asks for.
+///
+/// A server with a disabled seal takes keys even after the migration, and does not unseal itself.
+pub async fn open_server(
+    ctx: &Context,
+    node: &dyn Node,
+    keys: &Keys,
+    is_migrating: bool,
+    armed: &Armed,
+) -> Result<()> {
+    if node.leader().await.is_ok() {
+        return Ok(());
+    }
+    let status = node.seal_status().await?;
+    ensure!(
+        status.initialized,
+        "{} has no data, and is no member of the cluster",
+        node.name()
+    );
+    if status.recovery_seal && !status.migration && !is_migrating {
+        return await_own_unseal(ctx, node).await;
+    }
+    let given = give_shares(ctx, node, keys, armed).await;
+    // The answer to the last share may be the 500, and a hook may have been quicker.
+    if given.is_err() && node.leader().await.is_err() {
+        return given;
+    }
+    let observe = async || {
+        Ok(node.leader().await.map_or_else(
+            |it| Readiness::NotYet(it.to_string()),
+            |_| Readiness::Ready(()),
+        ))
+    };
+    ctx.wait_for(
+        &format!("{} to be unsealed", node.name()),
+        LIMIT,
+        PAUSE,
+        observe,
+    )
+    .await
+}
+
+/// One round of restarts after a change of the release.
+pub struct Pass<'a> {
+    ctx: &'a Context,
+    /// The id of each server that ran when the pass began, by member.
+    outdated: BTreeMap<String, String>,
+    /// The version that the members get, if it changes.
+    version: Option<&'a str>,
+    is_migrating: bool,
+}
+
+impl<'a> Pass<'a> {
+    /// Continues the pass of this name, or begins it. Without its file, each member restarts once more.
+    pub async fn open(
+        ctx: &'a Context,
+        name: &str,
+        change: &'a crate::platform::ServerChange,
+    ) -> Result<Self> {
+        let (file, name) = (ctx.file(OUTDATED), format!("{} {name}", ctx.run));
+        let kept =
+            read_if_exists(&file)?.and_then(|it| serde_json::from_slice::<(String, _)>(&it).ok());
+        let mut pass = Self {
+            ctx,
+            outdated: BTreeMap::new(),
+            version: change.version.as_deref(),
+            is_migrating: change.is_migrating(),
+        };
+        if let Some((_, outdated)) = kept.filter(|it| it.0 == name) {
+            pass.outdated = outdated;
+            return Ok(pass);
+        }
+        for member in ctx.platform.members() {
+            let instance = ctx.platform.instance(&member).await?;
+            pass.outdated.extend(instance.map(|it| (member, it.id)));
+        }
+        write_private(
+            &file,
+            serde_json::json!((name, &pass.outdated))
+                .to_string()
+                .as_bytes(),
+        )?;
+        Ok(pass)
+    }
+
+    /// Forgets the last pass, before the release changes.
+    pub fn forget(ctx: &Context) -> Result<()> {
+        Ok(remove_file(&ctx.file(OUTDATED))?)
+    }
+
+    async fn is_outdated(&self, member: &str) -> Result<bool> {
+        let Some(instance) = self.ctx.platform.instance(member).await? else {
+            return Ok(true);
+        };
+        Ok(match self.version {
+            Some(version) => self.ctx.node(member)?.seal_status().await?.version != version,
+            None => self.outdated.get(member) == Some(&instance.id),
+        })
+    }
+
+    /// Returns each member with its role, and true if it is outdated, in the order of the restarts.
+    async fn observe(&self) -> Result<Vec<(Role, String, bool)>> {
+        let observe = async || {
+            let mut members = Vec::new();
+            for member in self.ctx.platform.members() {
+                match observe_role(self.ctx, &member).await {
+                    Ok(role) => {
+                        members.push((role, member.clone(), self.is_outdated(&member).await?))
+                    }
+                    // It is being unsealed.
+                    Err(error) if matches!(error.status(), Some(500 | 503)) => {
+                        return Ok(Readiness::NotYet(error.to_string()));
+                    }
+                    Err(error) => return Err(error),
+                }
+            }
+            members.sort();
+            Ok(Readiness::Ready(members))
+        };
+        self.ctx
+            .wait_for("each member to answer", LIMIT, PAUSE, observe)
+            .await
+    }
+
+    /// Restarts outdated members until the pass has reached `to`. Returns those that it restarted.
+    pub async fn run(&self, to: RollTo, armed: &Armed) -> Result<Vec<String>> {
+        let (ctx, mut restarted) = (self.ctx, Vec::new());
+        let (keys, voters) = (
+            Keys::find_old(ctx).await?,
+            ctx.fact::<CheckedCluster>()?.voters,
+        );
+        let mut has_stepped_down = false;
+        loop {
+            let members = self.observe().await?;
+            // Clients need a majority, so those that do not serve come first.
+            if let Some((_, member, is_outdated)) =
+                members.first().filter(|it| it.0 <= Role::Sealed)
+            {
+                restarted.extend(is_outdated.then(|| member.clone()));
+                self.open_member(member, *is_outdated, &keys, armed).await?;
+                continue;
+            }
+            await_caught_up(ctx, armed).await?;
+            let members = self.observe().await?;
+            let leader = members.iter().find(|it| it.0 == Role::Leader);
+            if members[0].0 <= Role::Sealed || leader.is_none() && !has_remote_voters(ctx) {
+                continue;
+            }
+            let has_new_leader = leader.map_or(has_stepped_down, |it| !it.2);
+            match members.iter().find(|it| it.2) {
+                None => return Ok(restarted),
+                Some(_) if to == RollTo::NewLeader && has_new_leader => return Ok(restarted),
+                Some((Role::Leader, ..)) if to == RollTo::Followers => return Ok(restarted),
+                Some((Role::Leader, leader, _)) if voters > 1 => {
+                    self.step_down(leader, &keys, armed).await?;
+                    has_stepped_down = true;
+                }
+                Some((_, member, _)) => {
+                    restarted.push(member.clone());
+                    self.open_member(member, true, &keys, armed).await?;
+                }
+            }
+        }
+    }
+
+    /// Opens members that are down or sealed, but only as many as a leader needs.
+    pub async fn open_for_leader(&self, armed: &Armed) -> Result<()> {
+        let (keys, members) = (Keys::find_old(self.ctx).await?, self.observe().await?);
+        let closed = members.iter().rev().filter(|it| it.0 <= Role::Sealed);
+        let needed = (members.len() / 2 + 1).saturating_sub(members.len() - closed.clone().count());
+        for (_, member, is_outdated) in closed.take(needed) {
+            self.open_member(member, *is_outdated, &keys, armed).await?;
+        }
+        await_spokesman(self.ctx).await.map(drop)
+    }
+
+    async fn open_member(
+        &self,
+        member: &str,
+        restarts: bool,
+        keys: &Keys,
+        armed: &Armed,
+    ) -> Result<()> {
+        let ctx = self.ctx;
+        if restarts {
+            ctx.meter.waiting(&format!("{member} to restart"));
+            ctx.platform.restart_server(member, armed).await?;
+            ensure!(
+                !self.is_outdated(member).await?,
+                "{member} has restarted, but not with the new settings: something sets them back. {}",
+                ctx.platform.diagnosis_hint(member)
+            );
+        }
+        open_server(
+            ctx,
+            ctx.node(member)?.as_ref(),
+            keys,
+            self.is_migrating,
+            armed,
+        )
+        .await
+    }
+
+    async fn step_down(&self, leader: &str, keys: &Keys, armed: &Armed) -> Result<()> {
+        let (ctx, node) = (self.ctx, self.ctx.node(leader)?);
+        if let Some(version) = self.version.filter(|_| has_remote_voters(ctx)) {
+            let voters = read_voters(ctx, node.as_ref()).await?;
+            if let Some(old) = voters
+                .iter()
+                .find(|it| it["status"] != "leader" && it["version"] != version)
+            {
+                bail!(
+                    "{leader} leads, and is the last to restart: give {} OpenBao {version} first, then resume",
+                    old["id"]
+                );
+            }
+        }
+        node.step_down(&keys.token, armed).await?;
+        let observe = async || {
+            let leads = node.leader().await.is_ok_and(|it| it.is_self);
+            Ok(if leads {
+                Readiness::NotYet("it leads".to_owned())
+            } else {
+                Readiness::Ready(())
+            })
+        };
+        ctx.wait_for(&format!("{leader} to step down"), LIMIT, PAUSE, observe)
+            .await
+    }
+}

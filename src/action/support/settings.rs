@@ -1,0 +1,79 @@
+//! Changes the version or the seal of the release, and finds out which the cluster has.
+
+use super::release::keep_reconcilers_suspended;
+use super::rolling::{Pass, await_spokesman, find_leader};
+use crate::action::prelude::*;
+use crate::files::remove_file;
+use crate::platform::ServerChange;
+use crate::storage::SnapshotReader;
+
+/// Lists the calls of a change, and its difference.
+pub async fn describe_change(ctx: &Context, change: &ServerChange) -> Result<Vec<String>> {
+    let before = ctx.fact::<CheckedCluster>()?.settings;
+    let plan = ctx.settings()?.preview_change(&before, change).await?;
+    let by = if plan.is_manual { "manual step: " } else { "" };
+    let calls = plan.calls.iter().map(|it| format!("{by}{it}"));
+    Ok(calls.chain(plan.diff.lines().map(str::to_owned)).collect())
+}
+
+/// True if the release has this change.
+pub async fn has_change(ctx: &Context, change: &ServerChange) -> Result<bool> {
+    let before = ctx.fact::<CheckedCluster>()?.settings;
+    Ok(ctx.settings()?.has_change(&before, change).await?)
+}
+
+/// Changes the release, unless that is done. Its servers are outdated afterwards.
+pub async fn apply_change(ctx: &Context, change: &ServerChange, armed: &Armed) -> Result<()> {
+    keep_reconcilers_suspended(ctx, armed).await?;
+    if has_change(ctx, change).await? {
+        return Ok(());
+    }
+    let (before, settings) = (ctx.fact::<CheckedCluster>()?.settings, ctx.settings()?);
+    Pass::forget(ctx)?;
+    if settings.is_manual() {
+        let steps = describe_change(ctx, change).await?.join("\n");
+        ctx.note(Level::Warn, format!("make these changes now, and delete no pod; the run continues when it sees them\n{steps}"));
+    }
+    Ok(settings
+        .apply_change(&before, change, ctx.meter.as_ref(), armed)
+        .await?)
+}
+
+/// Returns the type of the seal that the data has.
+///
+/// Only a leader knows it: a standby shows the seal that it started with.
+pub async fn read_seal_of_data(ctx: &Context) -> Result<String> {
+    let member = await_spokesman(ctx).await?;
+    let node = ctx.node(&member)?;
+    if find_leader(ctx).await?.as_ref() == Some(&member) {
+        return Ok(node.seal_status().await?.kind);
+    }
+    let (file, token) = (ctx.file(CLUSTER_SNAPSHOT), Keys::find_old(ctx).await?.token);
+    node.save_snapshot(&token, &file, ctx.meter.as_ref())
+        .await?;
+    blocking(move || -> Result<String> {
+        let mut snapshot = SnapshotReader::open(&file)?;
+        remove_file(&file)?;
+        while let Some((key, value)) = snapshot.next_entry()? {
+            if key == "core/seal-config" {
+                let config: serde_json::Value = serde_json::from_slice(value).unwrap_or_default();
+                return Ok(config["type"].as_str().unwrap_or_default().to_owned());
+            }
+        }
+        bail!("the snapshot of {member} has no `core/seal-config`")
+    })
+    .await
+}
+
+/// Says what clients notice of restarts, and what the trial has found.
+pub fn describe_restarts(ctx: &Context) -> Vec<String> {
+    let mut lines = vec![
+        match ctx.find::<CheckedCluster>().map_or(1, |it| it.voters) {
+            1 => "clients are not served whenever the only voter restarts".to_owned(),
+            _ => "the members restart one at a time; clients wait while the leader steps down"
+                .to_owned(),
+        },
+    ];
+    lines.extend(ctx.find::<TriedChange>().into_iter().flat_map(|it| it.0));
+    lines
+}

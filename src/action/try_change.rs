@@ -1,0 +1,157 @@
+//! Opens a harmless copy of the data on a scratch node, as a member will after the change.
+
+use serde_json::Value;
+
+use super::prelude::*;
+use super::support::rolling::open_server;
+use super::support::run_files::STORE_SNAPSHOT;
+use super::support::trial::{
+    TrialData, await_scratch_leader, check_cluster_id, convert_copy, undo_trial,
+};
+use crate::files::remove_file;
+use crate::platform::{SealStage, TransitAccess};
+use crate::storage::EntryFilter;
+
+/// See [`super::ActionSpec::TryChange`].
+pub struct TryChange;
+
+/// Returns what the scratch node has shown, and the warnings.
+async fn open_copy(ctx: &Context, armed: &Armed) -> Result<(String, Vec<String>)> {
+    let Backup {
+        archive: path,
+        sha256,
+        ..
+    } = ctx.fact()?;
+    let (snapshot, copy) = (Snapshot { path, sha256 }, ctx.file(STORE_SNAPSHOT));
+    let data = TrialData::Snapshot {
+        snapshot,
+        raft_tls: None,
+    };
+    convert_copy(ctx, data, EntryFilter::Inert, copy.clone()).await?;
+    let change = ctx.request()?.change_at(SealStage::Forward);
+    let node = ctx
+        .settings()?
+        .start_scratch_with(&copy, &change, armed)
+        .await?;
+    let node = node.as_ref();
+    open_server(
+        ctx,
+        node,
+        &Keys::find_old(ctx).await?,
+        change.is_migrating(),
+        armed,
+    )
+    .await?;
+    await_scratch_leader(ctx, node).await?;
+    check_cluster_id(node, &ctx.fact()?).await?;
+    let status = node.seal_status().await?;
+    let found = format!("OpenBao {} with the `{}` seal", status.version, status.kind);
+    let (version, seal) = (change.version, change.seal.map(|it| it.0));
+    ensure!(
+        version.is_none_or(|it| it == status.version)
+            && seal.as_ref().is_none_or(|it| it.kind == status.kind),
+        "the scratch node runs {found}, which is not what was asked for"
+    );
+    let warning = match seal.and_then(|it| it.find_transit()) {
+        Some(access) => check_transit(ctx, &access).await?,
+        None => None,
+    };
+    Ok((
+        format!("{found} opens the copy"),
+        warning.into_iter().collect(),
+    ))
+}
+
+/// Refuses this cluster as its own transit server. Returns a warning about the token.
+async fn check_transit(ctx: &Context, access: &TransitAccess) -> Result<Option<String>> {
+    let settings = ctx.settings()?;
+    let read = async |path| {
+        let answer = settings.read_at_transit(access, path).await?;
+        Result::Ok(answer.get("data").cloned().unwrap_or(answer))
+    };
+    let unknown = |what: &str, error| {
+        Ok(Some(format!(
+            "cannot ask the transit server {what}, so check that yourself: {error}"
+        )))
+    };
+    let status = match read("sys/seal-status").await {
+        Ok(status) => status,
+        Err(error) => return unknown("if it is this cluster, and when its token expires", error),
+    };
+    ensure!(
+        status["cluster_id"] != ctx.fact::<Source>()?.cluster_id,
+        "the transit server {} is this cluster: once all members have stopped, none could start again. Use another \
+         OpenBao for the seal",
+        access.address
+    );
+    match read("auth/token/lookup-self").await {
+        Ok(token) => Ok(describe_expiry(&token)),
+        Err(error) => unknown("when the seal's token expires", error),
+    }
+}
+
+/// Says when the token of a transit seal stops to work. Running members renew a periodic one.
+fn describe_expiry(token: &Value) -> Option<String> {
+    let end = token["expire_time"].as_str()?;
+    let is_limited =
+        token["explicit_max_ttl"].as_u64().unwrap_or_default() > 0 || token["renewable"] != true;
+    let is_periodic = token["period"].as_u64().is_some_and(|it| it > 0);
+    let hours = token["creation_ttl"].as_u64().unwrap_or_default() / 3600;
+    let hours = hours.min(token["ttl"].as_u64().unwrap_or_default().div_ceil(3600));
+    Some(if is_periodic && !is_limited {
+        format!(
+            "the seal's token is periodic: it expires if no member runs for {hours} h, and then none starts"
+        )
+    } else {
+        format!(
+            "the seal's token will expire, on {end:.10} unless it is renewed, and at its maximum TTL for good. No member \
+             starts after that: use one of `bao token create -orphan -period=768h`"
+        )
+    })
+}
+
+#[async_trait]
+impl Action for TryChange {
+    fn title(&self, _: &Context) -> String {
+        "open a harmless copy on a scratch node".to_owned()
+    }
+
+    async fn describe(&self, _: &Context) -> Result<Vec<String>> {
+        Ok(calls![
+            "write a vault.db of the snapshot, without mounts, auth methods, audit devices and leases",
+            "scratch: start on it as a member will, unseal it, GET sys/health",
+            "scratch: remove",
+        ])
+    }
+
+    async fn observe(&self, ctx: &Context) -> Result<Observation> {
+        Ok(Observation::done_if(
+            ctx.find::<TriedChange>().is_some(),
+            "the copy opens",
+        ))
+    }
+
+    async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
+        let opened = open_copy(ctx, &armed).await;
+        ctx.platform.discard_scratch(&armed).await?;
+        remove_file(&ctx.file(STORE_SNAPSHOT))?;
+        let (summary, warnings) = match opened {
+            Err(error) if !error.is_transient() => {
+                bail!("the trial failed, and no member was changed: {error}")
+            }
+            opened => opened?,
+        };
+        for warning in &warnings {
+            ctx.note(Level::Warn, warning.clone());
+        }
+        Ok(Evidence::new(summary).with(&TriedChange(warnings)).into())
+    }
+
+    fn describe_undo(&self, _: &Context) -> Result<Vec<String>> {
+        Ok(calls!["scratch: remove"])
+    }
+
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+        undo_trial(ctx, &armed).await
+    }
+}

@@ -1,0 +1,447 @@
+//! Checks of a cluster on Raft that gets another version, another seal or other keys.
+
+use secrecy::SecretString;
+use serde_json::Value;
+
+use super::Findings;
+use super::cluster::{find_leader, read_data};
+use super::engines::check_upgraded_engines;
+use super::seal::check_plugin_at;
+use super::server::{check_token, check_unseal_secret};
+use crate::bao::{Node, SealStatus, rotation_path};
+use crate::context::token::Needed;
+use crate::context::{
+    CheckedCluster, Context, KeyRequest, Keys, Request, Result, Source, observe_member_health,
+};
+use crate::model::{StorageKind, parse_version};
+use crate::platform::config::SHAMIR;
+use crate::platform::{NewSeal, Release, SealStage};
+
+const TO_ROLL: [Needed; 1] = [("sys/step-down", &["update", "sudo"])];
+const TO_ROTATE: [[Needed; 3]; 2] = [
+    [
+        ("sys/rotate/root/init", &["read", "update", "delete"]),
+        ("sys/rotate/root/update", &["update"]),
+        ("sys/rotate/root/verify", &["update", "delete"]),
+    ],
+    [
+        ("sys/rotate/recovery/init", &["read", "update", "delete"]),
+        ("sys/rotate/recovery/update", &["update"]),
+        ("sys/rotate/recovery/verify", &["update", "delete"]),
+    ],
+];
+
+/// The cluster, as one of its members shows it: the leader, unless that is on another machine.
+struct Cluster<'a> {
+    node: &'a dyn Node,
+    status: &'a SealStatus,
+    token: &'a SecretString,
+    release: &'a Release,
+    voters: usize,
+    leads: bool,
+}
+
+/// Runs the checks.
+pub(super) async fn check(
+    ctx: &Context,
+    findings: &mut Findings,
+) -> Result<Option<(Source, CheckedCluster)>> {
+    let (request, release) = (ctx.request()?, ctx.platform.release().await?);
+    if release.storage != StorageKind::Raft {
+        let found = format!("configured for {} storage", release.storage.name());
+        findings.fail(
+            "release-storage",
+            found,
+            "move it to Raft first: `baoctl migrate-raft`",
+        );
+        return Ok(None);
+    }
+    findings.pass("release-storage", "configured for Raft storage");
+    let (settings, change) = (ctx.settings()?, request.change_at(SealStage::Done));
+    for finding in settings
+        .inspect_for(&change, change.version.is_none())
+        .await?
+    {
+        findings.add(finding);
+    }
+    let Some((member, leads)) = find_member(ctx, findings).await? else {
+        return Ok(None);
+    };
+    let node = ctx.node(&member)?;
+    let (node, status) = (node.as_ref(), &node.seal_status().await?);
+    let role = if leads { "leads" } else { "follows" };
+    findings.pass(
+        "server-reachable",
+        format!("{member} {role}, OpenBao {}", status.version),
+    );
+    super::seal::check(ctx, status, findings).await?;
+    let keys = Keys::find_old(ctx).await?;
+    check_shares(ctx, &keys, status, findings).await?;
+    let needed: &[Needed] = match request {
+        Request::Keys(_) => &TO_ROTATE[usize::from(status.recovery_seal)],
+        Request::Version(_) | Request::Seal(..) => &TO_ROLL,
+    };
+    if !keys.has_token() {
+        findings.fail(
+            "keys-token",
+            "there is no token",
+            "set BAO_TOKEN, or run `bao login`",
+        );
+        return Ok(None);
+    }
+    if !check_token(findings, node, &keys.token, needed).await? {
+        return Ok(None);
+    }
+    let voters = check_voters(ctx, node, &keys.token, &release, findings).await?;
+    let (token, release) = (&keys.token, &release);
+    let cluster = Cluster {
+        node,
+        status,
+        token,
+        release,
+        voters,
+        leads,
+    };
+    match request {
+        Request::Version(version) => check_version(ctx, &cluster, version, findings).await?,
+        Request::Seal(seal, _) => check_new_seal(&cluster, seal, findings),
+        Request::Keys(keys) => check_new_keys(ctx, &cluster, keys, findings).await?,
+    }
+    let before = settings.name_settings().await?;
+    if !matches!(request, Request::Keys(_)) {
+        check_change(ctx, &before, findings).await?;
+    }
+    let source = Source {
+        version: status.version.clone(),
+        storage: StorageKind::Raft,
+        shares: status.n,
+        threshold: status.t,
+        cluster_id: status.cluster_id.clone().unwrap_or_default(),
+        ..read_data(ctx, node, token).await?
+    };
+    let seal = match release.find_stanza("seal") {
+        _ if !status.recovery_seal => SHAMIR,
+        configured => configured.unwrap_or(&status.kind),
+    };
+    let (request, settings, seal) = (request.clone(), before, seal.to_owned());
+    Ok(Some((
+        source,
+        CheckedCluster {
+            request,
+            settings,
+            seal,
+            voters,
+        },
+    )))
+}
+
+/// Returns the member to ask, and true if it leads. Refuses members that do not serve.
+async fn find_member(ctx: &Context, findings: &mut Findings) -> Result<Option<(String, bool)>> {
+    let (id, members) = ("server-reachable", ctx.platform.members());
+    let (running, mut leader) = (ctx.running().await?, String::new());
+    for member in &members {
+        let answer = if running.contains(member) {
+            ctx.node(member)?.leader().await.ok()
+        } else {
+            None
+        };
+        let Some(answer) = answer else {
+            let hint = format!(
+                "start and unseal it first; {}",
+                ctx.platform.diagnosis_hint(member)
+            );
+            findings.fail(id, format!("{member} is down or sealed"), hint);
+            return Ok(None);
+        };
+        leader = answer.leader_address;
+    }
+    Ok(match find_leader(ctx).await? {
+        Some(leader) => Some((leader, true)),
+        None if members.len() == 1 && !leader.is_empty() => Some((ctx.first()?, false)),
+        None => {
+            findings.fail(
+                id,
+                "no member leads: clients are not served",
+                "repair the cluster first",
+            );
+            None
+        }
+    })
+}
+
+/// Checks the unseal shares. Recovery keys are needed for all but an upgrade.
+async fn check_shares(
+    ctx: &Context,
+    keys: &Keys,
+    status: &SealStatus,
+    findings: &mut Findings,
+) -> Result<()> {
+    let (id, given, needed) = ("keys-shares", keys.count_distinct_shares(), status.t);
+    let kind = if status.recovery_seal {
+        "recovery"
+    } else {
+        "unseal"
+    };
+    let found = format!("{given} {kind} share(s), {needed} needed");
+    if status.recovery_seal && matches!(ctx.request, Some(Request::Version(_))) {
+        findings.pass(id, "no recovery key is needed");
+    } else if needed == 0 {
+        let hint = "make the first ones yourself, because no verification protects them: `bao operator rotate-keys \
+                    -target=recovery -init`";
+        findings.fail(id, "the cluster has no recovery keys", hint);
+    } else if let Some(why) = keys.find_bad_share(needed) {
+        findings.fail(
+            id,
+            why,
+            "the shares are numbered in the order of your input",
+        );
+    } else if given < needed as usize {
+        findings.fail(
+            id,
+            found,
+            "give them with --keys-file, --keys-command or --ask-keys",
+        );
+    } else {
+        findings.pass(id, found);
+        check_unseal_secret(ctx, keys, findings).await?;
+    }
+    Ok(())
+}
+
+/// Checks that each peer is a healthy voter, and within the run's reach. Returns their number.
+async fn check_voters(
+    ctx: &Context,
+    node: &dyn Node,
+    token: &SecretString,
+    release: &Release,
+    findings: &mut Findings,
+) -> Result<usize> {
+    let (id, members) = ("raft-voters", ctx.platform.members().len());
+    let peers = node.raft_configuration(token).await?.servers;
+    let (all, voters) = (peers.len(), peers.iter().filter(|it| it.voter).count());
+    let down = observe_member_health(ctx, node, token, &[]).await?.down;
+    // Each machine has a run of its own.
+    let is_one_of_several = ctx.platform.stops_sealed_source();
+    if !down.is_empty() {
+        let hint = "start and unseal it, or remove it with `bao operator raft remove-peer`: one more restart could end the majority";
+        findings.fail(id, format!("not healthy: {}", down.join(", ")), hint);
+    } else if voters != all
+        || !is_one_of_several && (all != members || release.replicas as usize != members)
+    {
+        let found = format!(
+            "{all} Raft peers, {voters} of them voters, and {} member(s)",
+            release.replicas
+        );
+        findings.fail(
+            id,
+            found,
+            "remove peers that no longer exist, and let new members vote first",
+        );
+    } else if voters == 2 {
+        findings.fail(
+            id,
+            "2 voters: the restart of one ends the majority",
+            "add a third one first",
+        );
+    } else {
+        findings.pass(id, format!("{voters} voter(s), all healthy"));
+    }
+    Ok(voters)
+}
+
+async fn check_version(
+    ctx: &Context,
+    cluster: &Cluster<'_>,
+    wanted: &str,
+    findings: &mut Findings,
+) -> Result<()> {
+    let (id, installed) = ("server-version", &cluster.release.version);
+    let mut running = Vec::new();
+    for member in ctx.platform.members() {
+        running.push(parse_version(
+            &ctx.node(&member)?.seal_status().await?.version,
+        ));
+    }
+    let (now, new) = (&cluster.status.version, parse_version(wanted));
+    let found = format!("OpenBao {now} runs, and {wanted} is wanted");
+    let is_from_2_5 = running.iter().any(|it| it.starts_with(&[2, 5]));
+    if running.iter().any(|it| *it > new) {
+        findings.fail(
+            id,
+            found,
+            "an older version may not open this data: restore a snapshot of that version instead",
+        );
+    } else if running.iter().all(|it| *it == new) {
+        findings.fail(id, found, "there is nothing to do");
+    } else if cluster.voters > 1 && is_from_2_5 && (vec![2, 6]..vec![2, 6, 3]).contains(&new) {
+        let why = format!(
+            "standbys on {wanted} drop the writes that they forward to a leader on 2.5, and report success"
+        );
+        findings.fail(id, why, "choose a version from 2.6.3 or 2.7.0 on");
+    } else if !ctx.platform.has_controller() && installed != wanted {
+        let hint =
+            format!("install OpenBao {wanted} first. Do not restart the server: the run does that");
+        findings.fail(
+            id,
+            format!("OpenBao {installed} is installed, and {wanted} is wanted"),
+            hint,
+        );
+    } else {
+        findings.pass(id, found);
+    }
+    if cluster.leads && cluster.voters > running.len() {
+        check_others_are_upgraded(cluster, wanted, findings).await?;
+    }
+    check_plugin_at(
+        cluster.release,
+        cluster.release.find_stanza("seal").unwrap_or(SHAMIR),
+        wanted,
+        findings,
+    );
+    check_upgraded_engines(cluster.node, cluster.token, wanted, findings).await
+}
+
+/// Warns of a leader whose followers on other machines have the old version.
+async fn check_others_are_upgraded(
+    cluster: &Cluster<'_>,
+    wanted: &str,
+    findings: &mut Findings,
+) -> Result<()> {
+    let state = cluster
+        .node
+        .read(cluster.token, "sys/storage/raft/autopilot/state")
+        .await?
+        .unwrap_or_default();
+    let servers = state["data"]["servers"].as_object().into_iter().flatten();
+    let old = servers.filter(|(_, it)| it["status"] != "leader" && it["version"] != wanted);
+    let old: Vec<&str> = old.map(|(id, _)| id.as_str()).collect();
+    if !old.is_empty() {
+        let found = format!(
+            "this server leads, and {} must be upgraded before it",
+            old.join(", ")
+        );
+        findings.warn(
+            "raft-order",
+            found,
+            "`baoctl upgrade --host MACHINE,MACHINE,MACHINE` keeps that order",
+        );
+    }
+    Ok(())
+}
+
+fn check_new_seal(cluster: &Cluster<'_>, seal: &NewSeal, findings: &mut Findings) {
+    let (id, new, status) = ("server-new-seal", &seal.kind, cluster.status);
+    let now = cluster.release.find_stanza("seal").unwrap_or(SHAMIR);
+    if status.recovery_seal && now == SHAMIR {
+        let why = format!(
+            "the `{}` seal is in no stanza that baoctl can disable",
+            status.kind
+        );
+        findings.fail(
+            id,
+            why,
+            "write it as a `seal` stanza in the file that has the storage, and restart",
+        );
+    } else if now == new {
+        let hint = "OpenBao migrates between different types only. For another key of this type, go by way of `--seal shamir`";
+        findings.fail(id, format!("the seal is `{now}` already"), hint);
+    } else if status.version != cluster.release.version {
+        let why = format!(
+            "OpenBao {} runs, and a restart would start {}",
+            status.version, cluster.release.version
+        );
+        findings.fail(
+            id,
+            why,
+            format!(
+                "finish that first: `baoctl upgrade --to {}`",
+                cluster.release.version
+            ),
+        );
+    } else if new == SHAMIR {
+        let hint = "the run adds no hook: unseal each member yourself whenever it starts";
+        findings.warn(
+            id,
+            format!("from `{now}` to unseal shares, which are today's recovery keys"),
+            hint,
+        );
+    } else {
+        findings.pass(id, format!("from `{now}` to `{new}`"));
+    }
+    check_plugin_at(cluster.release, new, &status.version, findings);
+}
+
+async fn check_new_keys(
+    ctx: &Context,
+    cluster: &Cluster<'_>,
+    keys: &KeyRequest,
+    findings: &mut Findings,
+) -> Result<()> {
+    let (id, status) = ("keys-rotation", cluster.status);
+    if parse_version(&status.version) < vec![2, 4] {
+        let why = format!("OpenBao {} has no `sys/rotate/root/init`", status.version);
+        findings.fail(id, why, "upgrade to 2.4 or later first");
+        return Ok(());
+    }
+    if !cluster.leads {
+        let leader = cluster.node.leader().await?.leader_address;
+        let why = format!("only the leader rotates keys, and that is {leader}");
+        findings.fail(id, why, "run this command on its machine");
+        return Ok(());
+    }
+    let path = rotation_path(status.recovery_seal, "init");
+    let rotation = cluster
+        .node
+        .read(cluster.token, &path)
+        .await?
+        .unwrap_or_default();
+    if rotation["data"]["started"] == Value::Bool(true) {
+        let hint = format!("finish it, or cancel it: `bao delete {path}`");
+        findings.fail(id, "another rotation is in progress", hint);
+    } else if keys.out.symlink_metadata().is_ok() {
+        let why = format!("{} exists, and may hold keys", keys.out.display());
+        findings.fail(id, why, "name a new one with --out");
+    } else if ctx
+        .repository
+        .as_ref()
+        .is_some_and(|it| keys.holders.is_empty() && keys.out.starts_with(&it.path))
+    {
+        findings.fail(
+            id,
+            "the file with the plain shares would be in the repository",
+            "name one outside it with --out",
+        );
+    } else {
+        let (t, n) = (keys.threshold, keys.shares);
+        findings.pass(
+            id,
+            format!("from {} of {} shares to {t} of {n}", status.t, status.n),
+        );
+    }
+    Ok(())
+}
+
+/// Previews each change of the release.
+async fn check_change(ctx: &Context, before: &str, findings: &mut Findings) -> Result<()> {
+    let (id, request) = ("release-change", ctx.request()?);
+    let mut changes = [SealStage::Forward, SealStage::Done]
+        .map(|it| request.change_at(it))
+        .to_vec();
+    changes.dedup();
+    for change in changes {
+        match ctx.settings()?.preview_change(before, &change).await {
+            Ok(_) => {}
+            Err(error) if error.is_transient() => return Err(error.into()),
+            Err(error) => {
+                findings.fail(
+                    id,
+                    error.to_string(),
+                    "correct that, then repeat the command",
+                );
+                return Ok(());
+            }
+        }
+    }
+    findings.pass(id, "the change passes as a dry run");
+    Ok(())
+}

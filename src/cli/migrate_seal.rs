@@ -1,0 +1,98 @@
+//! `baoctl migrate-seal`.
+
+use std::path::Path;
+
+use super::args::{RepositoryArgs, check_readable};
+use super::run::StartArgs;
+use crate::context::Request;
+use crate::files;
+use crate::platform::NewSeal;
+use crate::platform::config::SHAMIR;
+use crate::session::{CommandError, Exit, OpenTarget, OrExit, Result, RunKind};
+
+/// Give a cluster on Raft another seal: auto-unseal, or back to unseal shares
+///
+/// A scratch node first migrates a harmless copy, with all that the members have to reach the seal. Then the members restart
+/// one at a time, and the unseal hook goes. The unseal shares become recovery keys. They leave the unseal Secret only if you
+/// give them with a flag, which shows that you hold them.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "\
+Examples:
+  # seal.hcl has a `seal \"transit\"` stanza, and the Secret its token as BAO_TOKEN
+  baoctl migrate-seal --seal seal.hcl --seal-secret transit --context prod -n vault --ask-keys
+
+  # Back to unseal shares
+  baoctl migrate-seal --seal shamir --context prod -n vault --keys-file recovery.json")]
+pub struct Args {
+    /// File with the `seal` stanza, or `shamir`. A credential in it must be `env://NAME` or `file://PATH`
+    #[arg(long, value_name = "FILE|shamir")]
+    seal: String,
+    /// On Kubernetes: Secret with the seal's credentials. Each of its fields becomes a variable of the servers
+    #[arg(long, value_name = "NAME")]
+    seal_secret: Option<String>,
+    /// The stanza itself, from the machine that has its file.
+    #[arg(long, hide = true)]
+    seal_stanza: Option<String>,
+    #[command(flatten)]
+    pub(super) start: StartArgs,
+    #[command(flatten)]
+    repository: RepositoryArgs,
+}
+
+/// Reads the seal that the flag names. Also returns the flag's value for a later command.
+pub(super) fn read_seal(named: &str) -> Result<(NewSeal, String)> {
+    if named == SHAMIR {
+        return Ok((NewSeal::shamir(), named.to_owned()));
+    }
+    let path = check_readable("--seal", Path::new(named))?;
+    let seal = files::read_text(&path).map_err(|it| it.to_string());
+    let seal = seal.and_then(|it| NewSeal::parse(&it).map_err(|it| it.to_string()));
+    let seal = seal.map_err(|why| format!("--seal {named}: {why}"));
+    Ok((
+        seal.or_exit(Exit::Usage, &["baoctl docs migrate-seal"])?,
+        path.display().to_string(),
+    ))
+}
+
+/// Lists the fields of the Secret with the credentials.
+async fn list_variables(target: &OpenTarget, secret: &str) -> Result<Vec<String>> {
+    let Some(cluster) = &target.kubernetes else {
+        let next = "the same command without it    # put the credentials into the unit's environment file first";
+        return Err(
+            CommandError::new(Exit::Usage, "--seal-secret is only for Kubernetes").hint(next),
+        );
+    };
+    let fields = cluster
+        .list_secret_fields(secret)
+        .await
+        .or_exit(Exit::Failed, &[])?
+        .unwrap_or_default();
+    let is_variable = |name: &String| {
+        name.chars()
+            .all(|it| it.is_ascii_alphanumeric() || it == '_')
+    };
+    if fields.is_empty() || !fields.iter().all(is_variable) {
+        let why = format!(
+            "--seal-secret {secret}: the namespace needs this Secret, with names of variables as its fields"
+        );
+        return Err(CommandError::new(Exit::Usage, why).hint("baoctl docs migrate-seal"));
+    }
+    Ok(fields)
+}
+
+pub(super) async fn run(args: Args) -> Result<Exit> {
+    let (mut seal, named) = match &args.seal_stanza {
+        Some(text) => (NewSeal::parse(text).or_exit(Exit::Usage, &[])?, args.seal),
+        None => read_seal(&args.seal)?,
+    };
+    let request = async |target: &OpenTarget| {
+        if let Some(secret) = args.seal_secret {
+            seal.variables = list_variables(target, &secret).await?;
+            seal.secret = Some(secret);
+        }
+        Ok(Request::Seal(seal, named))
+    };
+    args.start
+        .start_request(RunKind::MigrateSeal, args.repository, request)
+        .await
+}

@@ -1,0 +1,45 @@
+//! `baoctl upgrade`.
+
+use super::args::RepositoryArgs;
+use super::run::StartArgs;
+use crate::context::Request;
+use crate::session::{Exit, Result, RunKind};
+
+/// Upgrade a cluster on Raft, one member at a time
+///
+/// The new version first opens a harmless copy. Mounts, auth methods and seals that it lacks are refused. Once it has led,
+/// `baoctl rollback` restores the snapshot from right before that. On a host, install the package first and do not restart
+/// the server.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "\
+Examples:
+  baoctl upgrade --to 2.7.2 --context prod -n vault --dry-run
+  baoctl upgrade --to 2.7.2 --context prod -n vault --repo ~/platform
+
+  # After the package is installed on each machine
+  baoctl upgrade --to 2.7.2 --host bao-1,bao-2,bao-3 --keys-file keys.json")]
+pub struct Args {
+    /// Version of OpenBao, for example 2.7.2. The image keeps its registry and the suffix of its tag
+    #[arg(long, value_name = "VERSION", value_parser = parse_version)]
+    to: String,
+    #[command(flatten)]
+    pub(super) start: StartArgs,
+    #[command(flatten)]
+    repository: RepositoryArgs,
+}
+
+fn parse_version(given: &str) -> std::result::Result<String, String> {
+    let version = given.strip_prefix('v').unwrap_or(given);
+    let numbers: Option<Vec<u32>> = version.split('.').map(|it| it.parse().ok()).collect();
+    let numbers = numbers
+        .filter(|it| it.len() == 3)
+        .ok_or("write three numbers, for example 2.7.2")?;
+    Ok(format!("{}.{}.{}", numbers[0], numbers[1], numbers[2]))
+}
+
+pub(super) async fn run(args: Args) -> Result<Exit> {
+    let request = async |_: &_| Ok(Request::Version(args.to));
+    args.start
+        .start_request(RunKind::Upgrade, args.repository, request)
+        .await
+}

@@ -1,0 +1,160 @@
+//! What the operator wants of a cluster on Raft: another version, another seal or other keys.
+
+use std::path::PathBuf;
+
+use serde::{Deserialize, Serialize};
+
+use super::{Context, Error, Keys, ROOT_TOKEN, Result, Snapshot, read_shares};
+use crate::model::quote;
+use crate::platform::{NewSeal, SealStage, SecretName, ServerChange, ServerSettings};
+
+/// The arguments of the command that started such a run. The journal records them: none is secret.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Request {
+    /// `baoctl upgrade`.
+    Version(String),
+    /// `baoctl migrate-seal`, with the argument that named the seal.
+    Seal(NewSeal, String),
+    /// `baoctl rotate-keys`.
+    Keys(KeyRequest),
+}
+
+/// The new unseal or recovery keys that the operator wants.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeyRequest {
+    pub shares: u32,
+    pub threshold: u32,
+    /// The file with all shares, or the directory with one for each holder.
+    pub out: PathBuf,
+    /// The public key of each holder; empty for one private file.
+    pub holders: Vec<PathBuf>,
+}
+
+impl Request {
+    /// Returns the change of the servers at a stage of the run.
+    pub(crate) fn change_at(&self, stage: SealStage) -> ServerChange {
+        let mut change = ServerChange::default();
+        match self {
+            Self::Version(version) => change.version = Some(version.clone()),
+            Self::Seal(seal, _) => change.seal = Some((seal.clone(), stage)),
+            Self::Keys(_) => {}
+        }
+        change
+    }
+
+    /// Returns the flags that make this request, each after a space.
+    pub(crate) fn to_flags(&self) -> String {
+        let path = |it: &PathBuf| quote(&it.to_string_lossy());
+        match self {
+            Self::Version(version) => format!(" --to {}", quote(version)),
+            Self::Seal(seal, named) => {
+                let secret = seal
+                    .secret
+                    .as_ref()
+                    .map(|it| format!(" --seal-secret {}", quote(it)));
+                format!(" --seal {}{}", quote(named), secret.unwrap_or_default())
+            }
+            Self::Keys(KeyRequest {
+                shares,
+                threshold,
+                out,
+                holders,
+            }) => {
+                let own = format!(
+                    " --shares {shares} --threshold {threshold} --out {}",
+                    path(out)
+                );
+                holders.iter().fold(own, |flags, it| {
+                    format!("{flags} --encrypt-to {}", path(it))
+                })
+            }
+        }
+    }
+}
+
+/// The cluster as the checks of such a run found it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct CheckedCluster {
+    pub(crate) request: Request,
+    /// The name of the servers' settings.
+    pub(crate) settings: String,
+    /// The type of its seal.
+    pub(crate) seal: String,
+    /// Its voters, also those on other machines.
+    pub(crate) voters: usize,
+}
+
+/// The warnings of the trial of a change.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct TriedChange(pub(crate) Vec<String>);
+
+/// The step and the index of the last `roll-members` that found no member left.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct RolledMembers(pub(crate) String, pub(crate) usize);
+
+/// The snapshot from right before the new version leads.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ReturnPoint(pub(crate) Snapshot);
+
+/// The shares that a rotation has made, and that may not be in force yet.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct NewShares {
+    /// The nonce of the rotation.
+    pub(crate) nonce: String,
+    /// A hash of each share, keyed with the run's id.
+    pub(crate) fingerprints: Vec<String>,
+}
+
+/// The fingerprints of the shares that the unseal Secret had.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct FormerShares(pub(crate) Vec<String>);
+
+/// What a run has reached, in place of the entries that it moved.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Achievement(pub(crate) String);
+
+impl Context {
+    /// Returns the request of the run.
+    pub(crate) fn request(&self) -> Result<&Request> {
+        let why = "this runbook needs the arguments of `baoctl upgrade`, `migrate-seal` or `rotate-keys`: use that \
+                   command, with --dry-run to check";
+        self.request.as_ref().ok_or_else(|| Error::refused(why))
+    }
+
+    /// Returns what changes the version and the seal.
+    pub(crate) fn settings(&self) -> Result<&dyn ServerSettings> {
+        let why = "baoctl cannot change the servers of this platform";
+        self.platform.settings().ok_or_else(|| Error::refused(why))
+    }
+}
+
+impl Keys {
+    /// Finds the shares, be they unseal or recovery keys, and a token from wherever there is one.
+    pub(crate) async fn find_any(ctx: &Context) -> Result<Self> {
+        let given: Vec<Self> = Self::find_given(ctx).into_iter().collect::<Result<_>>()?;
+        let shares = given
+            .iter()
+            .map(|it| it.shares.clone())
+            .find(|it| !it.is_empty());
+        let token = given.into_iter().find(Self::has_token).map(|it| it.token);
+        // With the operator's keys, a rollback does not depend on the Secret.
+        let mut secret = match (&shares, &token) {
+            (Some(_), Some(_)) => None,
+            _ => ctx.platform.secret(SecretName::Unseal).await?,
+        }
+        .unwrap_or_default();
+        let mut keys = Self {
+            shares: shares.unwrap_or_else(|| read_shares(&secret)),
+            token: token
+                .or_else(|| secret.remove(ROOT_TOKEN))
+                .unwrap_or_default(),
+        };
+        if let Some(token) = &ctx.cli_token {
+            token.complete(&mut keys);
+        }
+        Ok(keys)
+    }
+}

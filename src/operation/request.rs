@@ -1,0 +1,62 @@
+//! What the operations share that change a cluster on Raft, and which of them a cluster still needs.
+
+use super::Service;
+use crate::context::{
+    AutoSeal, CheckedCluster, FormerShares, Request, Source, SuspendedReconcilers, fact,
+};
+use crate::journal::State;
+use crate::model::parse_version;
+
+/// Returns who serves clients: the cluster, if it did when it was checked.
+pub(super) fn service(state: &State) -> Service {
+    fact::<Source>(state).map_or(Service::None, |_| Service::Raft)
+}
+
+/// Lists the manual steps after such a run.
+pub(super) fn list_leftovers(state: &State) -> Vec<String> {
+    let Some(cluster) = fact::<CheckedCluster>(state) else {
+        return Vec::new();
+    };
+    let mut leftovers = Vec::new();
+    let has_reconcilers =
+        fact::<SuspendedReconcilers>(state).is_some_and(|it| !it.reminders.is_empty());
+    let is_on_host = super::progress::platform_of(state) == "host";
+    match &cluster.request {
+        Request::Keys(_) => {}
+        Request::Version(_) if is_on_host => {}
+        _ if has_reconcilers => {}
+        _ => leftovers.push("to do: make the same change in the source of the servers' configuration (values, Git, Ansible)".to_owned()),
+    }
+    if matches!(&cluster.request, Request::Seal(seal, _) if !seal.stanza.is_empty())
+        && fact::<FormerShares>(state).is_none()
+    {
+        let todo = if is_on_host {
+            "to do: remove what unsealed the server, and its copy of the shares: they are recovery keys now"
+        } else {
+            "the shares are recovery keys now. If the unseal Secret has one, `baoctl rotate-keys` replaces it and empties the field"
+        };
+        leftovers.push(todo.to_owned());
+    }
+    leftovers
+}
+
+/// Names the commands that a cluster may need after its move to Raft.
+pub(super) fn suggest_next(state: &State) -> Option<String> {
+    let source: Source = fact(state)?;
+    let next = [
+        (
+            fact::<AutoSeal>(state).is_none(),
+            "`baoctl migrate-seal` lets the members unseal themselves",
+        ),
+        (
+            source.shares == 1,
+            "`baoctl rotate-keys` replaces the single key by several shares",
+        ),
+        (
+            parse_version(source.downgrade.as_ref().unwrap_or(&source.version)) < vec![2, 7],
+            "`baoctl upgrade` leads to OpenBao 2.7",
+        ),
+    ];
+    let next: Vec<&str> = next.into_iter().filter(|it| it.0).map(|it| it.1).collect();
+    (!next.is_empty()).then(|| format!("next, after the cleanup: {}", next.join("; ")))
+}

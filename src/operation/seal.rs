@@ -1,0 +1,71 @@
+//! `baoctl migrate-seal`: a cluster on Raft gets another seal, one member at a time.
+
+use super::{Command, OldData, Operation, Profile, Progress, RunKind, Service, request};
+use crate::context::{Achievement, CheckGroup, DataOrigin, TriedChange, fact};
+use crate::journal::{Phase, State};
+
+pub(super) const COMMAND: Command = Command {
+    kind: RunKind::MigrateSeal,
+    name: "migrate-seal",
+    arguments: " --seal FILE",
+    runbook: "migrate-seal",
+    checked_by: None,
+    on_host: None,
+};
+
+pub(super) struct MigrateSeal;
+
+impl Operation for MigrateSeal {
+    fn profile(&self) -> &'static Profile {
+        &Profile {
+            purpose: "changes the seal of a cluster",
+            command: &COMMAND,
+            marker: Some("add-seal"),
+            origin: DataOrigin::Cluster,
+            checks: &[CheckGroup::Request, CheckGroup::Repository],
+            consent: Some("add-seal"),
+            starts_raft: None,
+            old_data: OldData::Kept,
+        }
+    }
+
+    fn service_before(&self, state: &State) -> Service {
+        request::service(state)
+    }
+
+    fn service(&self, run: &Progress<'_>) -> Service {
+        request::service(run.state)
+    }
+
+    fn describe_changes(&self, run: &Progress<'_>) -> &'static str {
+        let state = run.state;
+        if state.phase() == Phase::RolledBack {
+            "all changes are rolled back"
+        } else if state.count_intents("add-seal") == 0 {
+            "no member was changed"
+        } else if fact::<Achievement>(state).is_some() && !state.is_rolling_back() {
+            "the members run with the new seal"
+        } else {
+            "the seal migration is not complete: standbys may answer `bao status` with an error, and a member that restarts may stay sealed until the run continues"
+        }
+    }
+
+    fn announce_rollback(&self, _: &State, _: bool) -> &'static str {
+        "the members restart one at a time and return to the old seal; nothing is lost"
+    }
+
+    fn describe_rollback(&self, _: &State) -> &'static str {
+        "the members serve all data with the old seal"
+    }
+
+    fn list_leftovers(&self, state: &State) -> Vec<String> {
+        let mut leftovers = request::list_leftovers(state);
+        leftovers.push("older snapshots still need the old seal or shares".to_owned());
+        let warnings = fact::<TriedChange>(state).into_iter().flat_map(|it| it.0);
+        leftovers.into_iter().chain(warnings).collect()
+    }
+
+    fn lasting_task(&self, _: &State) -> Option<&'static str> {
+        None
+    }
+}

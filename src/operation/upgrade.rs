@@ -1,0 +1,87 @@
+//! `baoctl upgrade`: a cluster on Raft gets a newer version, one member at a time.
+
+use super::{Command, OldData, Operation, Profile, Progress, RunKind, Service, request};
+use crate::context::{Achievement, CheckGroup, DataOrigin, ReturnPoint, fact};
+use crate::journal::{Phase, State};
+
+pub(super) const COMMAND: Command = Command {
+    kind: RunKind::Upgrade,
+    name: "upgrade",
+    arguments: " --to VERSION",
+    runbook: "upgrade",
+    checked_by: None,
+    on_host: None,
+};
+
+pub(super) struct Upgrade;
+
+impl Operation for Upgrade {
+    fn profile(&self) -> &'static Profile {
+        &Profile {
+            purpose: "upgrades a cluster",
+            command: &COMMAND,
+            marker: Some("set-version"),
+            origin: DataOrigin::Cluster,
+            checks: &[CheckGroup::Request, CheckGroup::Repository],
+            consent: Some("set-version"),
+            starts_raft: None,
+            old_data: OldData::Kept,
+        }
+    }
+
+    fn service_before(&self, state: &State) -> Service {
+        request::service(state)
+    }
+
+    fn service(&self, run: &Progress<'_>) -> Service {
+        request::service(run.state)
+    }
+
+    fn describe_changes(&self, run: &Progress<'_>) -> &'static str {
+        let state = run.state;
+        if state.phase() == Phase::RolledBack {
+            "all changes are rolled back"
+        } else if state.count_intents("set-version") == 0 {
+            "no member was changed"
+        } else if state.is_rolling_back() {
+            "the rollback is not complete: members may run either version"
+        } else if fact::<Achievement>(state).is_some() {
+            "the members run the new version"
+        } else {
+            "members may run either version; once the new one has led, only the snapshot leads back"
+        }
+    }
+
+    fn announce_rollback(&self, _: &State, loses_writes: bool) -> &'static str {
+        if loses_writes {
+            "all members stop, and start the old version on the snapshot. Their Raft files are moved aside, not removed"
+        } else {
+            "the upgraded members restart on the old version, one at a time, and nothing is lost"
+        }
+    }
+
+    fn describe_rollback(&self, state: &State) -> &'static str {
+        if state.lost_writes().is_some() {
+            "the old version serves the data of the snapshot from before the upgrade"
+        } else {
+            "the old version serves, with all data"
+        }
+    }
+
+    fn list_leftovers(&self, state: &State) -> Vec<String> {
+        let snapshot = fact::<ReturnPoint>(state).map(|it| {
+            format!(
+                "the only way back to the old version: {}",
+                it.0.path.display()
+            )
+        });
+        request::list_leftovers(state)
+            .into_iter()
+            .chain(snapshot)
+            .collect()
+    }
+
+    fn lasting_task(&self, _: &State) -> Option<&'static str> {
+        None
+    }
+}

@@ -1,0 +1,223 @@
+//! The `seal` stanzas of a configuration on the way to another seal.
+
+use std::fmt::Write;
+
+use serde_json::{Map, Value, json};
+
+use super::edits::TextEdits;
+use super::hcl::{Block, Object, is_json};
+use super::quote;
+use super::seal::{SEAL, has_credentials, is_active};
+use crate::platform::{Error, NewSeal, Result, SealStage, ServerChange, TransitAccess};
+
+/// The type of the seal that takes unseal shares.
+pub(crate) const SHAMIR: &str = "shamir";
+
+impl NewSeal {
+    /// Returns the seal that takes unseal shares.
+    pub(crate) fn shamir() -> Self {
+        Self {
+            kind: SHAMIR.to_owned(),
+            stanza: String::new(),
+            secret: None,
+            variables: Vec::new(),
+        }
+    }
+
+    /// Reads the only stanza of a text, in HCL or JSON. An error never quotes the text.
+    pub(crate) fn parse(text: &str) -> Result<Self> {
+        let text = &text.trim_start_matches('\u{feff}').replace("\r\n", "\n");
+        let refuse = |why: &str| Err(Error::Refused(why.to_owned()));
+        let body = Object::parse(text)?;
+        let seals: Vec<Block<'_>> = body.blocks(&SEAL).filter(is_active).collect();
+        let [seal] = &seals[..] else {
+            return refuse("it needs exactly one `seal` stanza that is not disabled");
+        };
+        if body.blocks(&["plugin"]).next().is_some() {
+            return refuse(
+                "it has a `plugin` stanza: put that into the server's configuration first, with its program",
+            );
+        }
+        if has_credentials(&body) {
+            return refuse(
+                "its seal has a credential as a value, which would reach the journal and Git. Write `env://NAME` or \
+                 `file://PATH` in its place: see `baoctl docs migrate-seal`",
+            );
+        }
+        Ok(Self {
+            kind: seal.kind().to_owned(),
+            stanza: write_stanza(text, seal, false),
+            ..Self::shamir()
+        })
+    }
+
+    /// Returns how a `transit` seal reaches its server; `None` for other seals.
+    pub(crate) fn find_transit(&self) -> Option<TransitAccess> {
+        let body = Object::parse(&self.stanza).ok()?;
+        let seal = body.blocks(&SEAL).find(|it| it.kind() == "transit")?;
+        let text = |name: &str| seal.object.text(name).unwrap_or_default().to_owned();
+        Some(TransitAccess {
+            address: text("address"),
+            token: text("token"),
+            ca_file: text("tls_ca_cert"),
+            namespace: text("namespace"),
+        })
+    }
+}
+
+/// Returns a seal in HCL. One that was written so keeps its text.
+fn write_stanza(text: &str, seal: &Block<'_>, is_disabled: bool) -> String {
+    if !is_json(text) && !is_disabled {
+        return format!("{}\n", &text[seal.span.clone()]);
+    }
+    let mut stanza = format!("seal {} {{\n", quote(seal.kind()));
+    let options = seal.object.texts().filter(|it| it.0 != "disabled");
+    for (name, value) in options.chain(is_disabled.then_some(("disabled", "true"))) {
+        let _ = writeln!(stanza, "  {name} = {}", quote(value));
+    }
+    stanza + "}\n"
+}
+
+/// Returns the seals in force of a configuration, in HCL.
+fn write_stanzas(text: &str, is_disabled: bool) -> Result<String> {
+    let body = Object::parse(text)?;
+    let seals = body.blocks(&SEAL).filter(is_active);
+    Ok(seals
+        .map(|it| write_stanza(text, &it, is_disabled))
+        .collect())
+}
+
+/// Lists the types of the seals of a configuration, each with true if it is in force.
+pub(crate) fn list_seals(text: &str) -> Result<Vec<(String, bool)>> {
+    let body = Object::parse(text)?;
+    let mut seals: Vec<_> = body
+        .blocks(&SEAL)
+        .map(|it| (it.kind().to_owned(), is_active(&it)))
+        .collect();
+    seals.sort();
+    Ok(seals)
+}
+
+/// Returns the configuration `now` with the seals that a change makes of those in `before`.
+///
+/// Edits outside the seals stay. Without any, the way back leads to `before`, byte for byte.
+pub(crate) fn change_seals(now: &str, before: &str, change: &ServerChange) -> Result<String> {
+    let is_unedited = replace_seals(now, "")? == replace_seals(before, "")?;
+    let stanzas = match &change.seal {
+        None if is_unedited => return Ok(before.to_owned()),
+        None if list_seals(now)? == list_seals(before)? => return Ok(now.to_owned()),
+        None => write_stanzas(before, false)?,
+        Some((new, SealStage::Forward)) => write_stanzas(before, true)? + &new.stanza,
+        Some((new, SealStage::Done)) => new.stanza.clone(),
+        Some((new, SealStage::Backward)) => {
+            write_stanzas(&new.stanza, true)? + &write_stanzas(before, false)?
+        }
+    };
+    replace_seals(now, &stanzas)
+}
+
+/// Replaces the seals of a configuration by these stanzas in HCL, at its end.
+fn replace_seals(text: &str, stanzas: &str) -> Result<String> {
+    let body = Object::parse(text)?;
+    if is_json(text) {
+        let mut config: Map<String, Value> = serde_json::from_str(text)
+            .map_err(|_| Error::Refused("cannot parse the server's configuration".to_owned()))?;
+        config.retain(|name, _| !name.eq_ignore_ascii_case(SEAL[0]));
+        let new = Object::parse(stanzas)?;
+        for seal in new.blocks(&SEAL) {
+            let options = seal
+                .object
+                .texts()
+                .map(|(name, value)| (name.to_owned(), json!(value)));
+            config.entry(SEAL[0]).or_insert(Value::Null)[seal.kind()] = options.collect();
+        }
+        return Ok(format!("{:#}\n", Value::Object(config)));
+    }
+    let mut edits = TextEdits::new(text);
+    for seal in body.blocks(&SEAL) {
+        let end = text.len() - text[seal.span.end..].trim_start().len();
+        edits.replace(&(seal.span.start..end), "");
+    }
+    let new = format!("{}\n\n{stanzas}", edits.apply().trim_end());
+    Ok(format!("{}\n", new.trim_end()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const HCL: &str =
+        "ui = true\nseal \"static\" { current_key = \"canary\" } # ours\nstorage \"raft\" {}\n";
+    const JSON: &str =
+        r#"{"seal": {"static": {"current_key": "canary"}}, "storage": {"raft": {}}}"#;
+
+    fn change(stage: SealStage) -> ServerChange {
+        let seal =
+            NewSeal::parse("\u{feff}seal \"transit\" {\r\n  token = \"env://T\"\r\n}\r\n").unwrap();
+        ServerChange {
+            seal: Some((seal, stage)),
+            version: None,
+        }
+    }
+
+    #[test]
+    fn old_seal_stays_disabled_until_the_data_has_the_new_one_and_returns_byte_for_byte() {
+        for before in [HCL, JSON] {
+            let mut now = before.to_owned();
+            for (stage, expected) in [
+                (
+                    SealStage::Forward,
+                    vec![("static", false), ("transit", true)],
+                ),
+                (SealStage::Done, vec![("transit", true)]),
+                (
+                    SealStage::Backward,
+                    vec![("static", true), ("transit", false)],
+                ),
+            ] {
+                now = change_seals(&now, before, &change(stage)).unwrap();
+                let seals = list_seals(&now).unwrap();
+                let seals: Vec<_> = seals.iter().map(|it| (&*it.0, it.1)).collect();
+                assert_eq!(seals, expected, "{now}");
+                assert_eq!(now.contains("canary"), stage != SealStage::Done);
+                assert_eq!(change_seals(&now, before, &change(stage)).unwrap(), now);
+            }
+            assert_eq!(
+                change_seals(&now, before, &ServerChange::default()).unwrap(),
+                before
+            );
+        }
+    }
+
+    #[test]
+    fn edit_beside_the_seal_survives_the_way_back() {
+        let done = change_seals(HCL, HCL, &change(SealStage::Done)).unwrap();
+        let back = change_seals(
+            &done.replace("true", "false"),
+            HCL,
+            &ServerChange::default(),
+        )
+        .unwrap();
+        assert!(
+            back.starts_with("ui = false") && back.contains("canary") && !back.contains("transit")
+        );
+    }
+
+    #[test]
+    fn file_with_a_credential_or_without_one_seal_is_refused_unquoted() {
+        for text in [
+            HCL,
+            JSON,
+            "ui = true",
+            "seal \"a\" {}\nseal \"b\" {}",
+            "seal \"canary",
+        ] {
+            assert!(
+                !NewSeal::parse(text)
+                    .unwrap_err()
+                    .to_string()
+                    .contains("canary")
+            );
+        }
+    }
+}

@@ -1,0 +1,164 @@
+//! Changes the seal in the server's configuration. Its version is that of the installed package.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use serde_json::Value;
+
+use super::installation::Runner;
+use super::platform::HostPlatform;
+use super::process::read_variable;
+use super::writable::check_replaceable;
+use crate::bao::Node;
+use crate::files;
+use crate::journal::Armed;
+use crate::model::{Finding, Meter};
+use crate::platform::config::{change_seals, list_seals, seal};
+use crate::platform::settings::{keep, name_of, recall};
+use crate::platform::{
+    Error, Platform, Result, ServerChange, ServerSettings, SwitchPlan, TransitAccess,
+};
+
+/// The file that has the seal, or gets it.
+struct SealFile {
+    path: PathBuf,
+    /// Its text before the run, now, and after a change.
+    before: String,
+    now: String,
+    then: String,
+}
+
+impl HostPlatform {
+    /// Returns the file with the seal, or else that with the storage, and its text.
+    fn find_seal_file(&self) -> Result<(PathBuf, String)> {
+        let config = self.configuration()?;
+        let mut with_seal = config.texts();
+        with_seal.retain(|_, text| list_seals(text).is_ok_and(|it| !it.is_empty()));
+        let inline = self
+            .installation
+            .inline_config
+            .as_deref()
+            .map(list_seals)
+            .transpose()?;
+        if with_seal.len() > 1 || inline.is_some_and(|it| !it.is_empty()) {
+            return Err(Error::Refused(format!(
+                "the server has `seal` stanzas in several files or in BAO_LOCAL_CONFIG: move them all into {}",
+                config.file.display()
+            )));
+        }
+        Ok(with_seal.pop_first().unwrap_or((config.file, config.text)))
+    }
+
+    /// `before` has the path: a file whose seal is gone can no longer be found by it.
+    fn plan_seal(&self, before: &str, change: &ServerChange) -> Result<SealFile> {
+        let (name, path) = before.split_once(' ').unwrap_or_default();
+        let path = PathBuf::from(path);
+        let now = files::read_text(&path).map_err(files::file_error("read", &path))?;
+        let before = recall(self.run_dir(), name, &now)?;
+        let then = change_seals(&now, &before, change)?;
+        Ok(SealFile {
+            path,
+            before,
+            now,
+            then,
+        })
+    }
+}
+
+#[async_trait]
+impl ServerSettings for HostPlatform {
+    async fn name_settings(&self) -> Result<String> {
+        let (path, text) = self.find_seal_file()?;
+        Ok(format!("{} {}", name_of(&text), path.display()))
+    }
+
+    async fn inspect_for(&self, change: &ServerChange, _: bool) -> Result<Vec<Finding>> {
+        let mut findings = Vec::new();
+        if change.version.is_some() && matches!(self.installation.runner, Runner::Container(_)) {
+            findings.push(Finding::fail(
+                "host-image",
+                "a container keeps its image, and baoctl does not create it again",
+                "follow `baoctl docs upgrade` by hand: a snapshot first, then the followers, the leader last",
+            ));
+        }
+        Ok(findings)
+    }
+
+    fn is_manual(&self) -> bool {
+        false
+    }
+
+    async fn preview_change(&self, before: &str, change: &ServerChange) -> Result<SwitchPlan> {
+        let SealFile {
+            path, now, then, ..
+        } = self.plan_seal(before, change)?;
+        let (file, mut calls) = (path.display().to_string(), Vec::new());
+        if now != then {
+            check_replaceable(&path)?;
+            if matches!(&self.installation.runner, Runner::Unit(it) if it.writes_at_start(&path)) {
+                return Err(Error::Refused(format!(
+                    "{file} is written whenever the server starts, which would undo the change: take that step out \
+                     of its start for the run, and put the new seal into its template afterwards"
+                )));
+            }
+            calls.push(format!("write {file}"));
+        }
+        let diff = seal::diff(
+            &now,
+            &then,
+            [&format!("{file} (now)"), &format!("{file} (then)")],
+            3,
+        );
+        Ok(SwitchPlan {
+            calls,
+            diff,
+            is_manual: false,
+        })
+    }
+
+    async fn has_change(&self, before: &str, change: &ServerChange) -> Result<bool> {
+        self.plan_seal(before, change).map(|it| it.now == it.then)
+    }
+
+    async fn apply_change(
+        &self,
+        before: &str,
+        change: &ServerChange,
+        _: &dyn Meter,
+        _: &Armed,
+    ) -> Result<()> {
+        let file = self.plan_seal(before, change)?;
+        keep(self.run_dir(), &file.before)?;
+        Ok(files::replace_content(&file.path, file.then.as_bytes())?)
+    }
+
+    async fn start_scratch_with(
+        &self,
+        snapshot: &Path,
+        change: &ServerChange,
+        armed: &Armed,
+    ) -> Result<Arc<dyn Node>> {
+        let (path, now) = self.find_seal_file()?;
+        let config = self
+            .configuration()?
+            .with_file(&path, change_seals(&now, &now, change)?);
+        let seals = config
+            .texts()
+            .into_values()
+            .flat_map(|it| list_seals(&it).unwrap_or_default());
+        let is_remote = seals.into_iter().any(|(kind, _)| kind != "static");
+        Ok(self
+            .start_trial_on(config, snapshot, is_remote, armed)
+            .await?
+            .0)
+    }
+
+    async fn read_at_transit(&self, access: &TransitAccess, path: &str) -> Result<Value> {
+        let id = self.find_trial_process().await?;
+        let root = PathBuf::from(format!("/proc/{id}/root"));
+        access
+            .read(path, &root, |name| read_variable(id, name))
+            .await
+    }
+}

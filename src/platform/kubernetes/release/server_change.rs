@@ -1,0 +1,285 @@
+//! Computes what another version or seal changes: in the server's container, and in the chart's values.
+
+use k8s_openapi::api::core::v1::{
+    Container, EnvVar, EnvVarSource, HTTPGetAction, SecretKeySelector,
+};
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::change::{CONFIG, IMAGE_TAG, find_config, is_on};
+use crate::platform::config::{ServerConfig, change_seals, list_seals};
+use crate::platform::kubernetes::pods::probe::{image_of_version, tag_of_version};
+use crate::platform::{Error, Result, ServerChange};
+
+/// Answers 200 on every unsealed member, while `sys/health` and `bao status` fail in a migration.
+const UNSEALED: &str = "/v1/sys/leader";
+
+/// The parts of a release that a change touches. They may hold credentials.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct PodSettings {
+    pub(crate) config: String,
+    pub(crate) server: Container,
+}
+
+/// True for the command of a hook that unseals the server.
+fn is_unseal_hook(command: &Value) -> bool {
+    command.to_string().to_lowercase().contains("unseal")
+}
+
+impl PodSettings {
+    /// Returns the settings `now` with what a change makes of these, which are from before the run.
+    pub(crate) fn change(&self, now: &Self, change: &ServerChange) -> Result<Self> {
+        let (before, image) = (
+            self.server.clone(),
+            self.server.image.as_deref().unwrap_or_default(),
+        );
+        let tag = change
+            .version
+            .as_deref()
+            .map(|it| tag_of_version(image, it));
+        let mut server = Container {
+            image: Some(image_of_version(image, tag.as_deref())),
+            lifecycle: before.lifecycle,
+            env: before.env,
+            liveness_probe: before.liveness_probe,
+            startup_probe: before.startup_probe,
+            readiness_probe: before.readiness_probe,
+            ..now.server.clone()
+        };
+        if let Some((seal, _)) = &change.seal {
+            if let Some(lifecycle) = server.lifecycle.as_mut().filter(|_| self.has_hook()) {
+                lifecycle.post_start = None;
+            }
+            for name in &seal.variables {
+                let variables = server.env.get_or_insert_default();
+                variables.retain(|it| it.name != *name);
+                variables.push(read_secret_field(
+                    seal.secret.clone().unwrap_or_default(),
+                    name,
+                ));
+            }
+        }
+        if change.is_migrating() {
+            let config = ServerConfig::parse(&self.config)?;
+            (server.liveness_probe, server.startup_probe) = (None, None);
+            server
+                .readiness_probe
+                .take_if(|_| config.needs_client_certificate);
+            if let Some(probe) = &mut server.readiness_probe {
+                (probe.exec, probe.tcp_socket) = (None, None);
+                probe.http_get = Some(HTTPGetAction {
+                    path: Some(UNSEALED.to_owned()),
+                    port: IntOrString::Int(config.port.into()),
+                    scheme: Some(if config.tls { "HTTPS" } else { "HTTP" }.to_owned()),
+                    ..HTTPGetAction::default()
+                });
+            }
+        }
+        let config = change_seals(&now.config, &self.config, change)?;
+        Ok(Self { config, server })
+    }
+
+    /// True if a hook unseals the server when it starts.
+    pub(crate) fn has_hook(&self) -> bool {
+        is_unseal_hook(&json!(self.server)["lifecycle"]["postStart"])
+    }
+
+    /// Describes each part for people, by its name. No credential is among them.
+    fn describe(&self) -> Result<[(&'static str, String); 7]> {
+        let server = json!(self.server);
+        let probe = |name: &str| match (&server[name], server[name]["httpGet"]["path"].as_str()) {
+            (Value::Null, _) => "none".to_owned(),
+            (_, path) => path.unwrap_or("a command or a port").to_owned(),
+        };
+        let join = |names: Vec<String>| {
+            if names.is_empty() {
+                "none".to_owned()
+            } else {
+                names.join(", ")
+            }
+        };
+        let seals = list_seals(&self.config)?.into_iter();
+        let seals = seals.map(|(kind, is_active)| {
+            if is_active {
+                kind
+            } else {
+                format!("{kind} (disabled)")
+            }
+        });
+        let variables = self.server.env.iter().flatten().filter_map(|it| {
+            let from = it.value_from.as_ref()?.secret_key_ref.as_ref()?;
+            Some(format!("{} of {}", it.name, from.name))
+        });
+        let mut variables: Vec<String> = variables.collect();
+        variables.sort();
+        Ok([
+            ("image", self.server.image.clone().unwrap_or_default()),
+            ("seal", join(seals.collect())),
+            ("variables from Secrets", join(variables)),
+            (
+                "unseal hook",
+                if self.has_hook() { "postStart" } else { "none" }.to_owned(),
+            ),
+            ("readiness probe", probe("readinessProbe")),
+            ("liveness probe", probe("livenessProbe")),
+            ("startup probe", probe("startupProbe")),
+        ])
+    }
+
+    /// Lists what has to change for these settings to be the `wanted` ones.
+    pub(crate) fn list_changes(&self, wanted: &Self) -> Result<Vec<String>> {
+        let parts = self.describe()?.into_iter().zip(wanted.describe()?);
+        let changed = parts.filter(|(now, then)| now != then);
+        Ok(changed
+            .map(|((name, now), (_, then))| format!("{name}: {then}, in place of {now}"))
+            .collect())
+    }
+}
+
+fn read_secret_field(secret: String, field: &str) -> EnvVar {
+    EnvVar {
+        name: field.to_owned(),
+        value: None,
+        value_from: Some(EnvVarSource {
+            secret_key_ref: Some(SecretKeySelector {
+                name: secret,
+                key: field.to_owned(),
+                optional: None,
+            }),
+            ..EnvVarSource::default()
+        }),
+    }
+}
+
+/// Returns the values of the chart that make a change, by their path below `server`.
+///
+/// `server` has the values from before the run, and `image` is the image or the tag of that time.
+pub(crate) fn change_values(
+    server: &Value,
+    image: &str,
+    change: &ServerChange,
+) -> Result<Vec<(&'static str, Value)>> {
+    let mut values = Vec::new();
+    values.extend(
+        change
+            .version
+            .as_deref()
+            .map(|it| (IMAGE_TAG, json!(tag_of_version(image, it)))),
+    );
+    let Some((seal, _)) = &change.seal else {
+        return Ok(values);
+    };
+    let before = find_config(server).ok_or_else(|| {
+        Error::Refused(
+            "the release's values have no server configuration (server.ha.raft.config)".to_owned(),
+        )
+    })?;
+    let config = change_seals(&before, &before, change)?;
+    let is_ha = is_on(&server["ha"]["enabled"]) && is_on(&server["ha"]["raft"]["enabled"]);
+    // A configuration that was a map stays one.
+    let map = serde_json::from_str(&config).ok().filter(Value::is_object);
+    values.push((
+        if is_ha { CONFIG } else { "standalone.config" },
+        map.unwrap_or_else(|| json!(config)),
+    ));
+    if is_unseal_hook(&server["postStart"]) {
+        values.push(("postStart", json!([])));
+    }
+    if let Some(secret) = &seal.secret {
+        let mut variables = server["extraSecretEnvironmentVars"]
+            .as_array()
+            .cloned()
+            .unwrap_or_default();
+        variables.retain(|it| seal.variables.iter().all(|name| it["envName"] != *name));
+        let new = seal.variables.iter();
+        variables
+            .extend(new.map(|it| json!({"envName": it, "secretName": secret, "secretKey": it})));
+        values.push(("extraSecretEnvironmentVars", variables.into()));
+    }
+    if change.is_migrating() {
+        values.extend([
+            ("livenessProbe.enabled", json!(false)),
+            ("startupProbe.enabled", json!(false)),
+        ]);
+        // The kubelet has no client certificate.
+        values.push(if ServerConfig::parse(&before)?.needs_client_certificate {
+            ("readinessProbe.enabled", json!(false))
+        } else {
+            ("readinessProbe.path", json!(UNSEALED))
+        });
+    }
+    Ok(values)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::platform::{NewSeal, SealStage};
+
+    fn settings() -> PodSettings {
+        let server = json!({"name": "openbao", "image": "mirror:5000/bao:v2.6.2-ubi@sha256:ab",
+            "lifecycle": {"postStart": {"exec": {"command": ["sh", "-c", "bao operator unseal canary"]}}},
+            "readinessProbe": {"exec": {"command": ["bao", "status"]}},
+            "livenessProbe": {"httpGet": {"path": "/v1/sys/health", "port": 8200}}});
+        PodSettings {
+            config: "storage \"raft\" {}\n".to_owned(),
+            server: serde_json::from_value(server).unwrap(),
+        }
+    }
+
+    #[test]
+    fn probes_and_hook_are_out_of_the_way_during_a_migration_and_only_the_probes_return() {
+        let seal = NewSeal {
+            secret: Some("kms".to_owned()),
+            variables: vec!["BAO_TOKEN".to_owned()],
+            ..NewSeal::parse("seal \"transit\" {}").unwrap()
+        };
+        let at = |now: &PodSettings, stage| {
+            let (seal, version) = (Some((seal.clone(), stage)), None);
+            settings()
+                .change(now, &ServerChange { version, seal })
+                .unwrap()
+        };
+        let forward = at(&settings(), SealStage::Forward);
+        assert_eq!(
+            settings().list_changes(&forward).unwrap(),
+            [
+                "seal: transit, in place of none",
+                "variables from Secrets: BAO_TOKEN of kms, in place of none",
+                "unseal hook: none, in place of postStart",
+                "readiness probe: /v1/sys/leader, in place of a command or a port",
+                "liveness probe: none, in place of /v1/sys/health",
+            ]
+        );
+        let done = at(&forward, SealStage::Done);
+        assert_eq!(settings().list_changes(&done).unwrap().len(), 3);
+        let back = settings().change(&done, &ServerChange::default()).unwrap();
+        assert_eq!(json!(back), json!(settings()));
+    }
+
+    #[test]
+    fn upgrade_keeps_registry_prefix_and_suffix_of_the_image() {
+        let change = ServerChange {
+            version: Some("2.7.2".to_owned()),
+            seal: None,
+        };
+        let image = settings()
+            .change(&settings(), &change)
+            .unwrap()
+            .server
+            .image;
+        assert_eq!(image.unwrap(), "mirror:5000/bao:v2.7.2-ubi");
+        for (now, tag) in [
+            ("2.6.2-corp.3", "2.7.2-corp.3"),
+            ("bao:latest", "2.7.2"),
+            ("", "2.7.2"),
+            ("r:5000/bao", "2.7.2"),
+        ] {
+            assert_eq!(
+                change_values(&Value::Null, now, &change).unwrap(),
+                [(IMAGE_TAG, json!(tag))]
+            );
+        }
+    }
+}

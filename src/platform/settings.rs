@@ -1,0 +1,167 @@
+//! Changes of the version and the seal of a release on Raft. Running servers keep what they have.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use secrecy::SecretString;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use sha2::{Digest, Sha256};
+
+use super::{Error, Result, SwitchPlan};
+use crate::bao::{HttpNode, Node, Transport};
+use crate::files;
+use crate::journal::Armed;
+use crate::model::{Finding, Meter};
+
+/// The file in the run's directory with the settings from before the run. It may hold credentials.
+pub(crate) const KEPT_SETTINGS: &str = "settings-before";
+
+/// The difference to the settings from before the run. The default returns to those.
+#[doc(hidden)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ServerChange {
+    pub version: Option<String>,
+    pub seal: Option<(NewSeal, SealStage)>,
+}
+
+/// The seal that the servers get.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NewSeal {
+    /// Its type; `shamir` for unseal shares.
+    pub kind: String,
+    /// Its stanza in HCL, without a credential. Empty for unseal shares.
+    pub stanza: String,
+    /// The Secret with its credentials.
+    pub secret: Option<String>,
+    /// The fields of that Secret. Each becomes a variable of the server.
+    pub variables: Vec<String>,
+}
+
+/// The place of a release in the migration of its seal.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SealStage {
+    /// Servers start to migrate to the new seal. No probe and no hook gets in their way.
+    Forward,
+    /// The data has the new seal. The hook stays away, and the probes are back.
+    Done,
+    /// Like `Forward`, towards the old seal.
+    Backward,
+}
+
+impl ServerChange {
+    /// True while standbys answer their probes with 500.
+    pub(crate) fn is_migrating(&self) -> bool {
+        self.seal.as_ref().is_some_and(|it| it.1 != SealStage::Done)
+    }
+}
+
+/// How a `transit` seal reaches its server. Files are those of the member.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TransitAccess {
+    pub address: String,
+    /// `env://NAME` or `file://PATH`; empty for the usual variables.
+    pub token: String,
+    pub ca_file: String,
+    pub namespace: String,
+}
+
+/// Changes what the members start with. `before` names the settings from before the run.
+#[doc(hidden)]
+#[async_trait]
+pub trait ServerSettings: Send + Sync {
+    /// Returns the name of the settings as they are now.
+    async fn name_settings(&self) -> Result<String>;
+    /// Makes the checks of the platform. `writes_key` is true if the unseal Secret may change.
+    async fn inspect_for(&self, change: &ServerChange, writes_key: bool) -> Result<Vec<Finding>>;
+    /// True if the operator makes the change.
+    fn is_manual(&self) -> bool;
+    /// Tries the change without making it.
+    async fn preview_change(&self, before: &str, change: &ServerChange) -> Result<SwitchPlan>;
+    /// True if the release has this change, and no other.
+    async fn has_change(&self, before: &str, change: &ServerChange) -> Result<bool>;
+    /// Makes the change, or waits until the operator has. No server restarts by it.
+    async fn apply_change(
+        &self,
+        before: &str,
+        change: &ServerChange,
+        meter: &dyn Meter,
+        armed: &Armed,
+    ) -> Result<()>;
+    /// Starts the scratch server on the store of a snapshot, as a member would start after the change.
+    async fn start_scratch_with(
+        &self,
+        snapshot: &Path,
+        change: &ServerChange,
+        armed: &Armed,
+    ) -> Result<Arc<dyn Node>>;
+    /// Reads a path of the transit server with the address and the token that the scratch server has.
+    async fn read_at_transit(&self, access: &TransitAccess, path: &str) -> Result<Value>;
+}
+
+/// Returns the name of settings that have this text.
+pub(super) fn name_of(text: &str) -> String {
+    hex::encode(&Sha256::digest(text)[..6])
+}
+
+/// Returns the text of the settings from before the run: the live one, or the kept one.
+pub(super) fn recall(run_dir: &Path, before: &str, live: &str) -> Result<String> {
+    if name_of(live) == before {
+        return Ok(live.to_owned());
+    }
+    let file = run_dir.join(KEPT_SETTINGS);
+    let kept = files::read_if_exists(&file)?.and_then(|it| String::from_utf8(it).ok());
+    kept.filter(|it| name_of(it) == before).ok_or_else(|| {
+        Error::Refused(format!(
+            "the servers' settings are not those that the run checked, and {} has no copy of them. If the run has \
+             changed them from another machine, copy that file from there. Otherwise start a new run",
+            file.display()
+        ))
+    })
+}
+
+/// Keeps that text, before the first change.
+pub(super) fn keep(run_dir: &Path, text: &str) -> Result<()> {
+    Ok(files::write_private(
+        &run_dir.join(KEPT_SETTINGS),
+        text.as_bytes(),
+    )?)
+}
+
+impl TransitAccess {
+    /// Reads a path from this machine. `root` has the server's files, and `variable` its environment.
+    pub(super) async fn read(
+        &self,
+        path: &str,
+        root: &Path,
+        variable: impl Fn(&str) -> Option<SecretString> + Send,
+    ) -> Result<Value> {
+        let read = |file: &str| {
+            files::read_limited(
+                &root.join(file.trim_start_matches('/')),
+                files::MAX_TEXT_BYTES,
+            )
+        };
+        let token = match self.token.split_once("://") {
+            Some(("file", file)) => Some(String::from_utf8_lossy(&read(file)?).trim().into()),
+            Some((_, name)) => variable(name),
+            None => variable("BAO_TOKEN").or_else(|| variable("VAULT_TOKEN")),
+        };
+        let token = token.ok_or_else(|| {
+            Error::Refused("found no token in the server's environment".to_owned())
+        })?;
+        let transport = Transport {
+            ca_pem: Some(&*self.ca_file)
+                .filter(|it| !it.is_empty())
+                .map(read)
+                .transpose()?,
+            ..Transport::default()
+        };
+        let node = HttpNode::over("the transit server", &self.address, &transport)?;
+        Ok(node.read(&token, path).await?.unwrap_or_default())
+    }
+}
