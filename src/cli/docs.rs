@@ -12,7 +12,7 @@ macro_rules! topics {
 }
 
 /// The pages by the names that messages use.
-const TOPICS: [(&str, &str); 21] = topics![
+const TOPICS: [(&str, &str); 22] = topics![
     "rehearse" "guide/rehearse.md",
     "kubernetes" "guide/migrate-on-kubernetes.md",
     "hosts" "guide/migrate-on-a-host.md",
@@ -26,6 +26,7 @@ const TOPICS: [(&str, &str); 21] = topics![
     "clean-up" "guide/clean-up.md",
     "scale" "guide/scale.md",
     "restore" "guide/restore-a-snapshot.md",
+    "read-a-snapshot" "guide/read-a-snapshot.md",
     "reseed" "guide/reseed.md",
     "runbooks" "guide/write-a-runbook.md",
     "keys" "reference/keys.md",

@@ -102,6 +102,21 @@ impl KeysArgs {
         .await?
     }
 
+    /// Reads the shares of a seal that needs `threshold` of them. Asks for no token.
+    pub(super) async fn read_shares(&self, threshold: u32) -> Result<Option<Keys>> {
+        if !self.ask_keys {
+            let flags = self.clone();
+            return tokio::task::spawn_blocking(move || flags.read_text(true)).await?;
+        }
+        let (prompt, mut shares) = (Prompt::new(), Vec::new());
+        for number in 1..=threshold {
+            let label = format!("unseal share {number} of {threshold}");
+            shares.push(prompt.secret(&label).await.ok_or_else(unanswered)?);
+        }
+        let token = SecretString::from("");
+        Ok(Some(Keys { shares, token }))
+    }
+
     fn read_text(&self, needs_share: bool) -> Result<Option<Keys>> {
         let open = |path: &Path, flag: String| match File::open(path) {
             Ok(file) => read_stream(file, &flag, needs_share),
@@ -125,6 +140,11 @@ impl KeysArgs {
 
 fn unusable(flag: &str, why: impl std::fmt::Display) -> CommandError {
     CommandError::new(Exit::Usage, format!("{flag}: {why}")).hint(OTHER_KEYS[0])
+}
+
+fn unanswered() -> CommandError {
+    CommandError::new(Exit::Declined, "no keys were typed")
+        .hint("the same command with --keys-file FILE or --keys-command COMMAND")
 }
 
 fn read_stream(from: impl Read, flag: &str, needs_share: bool) -> Result<Keys> {
@@ -167,10 +187,6 @@ async fn ask_holders(status: Option<SealStatus>) -> Result<Keys> {
         .as_ref()
         .map(|it| if it.recovery_seal { 0 } else { it.t.max(1) });
     let prompt = Prompt::new();
-    let unanswered = || {
-        CommandError::new(Exit::Declined, "no keys were typed")
-            .hint("the same command with --keys-file FILE or --keys-command COMMAND")
-    };
     let mut shares: Vec<SecretString> = Vec::new();
     while needed.is_none_or(|needed| shares.len() < needed as usize) {
         let number = shares.len() + 1;

@@ -1,5 +1,9 @@
 //! `baoctl snapshot`.
 
+mod format;
+mod open;
+mod secrets;
+
 use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
@@ -13,7 +17,7 @@ use crate::storage::{
 };
 use crate::ui::{self, Progress};
 
-/// Inspect, verify, convert and compare Raft snapshots
+/// Inspect, verify, convert and compare Raft snapshots, and read their secrets
 #[derive(Debug, clap::Args)]
 pub struct Args {
     #[command(subcommand)]
@@ -62,6 +66,8 @@ enum Command {
         #[arg(long)]
         json: bool,
     },
+    List(secrets::ListArgs),
+    Get(secrets::GetArgs),
 }
 
 pub(super) fn run(args: &Args) -> Result<Exit> {
@@ -74,6 +80,8 @@ pub(super) fn run(args: &Args) -> Result<Exit> {
             graft,
         } => convert(directory, out, graft.as_deref()),
         Command::Diff { a, b, json } => diff(a, b, *json),
+        Command::List(args) => secrets::list(args.clone()),
+        Command::Get(args) => secrets::get(args.clone()),
     }
 }
 

@@ -8,6 +8,7 @@
 //! `barrier_aes_gcm.go`.
 
 pub(crate) mod credentials;
+pub(crate) mod kv;
 pub(crate) mod offline;
 
 use std::collections::BTreeMap;
@@ -65,7 +66,8 @@ pub struct Barrier(BTreeMap<u32, Secret>);
 impl Barrier {
     /// Decrypts the data keys with the first `threshold` shares.
     ///
-    /// `unseal_keys` and `keyring` are the values of [`UNSEAL_KEYS`] and [`KEYRING`].
+    /// `unseal_keys` and `keyring` are the values of [`UNSEAL_KEYS`] and [`KEYRING`]. The key of a
+    /// `static` seal counts as the only share.
     pub fn open(
         shares: &[Secret],
         threshold: usize,
@@ -164,11 +166,14 @@ fn decrypt_bound(key: &[u8], value: &[u8], name: &str) -> Result<Secret, Barrier
 struct BlobInfo {
     #[prost(bytes, tag = "1")]
     ciphertext: Vec<u8>,
+    /// Set by a `static` seal. With Shamir, the nonce starts the ciphertext.
+    #[prost(bytes, tag = "2")]
+    nonce: Vec<u8>,
 }
 
 fn read_blob(message: &[u8]) -> Option<Vec<u8>> {
     let blob = BlobInfo::decode(message).ok()?;
-    Some(blob.ciphertext).filter(|it| !it.is_empty())
+    Some([blob.nonce, blob.ciphertext].concat()).filter(|it| !it.is_empty())
 }
 
 /// Decrypts a nonce followed by ciphertext and tag.

@@ -29,6 +29,11 @@ pub fn print_text(text: &str) -> io::Result<()> {
     }
 }
 
+/// True if a terminal shows a command's result.
+pub(crate) fn is_result_on_terminal() -> bool {
+    io::stdout().is_terminal()
+}
+
 /// Prints an error and the commands to type next.
 pub fn print_error(message: &str, next: &[&str]) {
     let theme = Theme::detect(Term::stderr().is_term());

@@ -23,6 +23,7 @@ mod local_platform;
 mod max_outage;
 mod namespaces;
 mod next_commands;
+mod offline_kv;
 mod old_servers;
 mod operator_migrate;
 mod own_runbook;

@@ -15,9 +15,9 @@ use crate::storage::{
     DataSource, ReadOptions, SnapshotReader, SourceState, StorageError, data_dir,
 };
 
-const SEAL: &str = "core/seal-config";
+pub(super) const SEAL: &str = "core/seal-config";
 /// The rows of a namespace's children.
-const CHILDREN: &str = "core/namespaces/";
+pub(super) const CHILDREN: &str = "core/namespaces/";
 /// Types of mounts that contact no other system, also with `ns_` in front.
 const SELF_CONTAINED: [&str; 12] = [
     "agent_registry",
@@ -112,11 +112,8 @@ impl StoredCopy {
         }
         let mut mounts = Vec::new();
         for (key, table) in &tables {
-            let rows = match table.get("entries") {
-                Some(rows) => rows.as_array().map(Vec::as_slice).unwrap_or_default(),
-                None => std::slice::from_ref(table),
-            };
-            mounts.extend(rows.iter().map(|it| StoredMount::new(key, it, &namespaces)));
+            let rows = list_rows(table).iter();
+            mounts.extend(rows.map(|it| StoredMount::new(key, it, &namespaces)));
         }
         Ok(OpenCopy {
             barrier,
@@ -244,21 +241,29 @@ pub(crate) fn split_namespace(key: &str) -> (&str, &str) {
 }
 
 /// Returns the table of a key below `core/`, for example `auth` for `core/local-auth/UUID`.
-fn table_name(key: &str) -> &str {
+pub(super) fn table_name(key: &str) -> &str {
     let name = split_namespace(key).1.split('/').nth(1).unwrap_or_default();
     name.trim_start_matches("local-")
+}
+
+/// Returns the rows of a whole table, or the single row that Raft stores in an entry.
+pub(super) fn list_rows(table: &Value) -> &[Value] {
+    match table.get("entries") {
+        Some(rows) => rows.as_array().map(Vec::as_slice).unwrap_or_default(),
+        None => std::slice::from_ref(table),
+    }
 }
 
 fn is_self_contained(row: &Value) -> bool {
     SELF_CONTAINED.contains(&text(row, "type").trim_start_matches("ns_"))
 }
 
-fn text<'row>(row: &'row Value, field: &str) -> &'row str {
+pub(super) fn text<'row>(row: &'row Value, field: &str) -> &'row str {
     row[field].as_str().unwrap_or_default()
 }
 
 /// Decodes a JSON object, which may be compressed with gzip behind a `G`.
-fn decode(key: &str, plain: &[u8]) -> Result<Value> {
+pub(super) fn decode(key: &str, plain: &[u8]) -> Result<Value> {
     let fields = match plain.strip_prefix(b"G") {
         Some(packed) => serde_json::from_reader(GzDecoder::new(packed)),
         None => serde_json::from_slice(plain),

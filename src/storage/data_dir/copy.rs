@@ -23,7 +23,7 @@ const MAX_KEYRINGS: usize = 1000;
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct DataCopy {
-    container: Container,
+    pub(super) container: Container,
     /// The data directory within it: empty, or a path that ends with a slash.
     root: String,
     /// The directories in it that have the data of another time or server.
@@ -31,7 +31,7 @@ pub struct DataCopy {
 }
 
 #[derive(Debug)]
-enum Container {
+pub(super) enum Container {
     Directory(PathBuf),
     Archive(Archive),
 }

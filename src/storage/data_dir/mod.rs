@@ -8,6 +8,7 @@ mod entry;
 mod layout;
 mod members;
 mod read;
+mod select;
 mod tarball;
 #[cfg(test)]
 mod tests;

@@ -220,7 +220,7 @@ fn read_file(
     chunk.add(key, &buffer[..length], options, hash)
 }
 
-fn open(path: &Path) -> io::Result<File> {
+pub(super) fn open(path: &Path) -> io::Result<File> {
     // It was a file when it was listed: do not follow a link that replaced it.
     let flags = i32::try_from(rustix::fs::OFlags::NOFOLLOW.bits()).unwrap_or_default();
     OpenOptions::new().read(true).custom_flags(flags).open(path)
@@ -229,7 +229,10 @@ fn open(path: &Path) -> io::Result<File> {
 /// Reads a whole file into `buffer` and returns its length.
 ///
 /// `read_to_end` would add an `fstat` and an `lseek` for each of a million small files.
-fn read_whole(file: &mut File, buffer: &mut Vec<u8>) -> io::Result<Result<usize, DataFileProblem>> {
+pub(super) fn read_whole(
+    file: &mut File,
+    buffer: &mut Vec<u8>,
+) -> io::Result<Result<usize, DataFileProblem>> {
     let (mut length, mut is_checked) = (0, false);
     loop {
         if length >= 1 << 16
