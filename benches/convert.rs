@@ -11,11 +11,9 @@
 
 mod common;
 
-use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io::BufReader;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 use std::time::Instant;
 
 use baoctl::model::SilentMeter;
@@ -23,32 +21,19 @@ use baoctl::storage::changes::{Changes, MountPaths};
 use baoctl::storage::data_dir::{self, encode};
 use baoctl::storage::raft_store::list_store;
 use baoctl::storage::{DataSource, DigestReader, ReadOptions, SourceState, diff_entries};
+use common::usage::{Used, best, measure_if_asked, run};
 use common::{Table, Target, grouped};
-use nix::sys::resource::{UsageWho, getrusage};
 
 const VALUE_BYTES: usize = 600;
 /// Entries per directory: KV v2 has about as many below each of its 4,096 prefixes.
 const PER_DIRECTORY: usize = 250;
-const MEASURE: &str = "--measure";
-
-/// Time and memory that a run took.
-struct Used {
-    seconds: f64,
-    peak_mib: f64,
-}
 
 fn main() {
-    let arguments: Vec<_> = std::env::args_os().skip(1).collect();
-    if let [flag, log, program, arguments @ ..] = arguments.as_slice()
-        && flag == MEASURE
-    {
-        measure(log, program, arguments);
-        return;
-    }
+    measure_if_asked();
     let bao = common::bao();
     let directory = common::directory();
     measure_comparison(&bao, common::directory().path());
-    if arguments.iter().any(|it| it == "exact") {
+    if std::env::args_os().any(|it| it == "exact") {
         return;
     }
     compare(&bao, directory.path(), 20_000, 3);
@@ -136,11 +121,6 @@ fn measure_comparison(bao: &Path, directory: &Path) {
     table.print();
 }
 
-fn best(runs: impl Iterator<Item = Used>) -> Used {
-    runs.min_by(|a, b| a.seconds.total_cmp(&b.seconds))
-        .expect("a run")
-}
-
 /// Writes values that do not compress, under keys as long as those of KV v2.
 fn write_data(root: &Path, entries: usize) {
     // Without it, the directory is refused as no data of a server.
@@ -200,50 +180,4 @@ fn theirs(bao: &Path, data: &Path, directory: &Path) -> Used {
         config.as_os_str(),
     ];
     run(bao.as_os_str(), &arguments, directory)
-}
-
-/// Runs a program below its own process: the kernel only reports the largest peak of all children.
-fn run(program: &OsStr, arguments: &[&OsStr], directory: &Path) -> Used {
-    let log = directory.join("log");
-    let output = Command::new(std::env::current_exe().expect("own path"))
-        .args([MEASURE.as_ref(), log.as_os_str(), program])
-        .args(arguments)
-        .stderr(Stdio::inherit())
-        .output()
-        .expect("the bench runs itself");
-    let said = String::from_utf8_lossy(&output.stdout);
-    let mut figures = said.split_whitespace().map(str::parse::<f64>);
-    match (output.status.success(), figures.next(), figures.next()) {
-        (true, Some(Ok(seconds)), Some(Ok(peak_mib))) => Used { seconds, peak_mib },
-        _ => panic!(
-            "{} failed: {}",
-            program.display(),
-            fs::read_to_string(&log).unwrap_or_default()
-        ),
-    }
-}
-
-/// Runs a program, and prints seconds and MiB.
-fn measure(log: &OsStr, program: &OsStr, arguments: &[std::ffi::OsString]) {
-    let log = File::create(log).expect("a log");
-    let mut command = Command::new(program);
-    command
-        .args(arguments)
-        .stdout(log.try_clone().expect("a log"))
-        .stderr(log);
-    let begin = Instant::now();
-    let status = command.status().expect("the program runs");
-    let seconds = begin.elapsed().as_secs_f64();
-    let usage = getrusage(UsageWho::RUSAGE_CHILDREN).expect("the kernel reports the usage");
-    // Linux counts KiB, macOS bytes.
-    let bytes = if cfg!(target_os = "macos") {
-        1.0
-    } else {
-        1024.0
-    };
-    println!(
-        "{seconds} {}",
-        usage.max_rss() as f64 * bytes / 1024.0 / 1024.0
-    );
-    std::process::exit(status.code().unwrap_or(1));
 }

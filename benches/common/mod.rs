@@ -6,6 +6,8 @@
     clippy::expect_used
 )]
 
+pub mod usage;
+
 use std::path::PathBuf;
 
 use tempfile::TempDir;

@@ -1,0 +1,80 @@
+//! Measures the time and the peak memory of a program.
+#![allow(clippy::cast_precision_loss)]
+
+use std::ffi::OsStr;
+use std::fs::{self, File};
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::time::Instant;
+
+use nix::sys::resource::{UsageWho, getrusage};
+
+const MEASURE: &str = "--measure";
+
+/// Time and memory that a run took.
+pub struct Used {
+    pub seconds: f64,
+    pub peak_mib: f64,
+}
+
+/// Measures a program and exits, if [`run`] started this process. Call it first in `main`.
+pub fn measure_if_asked() {
+    let arguments: Vec<_> = std::env::args_os().skip(1).collect();
+    if let [flag, log, program, arguments @ ..] = arguments.as_slice()
+        && flag == MEASURE
+    {
+        measure(log, program, arguments);
+    }
+}
+
+/// Returns the fastest run.
+pub fn best(runs: impl Iterator<Item = Used>) -> Used {
+    runs.min_by(|a, b| a.seconds.total_cmp(&b.seconds))
+        .expect("a run")
+}
+
+/// Runs a program below its own process: the kernel only reports the largest peak of all children.
+pub fn run(program: &OsStr, arguments: &[&OsStr], directory: &Path) -> Used {
+    let log = directory.join("log");
+    let output = Command::new(std::env::current_exe().expect("own path"))
+        .args([MEASURE.as_ref(), log.as_os_str(), program])
+        .args(arguments)
+        .stderr(Stdio::inherit())
+        .output()
+        .expect("the bench runs itself");
+    let said = String::from_utf8_lossy(&output.stdout);
+    let mut figures = said.split_whitespace().map(str::parse::<f64>);
+    match (output.status.success(), figures.next(), figures.next()) {
+        (true, Some(Ok(seconds)), Some(Ok(peak_mib))) => Used { seconds, peak_mib },
+        _ => panic!(
+            "{} failed: {}",
+            program.display(),
+            fs::read_to_string(&log).unwrap_or_default()
+        ),
+    }
+}
+
+/// Runs a program, and prints seconds and MiB.
+fn measure(log: &OsStr, program: &OsStr, arguments: &[std::ffi::OsString]) {
+    let log = File::create(log).expect("a log");
+    let mut command = Command::new(program);
+    command
+        .args(arguments)
+        .stdout(log.try_clone().expect("a log"))
+        .stderr(log);
+    let begin = Instant::now();
+    let status = command.status().expect("the program runs");
+    let seconds = begin.elapsed().as_secs_f64();
+    let usage = getrusage(UsageWho::RUSAGE_CHILDREN).expect("the kernel reports the usage");
+    // Linux counts KiB, macOS bytes.
+    let bytes = if cfg!(target_os = "macos") {
+        1.0
+    } else {
+        1024.0
+    };
+    println!(
+        "{seconds} {}",
+        usage.max_rss() as f64 * bytes / 1024.0 / 1024.0
+    );
+    std::process::exit(status.code().unwrap_or(1));
+}
