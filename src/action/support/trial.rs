@@ -320,9 +320,11 @@ pub async fn convert_copy(
 /// Waits until the scratch node is active.
 pub async fn await_scratch_leader(ctx: &Context, node: &dyn Node) -> Result<()> {
     let observe = async || {
-        Ok(match node.health().await? {
-            Health::Active => Readiness::Ready(()),
-            other => Readiness::NotYet(format!("{other:?}").to_lowercase()),
+        Ok(match node.health().await {
+            Ok(Health::Active) => Readiness::Ready(()),
+            // A node with a new seal answers so until it leads and has migrated the data.
+            Err(error) if error.status() == Some(500) => Readiness::NotYet(error.to_string()),
+            other => Readiness::NotYet(format!("{:?}", other?).to_lowercase()),
         })
     };
     let (limit, pause) = (Duration::from_mins(1), Duration::from_millis(25));
