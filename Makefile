@@ -1,5 +1,5 @@
 # Two commands do all the set-up: `make rehearse` and `make test`.
-.PHONY: moto etcd postgresql conda kustomize helm install dist fuzz rehearse check test test-crashes test-servers lint deny bench generated picture bao e2e e2e-full cluster-up cluster-down clean
+.PHONY: encryption moto etcd postgresql conda kustomize helm install dist fuzz rehearse check test test-crashes test-servers lint deny bench generated picture bao e2e e2e-full cluster-up cluster-down clean
 
 BAO := .cache/bao/2.6.2/bao
 # Serves from `pebbledb`, which 2.6 does not have, and not from `file`.
@@ -9,6 +9,7 @@ HELM := .cache/helm/3.19.0/bin/helm
 POSTGRESQL := .cache/postgresql/17/bin/postgres
 ETCD := .cache/etcd/3.4.16/bin/etcdctl
 MOTO := .cache/moto/5.2.7/moto
+ENCRYPTION := .cache/encryption/bin/age
 RATTLER := .cache/tools/rattler
 DENY_VERSION := 0.19.0
 DENY := .cache/tools/cargo-deny-$(DENY_VERSION)/bin/cargo-deny
@@ -66,7 +67,7 @@ check: kustomize helm
 	$(call CRASH_POINTS,8) cargo test --locked --lib --bins $(QUICK_TESTS:%=--test %) --test engine $(ARGS)
 
 ## Every test that needs no cluster. The crash tests need a processor, those on real servers mostly wait: they run side by side.
-test: bao kustomize helm postgresql etcd moto
+test: bao kustomize helm postgresql etcd moto encryption
 	cargo test --locked --no-run
 	$(MAKE) --no-print-directory --keep-going --output-sync=target -j2 test-crashes test-servers
 
@@ -74,7 +75,7 @@ test-crashes:
 	$(call CRASH_POINTS,1) nice -n 15 cargo test --locked --no-fail-fast --lib --bins $(QUICK_TESTS:%=--test %) --test engine $(ARGS)
 
 test-servers:
-	cargo test --locked --test real $(ARGS) -- --test-threads $(SERVER_TESTS)
+	PATH="$$PATH:$(abspath $(dir $(ENCRYPTION)))" cargo test --locked --test real $(ARGS) -- --test-threads $(SERVER_TESTS)
 
 ## The core of what runs on a real Kubernetes cluster, and on hosts. Starts the cluster of tests/cluster, unless BAOCTL_E2E_KUBECONFIG
 ## names another. One case alone: `make e2e ARGS=migrate_raft_with_path_probe`. SKIP leaves cases out.
@@ -109,7 +110,7 @@ deny: $(DENY)
 	$(DENY) check bans licenses sources
 
 ## Conversion, start-up, journal and outage, each beside what a user would use instead; `BIG=1` adds larger trees.
-bench: $(BAO)
+bench: bao
 	cargo bench --locked $(ARGS)
 
 ## Writes again what is generated from the program and committed.
@@ -163,6 +164,11 @@ etcd: $(ETCD)
 moto: $(MOTO)
 .cache/moto/%/moto:
 	python3 -m pip install --quiet --only-binary :all: --target .cache/moto/$* moto==$* flask flask-cors
+
+## Encrypt shares for their holders in the tests, as conda-forge builds them.
+encryption: $(ENCRYPTION)
+$(ENCRYPTION):
+	$(MAKE) --no-print-directory conda INTO=$(abspath .cache/encryption) PACKAGES="age gnupg"
 
 ## Installs PACKAGES of conda-forge below INTO.
 conda: $(RATTLER)

@@ -13,22 +13,18 @@
 mod common;
 
 use std::collections::BTreeMap;
-use std::io::{Read, Write};
-use std::net::TcpStream;
-use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
+use common::source::{CONSENT, Source, put};
 use common::{Table, Target, median};
 use serde_json::Value;
-use tempfile::TempDir;
 
 const DIRECT: &str = "migrate-raft-direct";
 const RUNBOOKS: &str = "migrate-raft-direct,migrate-raft-fast,migrate-raft";
 /// The runbook to compare with.
 const BASELINE: &str = "operator-migrate";
-const CONSENT: [&str; 3] = ["--json", "--yes", "--confirm-outage=local"];
 /// The shortest pauses of OpenBao's Go client before its two retries.
 const RETRIES: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(2)];
 
@@ -62,7 +58,7 @@ fn main() {
     let books = setting("RUNBOOKS", RUNBOOKS);
     let mut of_100_000 = None;
     for entries in sizes.split(',') {
-        let source = Source::start(entries);
+        let source = Source::start(&common::bao(), &["--entries", entries]);
         if let Some(smaller) = of_100_000.filter(|_| entries == "1000000") {
             print_growth(source.migrate(DIRECT), smaller);
             continue;
@@ -140,35 +136,10 @@ fn print_details(book: &str, outages: &[Outage]) {
     }
 }
 
-/// A server on file storage, to which each run returns.
-struct Source(TempDir);
-
 impl Source {
-    fn start(entries: &str) -> Self {
-        let source = Self(common::directory());
-        source.run(&["rehearse", "--source-only", "--entries", entries]);
-        source
-    }
-
-    fn run(&self, words: &[&str]) -> String {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_baoctl"));
-        command.args(words).env("BAOCTL_BAO", common::bao());
-        let said = command
-            .arg("--work-dir")
-            .arg(self.0.path().join("work"))
-            .output();
-        let said = said.expect("baoctl runs");
-        assert!(said.status.success(), "{words:?}: {said:?}");
-        String::from_utf8_lossy(&said.stdout).into_owned()
-    }
-
-    fn read(&self, file: &str) -> Option<Value> {
-        serde_json::from_slice(&std::fs::read(self.0.path().join("work").join(file)).ok()?).ok()
-    }
-
     /// Returns the largest peak of a `baoctl` on this source, in MiB. That of the kernel includes its servers.
     fn measure_peak(&self, has_ended: &AtomicBool) -> f64 {
-        let (directory, mut peak) = (self.0.path().to_string_lossy(), 0.0_f64);
+        let (directory, mut peak) = (self.directory.path().to_string_lossy(), 0.0_f64);
         let read = |process: std::fs::DirEntry| {
             let read = |name: &str| std::fs::read_to_string(process.path().join(name)).ok();
             read("cmdline").filter(|it| it.contains("migrate-raft") && it.contains(&*directory))?;
@@ -189,11 +160,10 @@ impl Source {
     }
 
     fn migrate(&self, book: &str) -> Outage {
-        let port = &self.read("local.json").expect("the servers")["members"][0]["api_port"];
-        let keys = self.read("secrets/openbao-unseal.json").expect("the keys");
+        let token = self.token();
         let client = Client {
-            address: format!("127.0.0.1:{port}"),
-            token: keys["root-token"].as_str().expect("a token"),
+            address: self.address(0),
+            token: &token,
             has_ended: AtomicBool::new(false),
         };
         let words = [&["migrate-raft", "--runbook", book][..], &CONSENT].concat();
@@ -232,17 +202,6 @@ impl Source {
     }
 }
 
-impl Drop for Source {
-    fn drop(&mut self) {
-        for member in 0..3 {
-            let process = self.read(&format!("nodes/openbao-{member}/process.json"));
-            if let Some(id) = process.and_then(|it| it["pid"].as_u64()) {
-                let _ = Command::new("kill").arg(id.to_string()).status();
-            }
-        }
-    }
-}
-
 /// Writes to the first member until the run has ended.
 struct Client<'a> {
     address: String,
@@ -257,17 +216,8 @@ impl Client<'_> {
         !self.has_ended.load(Ordering::Relaxed)
     }
 
-    /// Returns true if the write is acknowledged.
     fn write(&self, name: &str) -> bool {
-        let (token, mut answer) = (self.token, String::new());
-        let request = format!(
-            "PUT /v1/cubbyhole/{name} HTTP/1.0\r\nX-Vault-Token: {token}\r\nContent-Length: 7\r\n\r\n{{\"n\":1}}"
-        );
-        let sent = TcpStream::connect(&self.address).and_then(|mut stream| {
-            stream.write_all(request.as_bytes())?;
-            stream.read_to_string(&mut answer)
-        });
-        sent.is_ok() && answer.starts_with("HTTP/1.0 204")
+        put(&self.address, self.token, &format!("cubbyhole/{name}"))
     }
 
     fn measure_gap(&self) -> f64 {

@@ -38,3 +38,10 @@ path "sys/storage/raft/autopilot/state" { capabilities = ["read"] }
 # All entries of each voter, for the comparison. A snapshot is encrypted and cannot be read without
 # the unseal shares.
 path "sys/storage/raft/snapshot" { capabilities = ["read"] }
+
+# `baoctl upgrade` and `baoctl migrate-seal` also need `update` with `sudo` on "sys/step-down".
+# `upgrade` reads "sys/plugins/catalog", to see which plugins are registered, and lists
+# "sys/namespaces".
+
+# `baoctl rotate-keys` also needs `read`, `update` and `delete` on "sys/rotate/root/*", or with
+# auto-unseal on "sys/rotate/recovery/*".

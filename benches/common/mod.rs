@@ -6,6 +6,7 @@
     clippy::expect_used
 )]
 
+pub mod source;
 pub mod usage;
 
 use std::path::PathBuf;

@@ -21,21 +21,20 @@ fn describe_keys(ctx: &Context) -> &'static str {
 
 /// Starts and unseals members: one that has missed the rotation takes the old shares only.
 async fn open_members(ctx: &Context, new: Option<&Keys>, armed: &Armed) -> Result<()> {
-    let old = Keys::find_old(ctx).await?;
+    let mut all = Keys::list_all(ctx).await?;
+    all.extend(new.cloned());
     for member in ctx.platform.members() {
         if ctx.platform.instance(&member).await?.is_none() {
             ctx.platform.start_server(&member, armed).await?;
         }
-        let node = ctx.node(&member)?;
-        match (
-            open_server(ctx, node.as_ref(), &old, false, armed).await,
-            new,
-        ) {
-            (Err(Error::WrongKey { .. }), Some(new)) => {
-                open_server(ctx, node.as_ref(), new, false, armed).await?
+        let (node, mut opened) = (ctx.node(&member)?, Ok(()));
+        for keys in &all {
+            opened = open_server(ctx, node.as_ref(), keys, false, armed).await;
+            if !matches!(opened, Err(Error::WrongKey { .. })) {
+                break;
             }
-            (opened, _) => opened?,
         }
+        opened?;
     }
     await_caught_up(ctx, armed).await
 }
@@ -104,10 +103,10 @@ impl Action for MakeKeys {
             "{out} exists, and may hold keys: move it away, then resume"
         );
         open_members(ctx, None, &armed).await?;
-        let (rotator, old) = (Rotator::find(ctx).await?, Keys::find_old(ctx).await?);
+        let (rotator, old) = (Rotator::find(ctx).await?, Keys::list_all(ctx).await?);
         let Some(made) = rotator.start(&request, &old, is_repeated, &armed).await? else {
             bail!(
-                "the server refuses the given {}: resume with those that are valid now",
+                "the server refuses the given {}: resume with those that were valid before this run",
                 describe_keys(ctx)
             );
         };
@@ -161,10 +160,10 @@ impl Action for MakeKeys {
     async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
         open_members(ctx, None, &armed).await?;
         let (request, rotator) = (key_request(ctx)?, Rotator::find(ctx).await?);
-        let is_valid = rotator
-            .start(request, &Keys::find_old(ctx).await?, true, &armed)
-            .await?
-            .is_some();
+        let made = ctx.find::<NewShares>().map(|it| it.fingerprints);
+        let (mut old, made) = (Keys::list_all(ctx).await?, made.unwrap_or_default());
+        old.retain(|it| it.clone().select(&made, ctx.run).shares.is_empty());
+        let is_valid = rotator.start(request, &old, true, &armed).await?.is_some();
         rotator.call(RotationCall::Cancel, &armed).await?;
         let out = request.out.display();
         if !is_valid && request.out.exists() {
@@ -226,7 +225,12 @@ impl Action for ActivateKeys {
                 "the server wants more shares than were asked for: the old ones stay valid"
             );
         } else if rotator
-            .start(request, &new, ctx.earlier_intents() > 0, &armed)
+            .start(
+                request,
+                std::slice::from_ref(&new),
+                ctx.earlier_intents() > 0,
+                &armed,
+            )
             .await?
             .is_some()
         {

@@ -26,7 +26,7 @@ fn wanted(ctx: &Context) -> Result<ServerChange> {
     Ok(change)
 }
 
-/// Refuses the way back while a machine has the new package.
+/// Refuses a rollback while a machine has the new package.
 async fn check_package(ctx: &Context, old: &str) -> Result<()> {
     let installed = ctx.platform.release().await?.version;
     ensure!(

@@ -351,7 +351,7 @@ impl ActionSpec {
             Self::AddSeal {} => ("add-seal", Outage),
             Self::SettleSeal {} => ("settle-seal", Change),
             Self::RollMembers { .. } => ("roll-members", Outage),
-            Self::MakeKeys {} => ("make-keys", Outage),
+            Self::MakeKeys {} => ("make-keys", Change),
             Self::ActivateKeys {} => ("activate-keys", Change),
             Self::UpdateUnsealSecret {} => ("update-unseal-secret", Change),
             Self::Command { impact, .. } => match impact {

@@ -76,7 +76,7 @@ pub(super) async fn check(
     );
     super::seal::check(ctx, status, findings).await?;
     let keys = Keys::find_old(ctx).await?;
-    check_shares(ctx, &keys, status, findings).await?;
+    let threshold = check_shares(ctx, &keys, status, leads, findings).await?;
     let needed: &[Needed] = match request {
         Request::Keys(_) => &TO_ROTATE[usize::from(status.recovery_seal)],
         Request::Version(_) | Request::Seal(..) => &TO_ROLL,
@@ -115,7 +115,7 @@ pub(super) async fn check(
         version: status.version.clone(),
         storage: StorageKind::Raft,
         shares: status.n,
-        threshold: status.t,
+        threshold,
         cluster_id: status.cluster_id.clone().unwrap_or_default(),
         ..read_data(ctx, node, token).await?
     };
@@ -169,13 +169,14 @@ async fn find_member(ctx: &Context, findings: &mut Findings) -> Result<Option<(S
     })
 }
 
-/// Checks the unseal shares. Recovery keys are needed for all but an upgrade.
+/// Checks the shares, and returns how many are needed. An upgrade needs no recovery keys.
 async fn check_shares(
     ctx: &Context,
     keys: &Keys,
     status: &SealStatus,
+    leads: bool,
     findings: &mut Findings,
-) -> Result<()> {
+) -> Result<u32> {
     let (id, given, needed) = ("keys-shares", keys.count_distinct_shares(), status.t);
     let kind = if status.recovery_seal {
         "recovery"
@@ -185,6 +186,13 @@ async fn check_shares(
     let found = format!("{given} {kind} share(s), {needed} needed");
     if status.recovery_seal && matches!(ctx.request, Some(Request::Version(_))) {
         findings.pass(id, "no recovery key is needed");
+    } else if !leads && given > 0 {
+        // A standby shows the numbers that it started with, also after a rotation.
+        findings.pass(
+            id,
+            format!("{given} {kind} share(s), which the trial tests"),
+        );
+        return Ok(needed.min(u32::try_from(given).unwrap_or(needed)));
     } else if needed == 0 {
         let hint = "make the first ones yourself, because no verification protects them: `bao operator rotate-keys \
                     -target=recovery -init`";
@@ -205,7 +213,21 @@ async fn check_shares(
         findings.pass(id, found);
         check_unseal_secret(ctx, keys, findings).await?;
     }
-    Ok(())
+    let is_shown = Keys::find_given(ctx)
+        .iter()
+        .flatten()
+        .any(|it| !it.shares.is_empty());
+    if given > 0
+        && !is_shown
+        && matches!(&ctx.request, Some(Request::Seal(seal, _)) if !seal.stanza.is_empty())
+    {
+        findings.warn(
+            "keys-unseal-secret",
+            "the unseal Secret keeps its share, because no flag has shown that you hold it",
+            "save the share elsewhere, and give it with --keys-file or --ask-keys",
+        );
+    }
+    Ok(needed)
 }
 
 /// Checks that each peer is a healthy voter, and within the run's reach. Returns their number.
@@ -249,6 +271,11 @@ async fn check_voters(
     Ok(voters)
 }
 
+/// True if a standby on `new` cannot forward to a leader on `old`. Source: openbao#3899.
+fn drops_writes(old: &[u64], new: &[u64]) -> bool {
+    old.starts_with(&[2, 5]) && matches!(new, [2, 6, 0..=2, ..])
+}
+
 async fn check_version(
     ctx: &Context,
     cluster: &Cluster<'_>,
@@ -264,7 +291,6 @@ async fn check_version(
     }
     let (now, new) = (&cluster.status.version, parse_version(wanted));
     let found = format!("OpenBao {now} runs, and {wanted} is wanted");
-    let is_from_2_5 = running.iter().any(|it| it.starts_with(&[2, 5]));
     if running.iter().any(|it| *it > new) {
         findings.fail(
             id,
@@ -273,7 +299,7 @@ async fn check_version(
         );
     } else if running.iter().all(|it| *it == new) {
         findings.fail(id, found, "there is nothing to do");
-    } else if cluster.voters > 1 && is_from_2_5 && (vec![2, 6]..vec![2, 6, 3]).contains(&new) {
+    } else if cluster.voters > 1 && running.iter().any(|it| drops_writes(it, &new)) {
         let why = format!(
             "standbys on {wanted} drop the writes that they forward to a leader on 2.5, and report success"
         );
@@ -444,4 +470,16 @@ async fn check_change(ctx: &Context, before: &str, findings: &mut Findings) -> R
     }
     findings.pass(id, "the change passes as a dry run");
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn upgrade_from_2_5_avoids_versions_whose_standbys_drop_writes() {
+        let drops = |old, new| drops_writes(&parse_version(old), &parse_version(new));
+        assert!(drops("2.5.5", "2.6.0") && drops("2.5.1", "2.6.2"));
+        assert!(!drops("2.5.5", "2.6.3") && !drops("2.5.5", "2.7.2") && !drops("2.6.0", "2.6.2"));
+    }
 }

@@ -12,7 +12,7 @@ macro_rules! topics {
 }
 
 /// The pages by the names that messages use.
-const TOPICS: [(&str, &str); 22] = topics![
+const TOPICS: [(&str, &str); 25] = topics![
     "rehearse" "guide/rehearse.md",
     "kubernetes" "guide/migrate-on-kubernetes.md",
     "hosts" "guide/migrate-on-a-host.md",
@@ -25,6 +25,9 @@ const TOPICS: [(&str, &str); 22] = topics![
     "roll-back-by-hand" "guide/roll-back-by-hand.md",
     "clean-up" "guide/clean-up.md",
     "scale" "guide/scale.md",
+    "migrate-seal" "guide/migrate-seal.md",
+    "rotate-keys" "guide/rotate-keys.md",
+    "upgrade" "guide/upgrade.md",
     "restore" "guide/restore-a-snapshot.md",
     "read-a-snapshot" "guide/read-a-snapshot.md",
     "reseed" "guide/reseed.md",

@@ -1,7 +1,8 @@
 //! What the operator wants of a cluster on Raft: another version, another seal or other keys.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
+use secrecy::SecretString;
 use serde::{Deserialize, Serialize};
 
 use super::{Context, Error, Keys, ROOT_TOKEN, Result, Snapshot, read_shares};
@@ -132,9 +133,30 @@ impl Context {
 }
 
 impl Keys {
+    /// Lists the keys of this process, then those of the file that the run began with.
+    fn list_given(ctx: &Context) -> Result<Vec<Self>> {
+        let first = ctx.state.header().and_then(|it| it.inputs.get("keys-file"));
+        let first = first.map(Path::new).filter(|it| it.is_file());
+        let first = first.map(Self::from_file).filter(Result::is_ok);
+        Self::find_given(ctx).into_iter().chain(first).collect()
+    }
+
+    /// Lists each set of shares that the run can find. During a rotation, any may be the valid one.
+    pub(crate) async fn list_all(ctx: &Context) -> Result<Vec<Self>> {
+        let secret = ctx.platform.secret(SecretName::Unseal).await?;
+        let mut all = Self::list_given(ctx)?;
+        all.push(Self {
+            shares: read_shares(&secret.unwrap_or_default()),
+            token: SecretString::default(),
+        });
+        all.retain(|it| !it.shares.is_empty());
+        all.dedup_by_key(|it| it.fingerprint(ctx.run));
+        Ok(all)
+    }
+
     /// Finds the shares, be they unseal or recovery keys, and a token from wherever there is one.
     pub(crate) async fn find_any(ctx: &Context) -> Result<Self> {
-        let given: Vec<Self> = Self::find_given(ctx).into_iter().collect::<Result<_>>()?;
+        let given = Self::list_given(ctx)?;
         let shares = given
             .iter()
             .map(|it| it.shares.clone())

@@ -41,8 +41,10 @@ impl Engine {
         check_estimate(&self.plan, &state, impact, state.max_outage())?;
         let is_down = self.plan.starts_without_clients(&state);
         // Without an outage of the operation itself, only a program of the runbook interrupts clients.
-        let needs_consent = !has_consent && self.plan.operation().profile().consent.is_some();
-        let asks_consent = needs_consent && impact > Impact::Change;
+        let consent = self.plan.operation().profile().consent;
+        let needs_consent = !has_consent && consent.is_some();
+        let is_point = step.actions.iter().any(|it| Some(it.kind) == consent);
+        let asks_consent = needs_consent && (is_point || impact > Impact::Change);
         let confirmation = match impact {
             Impact::Read => return Ok(()),
             Impact::Change => Confirmation::YesNo,

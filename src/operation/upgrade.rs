@@ -71,7 +71,7 @@ impl Operation for Upgrade {
     fn list_leftovers(&self, state: &State) -> Vec<String> {
         let snapshot = fact::<ReturnPoint>(state).map(|it| {
             format!(
-                "the only way back to the old version: {}",
+                "the snapshot that a rollback restores: {}",
                 it.0.path.display()
             )
         });

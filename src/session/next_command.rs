@@ -68,13 +68,16 @@ pub(super) fn with_other_keys(inputs: &Inputs) -> Inputs {
 }
 
 /// Returns `--runbook` and `--voters`, unless the command has them by default.
-fn runbook_flags(runbook: &Loaded, default: &str) -> String {
+///
+/// A run with a request counts the voters itself.
+fn runbook_flags(runbook: &Loaded, default: &str, inputs: &Inputs) -> String {
     let (name, voters) = (&runbook.runbook.name, runbook.runbook.replicas);
     let (named, own) = match &runbook.file {
         Some(file) => (file.display().to_string(), Loaded::file(file)),
         None => (name.clone(), Loaded::named(name)),
     };
-    let has_other_voters = own.is_ok_and(|own| own.runbook.replicas != voters);
+    let has_other_voters = own.is_ok_and(|own| own.runbook.replicas != voters)
+        && super::find_request(inputs).is_none();
     join_flags([
         ("runbook", Some(named).filter(|it| it != default)),
         ("voters", has_other_voters.then(|| voters.to_string())),
@@ -96,7 +99,7 @@ pub(super) fn start_command(runbook: &Loaded, inputs: &Inputs) -> String {
         .or_else(|| super::find_request(inputs).map(|it| it.to_flags()))
         .unwrap_or_default();
     let (runbook, flags) = (
-        runbook_flags(runbook, kind.default_runbook()),
+        runbook_flags(runbook, kind.default_runbook(), inputs),
         format_flags(inputs, &START),
     );
     // The journal has the certificate itself, and not its file.
@@ -114,7 +117,7 @@ pub(super) fn trial_command(command: &str, runbook: &Loaded, inputs: &Inputs) ->
     let Some(default) = default.filter(|_| !inputs.contains_key(REPOSITORY)) else {
         return format!("{} --dry-run", start_command(runbook, inputs));
     };
-    let runbook = runbook_flags(runbook, default);
+    let runbook = runbook_flags(runbook, default, inputs);
     format!("{command}{runbook}{}", format_flags(inputs, &TRIAL))
 }
 

@@ -86,7 +86,7 @@ pub(super) fn format_plan(plan: &Plan, theme: Theme) -> Vec<Line> {
     lines.push(Line::new("plan", "  ", explain_impacts(&impacts, theme)).after_gap());
     if impacts.iter().any(|impact| *impact >= Impact::Outage) {
         let estimate = plan.outage_seconds.map_or_else(
-            || "not known yet, `baoctl` shows it before it asks you".to_owned(),
+            || "not known yet, `baoctl` says more before it asks you".to_owned(),
             |seconds| format!("about {}", format_seconds(seconds)),
         );
         let mut text = Text::from("Estimated outage: ").and(Role::Strong, estimate);
@@ -258,7 +258,7 @@ pub(super) fn format_summary(summary: &Summary, theme: Theme) -> Vec<Line> {
     if !steps.is_empty() {
         rows.push(("steps", steps.into()));
     }
-    let facts = summary.facts.iter();
+    let facts = summary.facts.iter().filter(|(name, _)| *name != RESULT);
     rows.extend(facts.map(|(name, value)| ("result", format!("{name}: {value}").into())));
     rows.extend(format_leftovers(&summary.leftovers));
     lines.extend(format_rows(rows));

@@ -281,6 +281,14 @@ pub const FULL: &[Case] = &[
         scale::full_single_voter_of_kubectl_scales_to_three,
     ),
     (
+        "full_probes_and_hook_survive_new_keys_a_seal_and_an_upgrade",
+        crate::rolling::full_probes_and_hook_survive_new_keys_a_seal_and_an_upgrade,
+    ),
+    (
+        "full_cluster_of_kubectl_gets_new_keys_a_seal_and_an_upgrade",
+        crate::rolling::full_cluster_of_kubectl_gets_new_keys_a_seal_and_an_upgrade,
+    ),
+    (
         "full_refused_write_is_found_or_rolled_back",
         helm::full_refused_write_is_found_or_rolled_back,
     ),

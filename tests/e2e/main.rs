@@ -29,6 +29,7 @@ mod rescue;
 mod reseed;
 mod restore_snapshot;
 mod rollback;
+mod rolling;
 mod scale;
 mod table;
 mod trial;

@@ -8,8 +8,8 @@ use crate::unit::{CONFIGURATION, LOG_IN, assert_serves, kill_everywhere};
 use crate::unit_faults::baoctl;
 
 /// The key and the token of the seals, which nothing may show.
-const CANARY: &str = "Y2FuYXJ5LW9mLXRoaXJ0eS10d28tYnl0ZXMtaW4taXQ=";
-const STATIC: &str =
+pub const CANARY: &str = "Y2FuYXJ5LW9mLXRoaXJ0eS10d28tYnl0ZXMtaW4taXQ=";
+pub const STATIC: &str =
     "seal \"static\" {\n  current_key_id = \"one\"\n  current_key = \"env://SEAL_KEY\"\n}\n";
 const TRANSIT: &str = "export BAO_ADDR=http://127.0.0.1:8300
 until bao secrets enable transit; do sleep 0.2; done
@@ -54,7 +54,7 @@ fn start_transit_host(name: &str) -> Container {
 }
 
 /// Lists the files of the runs that have the credential.
-fn find_canary(host: &Container) -> String {
+pub fn find_canary(host: &Container) -> String {
     host.shell(&format!("grep -rlF {CANARY} /var/lib/baoctl || true"))
 }
 

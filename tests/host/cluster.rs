@@ -14,13 +14,13 @@ const NAMES: [&str; 3] = ["bao-1", "bao-2", "bao-3"];
 const DATA: &str = "cd /opt/openbao/data && find . -path './raft-aside-*' -prune -o -print | sort";
 
 /// The machines, and a directory with the operator's `ssh` and keys.
-struct Machines {
-    machines: Vec<Container>,
-    own: tempfile::TempDir,
+pub struct Machines {
+    pub machines: Vec<Container>,
+    pub own: tempfile::TempDir,
 }
 
 impl Machines {
-    fn start() -> Self {
+    pub fn start() -> Self {
         // It also installs `ssh`.
         image();
         let own = tempfile::tempdir().unwrap();
@@ -111,13 +111,13 @@ impl Machines {
 
     /// Runs `baoctl` on all machines. It must succeed.
     #[track_caller]
-    fn baoctl(&self, words: &[&str]) -> String {
+    pub fn baoctl(&self, words: &[&str]) -> String {
         let command = self.command(words);
         run(&command.iter().map(String::as_str).collect::<Vec<_>>())
     }
 
     /// Runs `baoctl … --json`, and kills it as soon as this step begins, on the machines after a while.
-    fn run_until(&self, words: &[&str], step: Option<&str>, wait: &str) -> Vec<Value> {
+    pub fn run_until(&self, words: &[&str], step: Option<&str>, wait: &str) -> Vec<Value> {
         let names: Vec<&str> = self.machines.iter().map(|it| it.0.as_str()).collect();
         let pid = self.own.path().join("pid").display().to_string();
         let kill = format!(
@@ -140,7 +140,7 @@ impl Machines {
 
     /// Checks that each machine is a voter of one cluster and has all secrets.
     #[track_caller]
-    fn assert_one_cluster(&self) {
+    pub fn assert_one_cluster(&self) {
         for machine in &self.machines {
             assert_serves(machine, "raft");
         }

@@ -9,6 +9,7 @@ mod container;
 mod container_faults;
 mod machine;
 mod released;
+mod rolling;
 mod starts;
 mod unit;
 mod unit_faults;

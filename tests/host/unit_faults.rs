@@ -4,7 +4,7 @@ use crate::machine::{Container, NEWER_BAO, assert_ends, run};
 use crate::unit::{CONFIGURATION, assert_serves};
 
 /// Starts a machine in which systemd can make namespaces, as on a real one.
-fn start_host(name: &str) -> Container {
+pub fn start_host(name: &str) -> Container {
     let host = Container::boot(name, &["--cap-add=SYS_ADMIN,NET_ADMIN,SYS_PTRACE"]);
     host.shell(include_str!("install.sh"));
     host

@@ -33,6 +33,7 @@ mod released;
 mod rescue;
 mod reseed;
 mod rollback;
+mod rolling;
 mod runbooks;
 mod scale;
 mod seals;

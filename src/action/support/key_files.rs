@@ -21,7 +21,7 @@ fn encrypt(public_key: &Path, share: &str) -> Result<(Vec<u8>, &'static str)> {
             .any(|it| key.contains(it)),
         "{name} has a private key: name the holder's public key"
     );
-    // The keyring of whoever runs this stays out of it.
+    // The operator's keyring stays out of it.
     let home =
         tempfile::tempdir().map_err(file_error("create a directory in", &std::env::temp_dir()))?;
     let is_age = key

@@ -1,4 +1,4 @@
-//! The way back from an upgrade whose new version has led: the snapshot from right before that.
+//! The snapshot from right before a new version leads, which the rollback of an upgrade restores.
 
 use std::path::Path;
 

@@ -84,13 +84,13 @@ impl Rotator {
             .await?)
     }
 
-    /// Starts a rotation, and authorises it with these keys. `None` if they are not the valid ones.
+    /// Starts a rotation, and authorises it with one of these sets. `None` if none is the valid one.
     ///
     /// Nothing takes effect by it. A rotation in progress is cancelled if `is_own` says that this run began it.
     pub async fn start(
         &self,
         request: &KeyRequest,
-        keys: &Keys,
+        sets: &[Keys],
         is_own: bool,
         armed: &Armed,
     ) -> Result<Option<Rotation>> {
@@ -101,6 +101,20 @@ impl Rotator {
             );
             self.call(RotationCall::Cancel, armed).await?;
         }
+        for keys in sets {
+            if let Some(made) = self.authorise(request, keys, armed).await? {
+                return Ok(Some(made));
+            }
+        }
+        Ok(None)
+    }
+
+    async fn authorise(
+        &self,
+        request: &KeyRequest,
+        keys: &Keys,
+        armed: &Armed,
+    ) -> Result<Option<Rotation>> {
         let needed = self.node.seal_status().await?.t;
         let Some(current) = keys.split_into(needed) else {
             return Ok(None);

@@ -100,7 +100,7 @@ pub(crate) fn list_seals(text: &str) -> Result<Vec<(String, bool)>> {
 
 /// Returns the configuration `now` with the seals that a change makes of those in `before`.
 ///
-/// Edits outside the seals stay. Without any, the way back leads to `before`, byte for byte.
+/// Edits outside the seals stay. Without any, a rollback leads to `before`, byte for byte.
 pub(crate) fn change_seals(now: &str, before: &str, change: &ServerChange) -> Result<String> {
     let is_unedited = replace_seals(now, "")? == replace_seals(before, "")?;
     let stanzas = match &change.seal {

@@ -365,3 +365,34 @@ async fn special_characters_in_paths_are_escaped_in_every_call() {
     assert_eq!(came.len(), 3);
     assert!(came.iter().all(|request| request.url.path() == expected));
 }
+
+/// Trap 49.
+#[tokio::test]
+async fn rotation_never_calls_the_path_that_lost_the_shares() {
+    use crate::bao::RotationCall::{Authorize, Cancel, RestartVerification, Start, Verify};
+    let (server, node) = answering(ResponseTemplate::new(204)).await;
+    let (share, nonce, shares, threshold) = (&"share".into(), "nonce", 5, 3);
+    for call in [
+        Start { shares, threshold },
+        Authorize { share, nonce },
+        RestartVerification,
+        Verify { share, nonce },
+        Cancel,
+    ] {
+        node.rotate_keys(&token(), false, call, &armed())
+            .await
+            .unwrap();
+    }
+    let requests = server.received_requests().await.unwrap();
+    let paths = requests
+        .iter()
+        .map(|it| it.url.path().strip_prefix("/v1/sys/rotate/root/"));
+    assert_eq!(
+        paths.collect::<Vec<_>>(),
+        ["init", "update", "verify", "verify", "init"].map(Some)
+    );
+    assert_eq!(
+        requests[0].body_json::<Value>().unwrap()["require_verification"],
+        true
+    );
+}

@@ -1,0 +1,77 @@
+//! The servers of a rehearsal, and a write to one of them.
+
+use std::io::{Read, Write};
+use std::net::TcpStream;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+pub const CONSENT: [&str; 3] = ["--json", "--yes", "--confirm-outage=local"];
+
+/// A server on file storage, and the members that a run makes of it.
+pub struct Source {
+    pub directory: TempDir,
+    bao: PathBuf,
+}
+
+impl Source {
+    pub fn start(bao: &Path, flags: &[&str]) -> Self {
+        let source = Self {
+            directory: super::directory(),
+            bao: bao.to_owned(),
+        };
+        source.run(&[&["rehearse", "--source-only"], flags].concat());
+        source
+    }
+
+    pub fn run(&self, words: &[&str]) -> String {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_baoctl"));
+        command.args(words).env("BAOCTL_BAO", &self.bao);
+        let work = self.directory.path().join("work");
+        let said = command.arg("--work-dir").arg(work).output();
+        let said = said.expect("baoctl runs");
+        assert!(said.status.success(), "{words:?}: {said:?}");
+        String::from_utf8_lossy(&said.stdout).into_owned()
+    }
+
+    fn read(&self, file: &str) -> Option<Value> {
+        let file = self.directory.path().join("work").join(file);
+        serde_json::from_slice(&std::fs::read(file).ok()?).ok()
+    }
+
+    pub fn address(&self, member: usize) -> String {
+        let port = &self.read("local.json").expect("the servers")["members"][member]["api_port"];
+        format!("127.0.0.1:{port}")
+    }
+
+    pub fn token(&self) -> String {
+        let keys = self.read("secrets/openbao-unseal.json").expect("the keys");
+        keys["root-token"].as_str().expect("a token").to_owned()
+    }
+}
+
+impl Drop for Source {
+    fn drop(&mut self) {
+        for member in 0..3 {
+            let process = self.read(&format!("nodes/openbao-{member}/process.json"));
+            if let Some(id) = process.and_then(|it| it["pid"].as_u64()) {
+                let _ = Command::new("kill").arg(id.to_string()).status();
+            }
+        }
+    }
+}
+
+/// Returns true if the write is acknowledged.
+pub fn put(address: &str, token: &str, path: &str) -> bool {
+    let mut answer = String::new();
+    let request = format!(
+        "PUT /v1/{path} HTTP/1.0\r\nX-Vault-Token: {token}\r\nContent-Length: 7\r\n\r\n{{\"n\":1}}"
+    );
+    let sent = TcpStream::connect(address).and_then(|mut stream| {
+        stream.write_all(request.as_bytes())?;
+        stream.read_to_string(&mut answer)
+    });
+    sent.is_ok() && answer.starts_with("HTTP/1.0 204")
+}

@@ -1,0 +1,92 @@
+//! Units on Raft get other keys, another seal and a newer package.
+
+use crate::auto_unseal::{CANARY, STATIC, find_canary};
+use crate::cluster::Machines;
+use crate::machine::{Container, NEWER_BAO, run};
+use crate::unit::{CONFIGURATION, assert_serves};
+use crate::unit_faults::{baoctl, start_host};
+
+/// Replaces the program as a package does: a running server keeps its own.
+fn install(host: &Container, program: &str) {
+    run(&["podman", "cp", program, &format!("{}:/usr/bin/new", host.0)]);
+    host.shell("mv /usr/bin/new /usr/bin/bao");
+}
+
+fn add_seal_key(host: &Container) {
+    host.shell(&format!(
+        "echo SEAL_KEY={CANARY} >>/etc/openbao/openbao.env"
+    ));
+}
+
+#[track_caller]
+fn assert_status(host: &Container, field: &str, value: &str) {
+    let status = host.shell("BAO_SKIP_VERIFY=true bao status -format=json");
+    let status: serde_json::Value = serde_json::from_str(&status).unwrap();
+    assert_eq!(status[field].to_string().trim_matches('"'), value);
+    assert_serves(host, "raft");
+}
+
+#[test]
+fn unit_with_an_unseal_script_gets_a_seal_new_keys_and_2_7_and_returns_from_it() {
+    let host = start_host("rolling");
+    let clean_up = || baoctl(&host, "cleanup --grace=0s", 0, &[]);
+    baoctl(&host, "migrate-raft", 0, &["baoctl migrate-seal"]);
+    clean_up();
+    host.shell(&format!("cat >/root/seal.hcl <<'END'\n{STATIC}END"));
+    let migrate = "migrate-seal --seal /root/seal.hcl";
+    baoctl(&host, migrate, 1, &["no member was changed", "SEAL_KEY"]);
+
+    add_seal_key(&host);
+    let before = host.shell(CONFIGURATION);
+    baoctl(&host, migrate, 0, &["remove what unsealed the server"]);
+    baoctl(&host, "rollback", 0, &[]);
+    assert_eq!(host.shell(CONFIGURATION), before);
+    assert_status(&host, "type", "shamir");
+    baoctl(&host, migrate, 0, &[]);
+    assert_eq!(find_canary(&host), "");
+    clean_up();
+    host.shell("sed -i /BAO_UNSEAL_KEY/d /etc/openbao/openbao.env; systemctl restart openbao");
+    assert_status(&host, "type", "static");
+
+    let rotate = "rotate-keys --shares 5 --threshold 3 --out /root/new.json";
+    baoctl(&host, rotate, 0, &["3 of 5 new recovery keys"]);
+    clean_up();
+
+    host.shell("cp /usr/bin/bao /root/bao");
+    let upgrade = "upgrade --to 2.7.2";
+    baoctl(&host, upgrade, 5, &["install OpenBao 2.7.2 first"]);
+    install(&host, NEWER_BAO);
+    baoctl(&host, upgrade, 0, &["point of no return is passed"]);
+    assert_status(&host, "version", "2.7.2");
+    host.shell("mv /root/bao /usr/bin/bao");
+    baoctl(&host, "rollback --lose-writes", 0, &[]);
+    assert_status(&host, "version", "2.6.2");
+}
+
+#[test]
+fn full_three_machines_get_a_seal_and_2_7_with_the_leader_last() {
+    let all = Machines::start();
+    let seal = all.own.path().join("seal.hcl");
+    std::fs::write(&seal, STATIC).unwrap();
+    let clean_up = || all.baoctl(&["cleanup", "--grace=0s"]);
+    all.baoctl(&["migrate-raft"]);
+    clean_up();
+
+    all.machines.iter().for_each(add_seal_key);
+    let migrate = ["migrate-seal", "--seal", seal.to_str().unwrap()];
+    all.run_until(&migrate, Some("migrate"), "1");
+    all.baoctl(&["resume"]);
+    for host in &all.machines {
+        assert_status(host, "type", "static");
+    }
+    clean_up();
+
+    for host in &all.machines {
+        install(host, NEWER_BAO);
+    }
+    all.baoctl(&["upgrade", "--to=2.7.2"]);
+    for host in &all.machines {
+        assert_status(host, "version", "2.7.2");
+    }
+    all.assert_one_cluster();
+}
