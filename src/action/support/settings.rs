@@ -41,12 +41,15 @@ pub async fn apply_change(ctx: &Context, change: &ServerChange, armed: &Armed) -
 
 /// Returns the type of the seal that the data has.
 ///
-/// Only a leader knows it: a standby shows the seal that it started with.
+/// Only a leader knows it: a standby shows the seal that it started with. A leader that still has
+/// the seal from before a migration answers 500, so its snapshot must tell.
 pub async fn read_seal_of_data(ctx: &Context) -> Result<String> {
     let member = await_spokesman(ctx).await?;
     let node = ctx.node(&member)?;
-    if find_leader(ctx).await?.as_ref() == Some(&member) {
-        return Ok(node.seal_status().await?.kind);
+    if find_leader(ctx).await?.as_ref() == Some(&member)
+        && let Ok(status) = node.seal_status().await
+    {
+        return Ok(status.kind);
     }
     let (file, token) = (ctx.file(CLUSTER_SNAPSHOT), Keys::find_old(ctx).await?.token);
     node.save_snapshot(&token, &file, ctx.meter.as_ref())
