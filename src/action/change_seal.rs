@@ -38,11 +38,14 @@ async fn check_data_has(ctx: &Context, kind: &str) -> Result<()> {
 /// Returns the seal of the data. Without a leader it first opens the members, as the release is now.
 async fn find_seal_of_data(ctx: &Context, armed: &Armed) -> Result<String> {
     let request = ctx.request()?;
-    for stage in [SealStage::Forward, SealStage::Done, SealStage::Backward] {
-        let change = request.change_at(stage);
+    let stages = [SealStage::Forward, SealStage::Done, SealStage::Backward];
+    let stages = stages.map(|it| (format!("{it:?}"), request.change_at(it)));
+    // The release may be back already, while a follower that still has the new seal has migrated.
+    let back = ("back".to_owned(), ServerChange::default());
+    for (name, change) in stages.into_iter().chain([back]) {
         if has_change(ctx, &change).await? {
             // A member that does not start with the new seal may be the reason of the rollback.
-            let opened = Pass::open(ctx, &format!("{stage:?}"), &change)
+            let opened = Pass::open(ctx, &name, &change)
                 .await?
                 .open_for_leader(armed)
                 .await;
