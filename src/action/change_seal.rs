@@ -147,8 +147,11 @@ impl Action for ChangeSeal {
 
     async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
         let old = ctx.fact::<CheckedCluster>()?.seal;
-        if find_seal_of_data(ctx, &armed).await? != old {
-            let change = ctx.request()?.change_at(SealStage::Backward);
+        let change = ctx.request()?.change_at(SealStage::Backward);
+        // A member that was down while the data migrated back starts only with both seals.
+        let has_both =
+            has_change(ctx, &change).await? && !has_change(ctx, &ServerChange::default()).await?;
+        if has_both || find_seal_of_data(ctx, &armed).await? != old {
             apply_change(ctx, &change, &armed).await?;
             Pass::open(ctx, "Backward", &change)
                 .await?
