@@ -308,10 +308,15 @@ impl<'a> Pass<'a> {
 
     /// Opens members that are down or sealed, but only as many as a leader needs.
     pub async fn open_for_leader(&self, armed: &Armed) -> Result<()> {
-        let (keys, members) = (Keys::find_old(self.ctx).await?, self.observe().await?);
-        let closed = members.iter().rev().filter(|it| it.0 <= Role::Sealed);
-        let needed = (members.len() / 2 + 1).saturating_sub(members.len() - closed.clone().count());
-        for (_, member, is_outdated) in closed.take(needed) {
+        let keys = Keys::find_old(self.ctx).await?;
+        for _ in self.ctx.platform.members() {
+            // Others may have unsealed themselves meanwhile, and must not restart.
+            let members = self.observe().await?;
+            let closed = members.partition_point(|it| it.0 <= Role::Sealed);
+            if members.len() - closed > members.len() / 2 {
+                break;
+            }
+            let (_, member, is_outdated) = &members[closed - 1];
             self.open_member(member, *is_outdated, &keys, armed).await?;
         }
         await_spokesman(self.ctx).await.map(drop)
