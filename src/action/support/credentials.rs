@@ -6,6 +6,7 @@ use std::sync::Arc;
 use jiff::Timestamp;
 
 use super::lost_writes::export_new_cluster;
+use super::return_point::find_snapshot;
 use super::run_files::SealedCopyFiles;
 use super::source::read_manifest;
 use crate::action::prelude::*;
@@ -123,9 +124,13 @@ async fn read_current_leases(ctx: &Context, backup: Backup) -> Result<(Credentia
 ///
 /// `is_readable` is false if the new cluster has just failed to give its entries.
 async fn describe_broken_credentials(ctx: &Context, is_readable: bool) -> Vec<String> {
-    let old = StoredCopy::Snapshot(SealedCopyFiles::of(ctx).snapshot);
+    let old = match ctx.request {
+        Some(_) => find_snapshot(ctx).await.map(|it| it.path),
+        None => Ok(SealedCopyFiles::of(ctx).snapshot),
+    };
+    let old = async { read_credentials(ctx, StoredCopy::Snapshot(old?)).await };
     let unknown = "renewed leases and rotated passwords break; baoctl cannot tell which";
-    let old = match read_credentials(ctx, old).await {
+    let old = match old.await {
         Ok(old) => old,
         Err(why) => return vec![format!("{unknown}: {why}")],
     };
