@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use async_trait::async_trait;
-use baoctl::context::{EntryComparison, Fact, LostData, SnapshotSource, StoppedCluster};
+use baoctl::context::{EntryComparison, Fact, LostData, Request, SnapshotSource, StoppedCluster};
 use baoctl::engine::{self, JournalReplicator, RollbackOptions, RunOutcome, StepRange};
 use baoctl::event::{Answer, ApprovedBy, Confirmation, Event, Observer, Operator, Question};
 use baoctl::journal::{self, Journal, JournalCopy, Record, State};
@@ -21,7 +21,7 @@ use secrecy::ExposeSecret;
 use super::faults::{Faults, Killed};
 use super::node::WorldHandle;
 use super::platform::ScriptedPlatform;
-use super::world::{BACKUP_JOB, KeySet, MEMBERS, NEW_SECRET, SCRATCH, World};
+use super::world::{ALL_MEMBERS, BACKUP_JOB, KeySet, MEMBERS, NEW_SECRET, SCRATCH, World};
 use super::{data_dir, native};
 
 /// The end of one process.
@@ -84,6 +84,8 @@ pub struct Lab {
     pub keys_file: Option<PathBuf>,
     /// The snapshot that is restored in place of a source's data.
     pub snapshot: Option<SnapshotSource>,
+    /// The change of a cluster on Raft.
+    pub request: Option<Request>,
     /// Every question of every process.
     pub questions: Arc<Mutex<Vec<Question>>>,
     /// Every event of every process, as kind and action.
@@ -111,6 +113,7 @@ impl Lab {
             lose_data: true,
             keys_file: None,
             snapshot: None,
+            request: None,
             questions: Arc::default(),
             events: Arc::default(),
         }
@@ -243,7 +246,7 @@ impl Lab {
 
     /// Returns the members that exist after the run.
     pub fn members(&self) -> &'static [&'static str] {
-        &MEMBERS[..self.loaded.runbook.replicas as usize]
+        &ALL_MEMBERS[..self.loaded.runbook.replicas as usize]
     }
 
     /// Runs only the steps from `from` to `until`.
@@ -331,6 +334,7 @@ impl Lab {
             range: self.range.clone(),
             keys_file: self.keys_file.clone(),
             snapshot: self.snapshot.clone(),
+            request: self.request.clone(),
             lose_data: self.lose_data,
             take_services: true,
             ..RunOptions::default()

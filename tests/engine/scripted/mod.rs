@@ -9,6 +9,7 @@ mod platform;
 mod raft;
 mod schedules;
 mod server;
+mod serving;
 mod world;
 
 pub use faults::{Fault, Faults, Loss, Witness};
@@ -16,4 +17,5 @@ pub use lab::{Consent, Lab, ProcessEnd, Shares, in_virtual_time};
 pub use raft::RaftFiles;
 pub use schedules::{Dice, crash_everywhere, run_each_schedule, run_schedules, undisturbed};
 pub use server::Server;
+pub use serving::{NEW_VERSION, OLD_VERSION, SHAMIR, Settings};
 pub use world::{KeySet, Mishap, NEW_SECRET};

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use baoctl::bao::{
-    AuditDevice, Error, Health, Keys, Leader, Mount, Node, RaftConfiguration, Result, SealStatus,
-    TokenDetails, VoterState,
+    AuditDevice, Error, Health, Keys, Leader, Mount, Node, RaftConfiguration, Result, Rotation,
+    RotationCall, SealStatus, TokenDetails, VoterState,
 };
 use baoctl::journal::Armed;
 use baoctl::model::Meter;
@@ -180,6 +180,9 @@ impl Node for ScriptedNode {
 
     async fn leader(&self) -> Result<Leader> {
         self.query("GET sys/leader", |world| {
+            if world.serving.is_some() {
+                return world.leader_status(&self.name);
+            }
             Ok(Leader {
                 is_self: world.is_active(&self.name),
                 leader_address: String::new(),
@@ -205,6 +208,35 @@ impl Node for ScriptedNode {
             .await
     }
 
+    async fn unseal_to_migrate(&self, share: &SecretString, _: &Armed) -> Result<()> {
+        let share = share.expose_secret();
+        self.act("unseal to migrate", |world| {
+            world.take_share(&self.name, share, true).map(drop)
+        })
+        .await
+    }
+
+    async fn rotate_keys(
+        &self,
+        token: &SecretString,
+        is_recovery: bool,
+        call: RotationCall<'_>,
+        _: &Armed,
+    ) -> Result<Rotation> {
+        let what = match call {
+            RotationCall::Start { .. } => "start a rotation",
+            RotationCall::Authorize { .. } => "authorise the rotation",
+            RotationCall::RestartVerification => "restart the verification",
+            RotationCall::Verify { .. } => "verify a share",
+            RotationCall::Cancel => "cancel the rotation",
+        };
+        let token = token.expose_secret();
+        self.act(what, |world| {
+            world.rotate_keys(&self.name, token, is_recovery, call)
+        })
+        .await
+    }
+
     async fn reset_unseal(&self, _: &Armed) -> Result<SealStatus> {
         self.act("reset unseal", |world| world.reset_unseal(&self.name))
             .await
@@ -226,11 +258,13 @@ impl Node for ScriptedNode {
         let token = token.expose_secret();
         self.act("touch", |world| {
             world.authorised(&self.name, token)?;
-            if world.is_active(&self.name) {
-                Ok(())
-            } else {
-                Err(Refusal::Redirect)
+            if !world.is_active(&self.name) {
+                return Err(Refusal::Redirect);
             }
+            if world.serving.is_some() {
+                world.advance_index(&self.name);
+            }
+            Ok(())
         })
         .await
     }
@@ -441,6 +475,11 @@ impl Node for ScriptedNode {
     }
 
     async fn read(&self, token: &SecretString, path: &str) -> Result<Option<Value>> {
+        if let Some(call) = path.strip_prefix("sys/rotate/") {
+            let (token, is_recovery) = (token.expose_secret(), call == "recovery/init");
+            let read = |world: &mut World| world.read_rotation(&self.name, token, is_recovery);
+            return self.query("GET sys/rotate", read).await.map(Some);
+        }
         let id = |row: &str| row.rsplit('/').next().unwrap().to_owned();
         let row = |kind: &str, row: &str| {
             let local = row.starts_with("core/local-");

@@ -13,8 +13,8 @@ use baoctl::model::{Meter, StorageKind, Target};
 use baoctl::platform::{
     Automation, AutomationControl, Backups, Client, ClientService, Clients, Error, FoundClients,
     Instance, JobState, Jobs, Network, Platform, PreviousRelease, RaftSwitch, Release,
-    ReleaseControl, Result, ScratchServer, SecretData, SecretName, Secrets, Servers, SuspendedBy,
-    SwitchPlan, Volume, Volumes,
+    ReleaseControl, Result, ScratchServer, SecretData, SecretName, Secrets, ServerSettings,
+    Servers, SuspendedBy, SwitchPlan, Volume, Volumes,
 };
 use baoctl::storage::{Digest, DigestList, SavedStore, SourceState};
 use baoctl::storage::{StoreVoter, save_store};
@@ -27,7 +27,7 @@ use super::data_dir;
 use super::node::{ScriptedNode, WorldHandle};
 use super::raft::RaftFiles;
 use super::server::Server;
-use super::world::{BACKUP_JOB, JOB_TIME, MEMBERS, Member, SCRATCH, World};
+use super::world::{ALL_MEMBERS, BACKUP_JOB, JOB_TIME, MEMBERS, Member, SCRATCH, World};
 
 /// The platform as one process sees it.
 pub struct ScriptedPlatform {
@@ -40,7 +40,7 @@ pub struct ScriptedPlatform {
 }
 
 impl ScriptedPlatform {
-    async fn read<T>(&self, read: impl FnOnce(&mut World) -> T) -> Result<T> {
+    pub(super) async fn read<T>(&self, read: impl FnOnce(&mut World) -> T) -> Result<T> {
         self.handle.read(read).await.ok_or_else(|| Error::Cluster {
             doing: "reading".to_owned(),
             why: "no answer within 5 s".to_owned(),
@@ -58,7 +58,11 @@ impl ScriptedPlatform {
         }
     }
 
-    async fn act<T>(&self, call: &str, act: impl FnOnce(&mut World) -> Result<T>) -> Result<T> {
+    pub(super) async fn act<T>(
+        &self,
+        call: &str,
+        act: impl FnOnce(&mut World) -> Result<T>,
+    ) -> Result<T> {
         let lost = || {
             Err(if self.handle.faults.is_api_away() {
                 Error::Cluster {
@@ -99,6 +103,9 @@ impl World {
 
     /// Checks the conditions that must hold after every effect.
     pub fn audit(&mut self) {
+        if self.serving.is_some() {
+            return self.audit_serving();
+        }
         let old = self.key_set("old").shares.join("\n");
         let kept = [SecretName::Unseal, SecretName::Stash].iter().any(|name| {
             let key = self.secrets.get(name).and_then(|it| it.get("unseal-key"));
@@ -172,7 +179,7 @@ impl Platform for ScriptedPlatform {
 #[async_trait]
 impl Servers for ScriptedPlatform {
     fn members(&self) -> Vec<String> {
-        let members = MEMBERS.iter().take(self.members);
+        let members = ALL_MEMBERS.iter().take(self.members);
         members.map(|it| (*it).to_owned()).collect()
     }
 
@@ -191,6 +198,10 @@ impl Servers for ScriptedPlatform {
             })
         })
         .await
+    }
+
+    fn has_controller(&self) -> bool {
+        self.settings().is_some()
     }
 
     fn diagnosis_hint(&self, member: &str) -> String {
@@ -214,6 +225,7 @@ impl Servers for ScriptedPlatform {
 
     async fn stop_server(&self, member: &str, _: &Armed) -> Result<()> {
         self.act(&format!("stop {member}"), |world| {
+            world.audit_stop(member);
             world.stop(member);
             Ok(())
         })
@@ -431,7 +443,11 @@ impl Volumes for ScriptedPlatform {
             {
                 world.violation(format!("a store put in place under {member}"));
             }
-            let group = Some(world.found(member));
+            // The store of a serving cluster names all its voters.
+            let group = match world.serving {
+                Some(_) => world.group_id(member),
+                None => Some(world.found(member)),
+            };
             let member = world.member_mut(member);
             member.migrating = false;
             if let Some(files) = member.raft.replace(RaftFiles { group, entries }) {
@@ -485,6 +501,11 @@ impl Volumes for ScriptedPlatform {
 
 #[async_trait]
 impl ReleaseControl for ScriptedPlatform {
+    fn settings(&self) -> Option<&dyn ServerSettings> {
+        let is_serving = self.handle.world.lock().unwrap().serving.is_some();
+        is_serving.then_some(self)
+    }
+
     async fn client_services(&self) -> Result<Vec<ClientService>> {
         self.read(|world| {
             vec![ClientService {
@@ -514,7 +535,10 @@ impl ReleaseControl for ScriptedPlatform {
             version: world.version().to_owned(),
             revision: world.release.revision.to_string(),
             audit: BTreeMap::new(),
-            foreign_stanzas: Vec::new(),
+            foreign_stanzas: world
+                .serving
+                .as_ref()
+                .map_or_else(Vec::new, |it| it.settings.list_stanzas()),
             config: String::new(),
         })
         .await

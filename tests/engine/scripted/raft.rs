@@ -59,7 +59,7 @@ impl PendingRestore {
 
 impl Group {
     /// Lets another peer lead.
-    fn step_down(&mut self) {
+    pub(super) fn step_down(&mut self) {
         self.last = self.leader.take();
     }
 
@@ -131,10 +131,11 @@ impl World {
                 continue;
             }
             // Prefers a peer that did not lead last.
-            let next = voting
+            let able: Vec<_> = voting.into_iter().filter(|it| self.can_lead(it)).collect();
+            let next = able
                 .iter()
                 .find(|name| Some(**name) != group.last.as_ref())
-                .or(voting.first())
+                .or(able.first())
                 .filter(|name| quorum && speaks(name))
                 .map(|name| (*name).clone());
             let due = group.election;
@@ -147,6 +148,9 @@ impl World {
                     group.election = None;
                     group.leader = Some(leader.clone());
                     group.last = Some(leader.clone());
+                    if self.serving.is_some() {
+                        self.start_leading(&leader);
+                    }
                     let files = self.member_mut(&leader).raft.as_mut().unwrap();
                     data_dir::lead(Arc::make_mut(&mut files.entries));
                     self.replicate(&leader, &live);
@@ -161,6 +165,9 @@ impl World {
         let opened = Self::opened_by(&entries);
         let diverged = self.group_of(leader).and_then(|it| it.diverged.clone());
         for name in to.iter().filter(|it| Some(*it) != diverged.as_ref()) {
+            if !self.is_caught_up(name) {
+                continue;
+            }
             let files = self.member_mut(name).raft.as_mut().unwrap();
             // A peer that missed a restore cannot apply the leader's entries.
             if Self::opened_by(&files.entries) == opened {
@@ -268,6 +275,7 @@ impl World {
         if !self.is_active(name) {
             return Err(Refusal::Redirect);
         }
+        self.audit_step_down(name);
         let id = self.group_id(name).unwrap();
         self.groups.get_mut(&id).unwrap().step_down();
         Ok(())

@@ -10,6 +10,7 @@ use tokio::time::Instant;
 
 use super::data_dir;
 use super::raft::RaftFiles;
+use super::serving::Process;
 use super::world::{DRAIN_TIME, HOOK_TIME, KeySet, MEMBERS, SCRATCH, World};
 
 /// The refusal of a call.
@@ -60,6 +61,8 @@ pub struct Server {
     pub isolated: bool,
     /// When its last write after a seal is done.
     pub drained: Option<Instant>,
+    /// Its settings and its memory, in a cluster whose version, seal or keys change.
+    pub process: Process,
 }
 
 impl Server {
@@ -80,12 +83,13 @@ impl Server {
             hangs: false,
             isolated: false,
             drained: None,
+            process: Process::default(),
         }
     }
 }
 
 impl World {
-    fn running(&self, name: &str) -> Answer<&Server> {
+    pub(super) fn running(&self, name: &str) -> Answer<&Server> {
         let server = self.server(name).ok_or(Refusal::Down)?;
         if server.hangs {
             return Err(Refusal::Late);
@@ -94,16 +98,21 @@ impl World {
     }
 
     /// Returns the version of the release's servers.
-    pub fn version(&self) -> &'static str {
-        if self.upgraded { "2.7.2" } else { "2.6.2" }
+    pub fn version(&self) -> &str {
+        match &self.serving {
+            Some(serving) => &serving.settings.version,
+            None if self.upgraded => "2.7.2",
+            None => "2.6.2",
+        }
     }
 
     pub fn seal_status(&self, name: &str) -> Answer<SealStatus> {
         let server = self.running(name)?;
+        self.refuse_if_stale(name)?;
         let (n, t) = server.counts.unwrap_or_default();
         let narrow = |count: usize| u32::try_from(count).unwrap();
         let open = server.open.as_ref().map(|open| self.key_set(open));
-        Ok(SealStatus {
+        let status = SealStatus {
             kind: if self.auto_seal { "transit" } else { "shamir" }.to_owned(),
             initialized: server.counts.is_some(),
             sealed: open.is_none(),
@@ -116,11 +125,13 @@ impl World {
             storage_type: server.storage.name().to_owned(),
             cluster_name: None,
             cluster_id: open.map(|open| open.cluster_id),
-        })
+        };
+        Ok(self.complete_status(name, status))
     }
 
     pub fn health(&self, name: &str) -> Answer<Health> {
         let server = self.running(name)?;
+        self.refuse_if_stale(name)?;
         Ok(match (&server.counts, &server.open) {
             (None, _) => Health::Uninitialized,
             (_, None) => Health::Sealed,
@@ -261,6 +272,9 @@ impl World {
     }
 
     pub fn unseal(&mut self, name: &str, share: &str) -> Answer<SealStatus> {
+        if self.serving.is_some() {
+            return self.take_share(name, share, false);
+        }
         let server = self.running(name)?;
         assert!(!self.auto_seal, "{name} got a share");
         let joining = server.challenge.clone();

@@ -18,8 +18,11 @@ use super::data_dir::{self, Entries};
 use super::native;
 use super::raft::{Group, PendingRestore, RaftFiles};
 use super::server::Server;
+use super::serving::Serving;
 
 pub const MEMBERS: [&str; 3] = ["openbao-0", "openbao-1", "openbao-2"];
+/// The members of the largest release.
+pub const ALL_MEMBERS: [&str; 5] = [MEMBERS[0], MEMBERS[1], MEMBERS[2], "openbao-3", "openbao-4"];
 pub const SCRATCH: &str = "scratch";
 /// An entry that only the other cluster has.
 pub const NEW_SECRET: &str = "logical/new-secret";
@@ -161,6 +164,8 @@ pub struct World {
     pub restores: BTreeMap<String, u32>,
     /// Number of inits of members.
     pub inits: u32,
+    /// Set for a cluster whose version, seal or keys change.
+    pub serving: Option<Serving>,
     pub(super) pending_restores: Vec<PendingRestore>,
     /// The expected files of the data directory, without the migration lock.
     baseline: BTreeMap<PathBuf, Vec<u8>>,
@@ -228,6 +233,7 @@ impl World {
             may_stop: false,
             restores: BTreeMap::new(),
             inits: 0,
+            serving: None,
             pending_restores: Vec::new(),
             counter: 0,
         };
@@ -323,7 +329,11 @@ impl World {
         }
         self.restore_due(now);
         self.challenge(now);
-        self.hook();
+        if self.serving.is_some() {
+            self.unseal_due(now);
+        } else {
+            self.hook();
+        }
         self.elect(now);
     }
 
@@ -492,6 +502,9 @@ impl World {
 
     /// Starts a member's server with the release's configuration. The error is its last log line.
     pub fn start(&mut self, name: &str) -> Result<(), String> {
+        if let Some(serving) = &self.serving {
+            return self.start_with(name, serving.settings.clone());
+        }
         let storage = if name == SCRATCH {
             StorageKind::Raft
         } else {
@@ -554,6 +567,7 @@ impl World {
     }
 
     pub fn stop(&mut self, name: &str) {
+        self.interrupt_rotation(name);
         if let Some(server) = self.member_mut(name).server.take()
             && server.drained.is_some()
         {
