@@ -61,7 +61,7 @@ fuzz:
 	PROPTEST_CASES=$(CASES) PROPTEST_RNG_SEED=$(shell date +%s) cargo test --locked --lib --test inputs --test journal -- any_
 
 ## Format, clippy, unit tests, and the crash tests at each eighth point: for each change.
-check: kustomize helm
+check: kustomize helm sops
 	cargo fmt --check
 	cargo clippy --locked --all-targets -- -D warnings
 	$(call CRASH_POINTS,8) cargo test --locked --lib --bins $(QUICK_TESTS:%=--test %) --test engine $(ARGS)
@@ -144,6 +144,13 @@ bao: $(BAO) $(NEWER_BAO)
 kustomize: $(KUSTOMIZE)
 .cache/kustomize/%/bin/kustomize:
 	$(MAKE) --no-print-directory conda INTO=.cache/kustomize/$* PACKAGES=kustomize==$*
+
+## Encrypts Secrets of Git repositories in the tests, as conda-forge builds it.
+.PHONY: sops
+sops: .cache/sops/3.13.1/bin/sops
+test: sops
+.cache/sops/%/bin/sops:
+	$(MAKE) --no-print-directory conda INTO=.cache/sops/$* PACKAGES="go-sops==$* age"
 
 ## Renders charts in the tests.
 helm: $(HELM)

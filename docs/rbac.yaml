@@ -75,6 +75,10 @@ rules:
   - apiGroups: [kustomize.toolkit.fluxcd.io]
     resources: [kustomizations]
     verbs: [get, patch]
+  # `land` after new keys: the commit that Flux has fetched.
+  - apiGroups: [source.toolkit.fluxcd.io]
+    resources: [gitrepositories, ocirepositories]
+    verbs: [get]
   - apiGroups: [argoproj.io]
     resources: [applications]
     verbs: [patch]

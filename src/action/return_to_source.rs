@@ -2,13 +2,54 @@
 
 use super::prelude::*;
 use super::support::release::join_names;
-use crate::check::{compare_unseal_key, split_source_reconcilers};
+use crate::check::{compare_unseal_key, list_key_writers, split_source_reconcilers};
+use crate::gitops;
 use crate::platform::SuspendedBy;
 
-/// Lets the reconcilers that the run suspended act again, once Git has the release on Raft.
+/// Time for the merge to be fetched. Flux does that each minute to each hour.
+const FETCH_LIMIT: Duration = Duration::from_mins(10);
+const PAUSE: Duration = Duration::from_secs(2);
+
+/// Lets the reconcilers that the run suspended act again, once Git has the release as it runs.
 pub struct ReturnToSource {
     /// Time to watch the release afterwards.
     pub watch: Duration,
+}
+
+/// Waits until what applies the unseal Secret has fetched its new key. `file` has that in Git.
+///
+/// Resumed earlier, it would write the old key from the commit that it still has.
+async fn await_new_key(ctx: &Context, file: Option<&str>) -> Result<()> {
+    let root = ctx.repository.as_ref().map(|it| &it.path);
+    let observe = async || {
+        for (writer, commit) in list_key_writers(ctx).await? {
+            if writer.suspended != Some(SuspendedBy::Run) {
+                continue;
+            }
+            let why = match (root.zip(file), commit) {
+                (Some((root, file)), Some(commit))
+                    if gitops::has_same_file(root, &commit, file) =>
+                {
+                    continue;
+                }
+                (Some((_, file)), Some(commit)) => {
+                    return Ok(Readiness::NotYet(format!(
+                        "{writer} has commit {commit:.12}, without {file} of the checkout: push or pull"
+                    )));
+                }
+                (Some(_), None) => "baoctl cannot read which commit it has fetched",
+                (None, _) => "the checkout has no such Secret that SOPS has encrypted",
+            };
+            bail!(
+                "{writer} may write the old key into the unseal Secret: {why}. Once its source has what the \
+                 Secret has now, resume it, and repeat the command: {}",
+                writer.command
+            );
+        }
+        Ok(Readiness::Ready(()))
+    };
+    let what = "the new unseal Secret to be fetched";
+    ctx.wait_for(what, FETCH_LIMIT, PAUSE, observe).await
 }
 
 #[async_trait]
@@ -56,7 +97,10 @@ impl Action for ReturnToSource {
             );
         }
         // Flux writes the Secret as soon as it is resumed.
-        compare_unseal_key(ctx).await?;
+        let file = compare_unseal_key(ctx).await?;
+        if ctx.find::<FormerShares>().is_some() {
+            await_new_key(ctx, file.as_deref()).await?;
+        }
         let meter = ctx.meter.as_ref();
         let returned = ctx
             .platform

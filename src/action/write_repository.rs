@@ -1,10 +1,11 @@
-//! Commits the release on Raft to the Git repository that it comes from.
+//! Commits the release as it runs to the Git repository that it comes from.
 
 use std::path::PathBuf;
 
 use super::prelude::*;
-use crate::check::wanted_release;
+use crate::check::{wanted_release, wanted_update};
 use crate::gitops::{self, Branch, Change};
+use crate::platform::SealStage;
 
 /// See [`super::ActionSpec::WriteRepository`].
 pub struct WriteRepository;
@@ -15,6 +16,16 @@ async fn prepare(ctx: &Context) -> Result<Option<(PathBuf, Change, Branch)>> {
         return Ok(None);
     };
     let (release, run) = (wanted_release(ctx, ctx.find().as_ref()), ctx.run);
+    if let Some(request) = &ctx.request {
+        let has_new_key = ctx.find::<FormerShares>().is_some();
+        let update = wanted_update(ctx.platform.as_ref(), request, has_new_key).await?;
+        return blocking(move || {
+            let change = gitops::prepare_update(&path, &release, &update)?;
+            let branch = Branch::of_update(&release, &update.servers, &change, run);
+            gitops::Result::Ok((!change.is_empty()).then_some((path, change, branch)))
+        })
+        .await;
+    }
     let tried = ctx.find();
     blocking(move || {
         let change = gitops::prepare_after_trial(&path, &release, false, tried, None)?;
@@ -30,8 +41,14 @@ fn describe(branch: &Branch) -> String {
 
 #[async_trait]
 impl Action for WriteRepository {
-    fn title(&self, _: &Context) -> String {
-        "commit the release on Raft to its Git repository".to_owned()
+    fn title(&self, ctx: &Context) -> String {
+        let what = match ctx.request {
+            None => "the release on Raft",
+            Some(Request::Version(_)) => "the release's new version",
+            Some(Request::Seal(..)) => "the release's new seal",
+            Some(Request::Keys(_)) => "the release's encrypted unseal Secret",
+        };
+        format!("commit {what} to its Git repository")
     }
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
@@ -86,14 +103,20 @@ impl Action for WriteRepository {
         let Some(path) = ctx.repository.as_ref().map(|it| it.path.clone()) else {
             return Ok("nothing to undo".to_owned());
         };
-        let branch = Branch::of_run(&wanted_release(ctx, None), ctx.run);
+        let release = wanted_release(ctx, None);
+        let (branch, effect) = match &ctx.request {
+            Some(request) => (
+                Branch::name_update(&release, &request.change_at(SealStage::Done), ctx.run),
+                "bring the change back",
+            ),
+            None => (Branch::of_run(&release, ctx.run), "start an empty server"),
+        };
         let name = branch.clone();
         let removed = blocking(move || gitops::remove_branch(&path, &name)).await;
         Ok(match removed {
             Ok(false) => format!("branch {branch} is removed"),
             Ok(true) => format!(
-                "branch {branch} is removed here. It was pushed: close its pull request, because the merge would start an \
-                 empty server"
+                "branch {branch} is removed here. It was pushed: close its pull request, because the merge would {effect}"
             ),
             Err(error) => format!("branch {branch} stays: {error}"),
         })

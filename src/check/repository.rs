@@ -3,9 +3,9 @@
 use serde_json::Value;
 
 use super::Findings;
-use crate::context::{Context, Error, Result, Source, UNSEAL_KEY, blocking};
-use crate::gitops::{self, Release};
-use crate::platform::{RaftSwitch, SecretName};
+use crate::context::{Context, Error, Request, Result, Source, UNSEAL_KEY, blocking};
+use crate::gitops::{self, Release, UnsealField, Update};
+use crate::platform::{self, Automation, Platform, RaftSwitch, SealStage, SecretName};
 
 const HINT: &str = "correct that, or leave out --repo and run `baoctl land` afterwards";
 
@@ -24,6 +24,36 @@ pub fn wanted_release(ctx: &Context, source: Option<&Source>) -> Release {
     }
 }
 
+/// Returns what a request changes in Git. `has_new_key` is true once the run has written the Secret.
+pub(crate) async fn wanted_update(
+    platform: &dyn Platform,
+    request: &Request,
+    has_new_key: bool,
+) -> platform::Result<Update> {
+    let mut key = None;
+    if has_new_key {
+        let (secret, field) = platform.unseal_field();
+        let fields = platform.secret(SecretName::Unseal).await?;
+        key = fields
+            .and_then(|mut it| it.remove(UNSEAL_KEY))
+            .map(|value| UnsealField {
+                secret: secret.to_owned(),
+                field: field.to_owned(),
+                value,
+            });
+    }
+    let servers = request.change_at(SealStage::Done);
+    Ok(Update { servers, key })
+}
+
+/// Lists the reconcilers that apply the unseal Secret, each with the commit that it has fetched.
+pub(crate) async fn list_key_writers(ctx: &Context) -> Result<Vec<(Automation, Option<String>)>> {
+    match ctx.platform.in_cluster() {
+        Some(release) => Ok(release.list_key_writers().await?),
+        None => Ok(Vec::new()),
+    }
+}
+
 /// Checks that the repository can be changed, and that it has the unseal key of the cluster.
 pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<()> {
     let Some(repository) = &ctx.repository else {
@@ -31,9 +61,15 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<()> 
     };
     let (path, release) = (repository.path.clone(), wanted_release(ctx, None));
     let maker = ctx.platform.find_maker().await?;
+    let update = match &ctx.request {
+        Some(request) => Some(wanted_update(ctx.platform.as_ref(), request, false).await?),
+        None => None,
+    };
     let prepared = blocking(move || {
-        let change =
-            gitops::check_is_current(&path).and_then(|()| gitops::prepare(&path, &release, false));
+        let change = gitops::check_is_current(&path).and_then(|()| match &update {
+            Some(update) => gitops::prepare_update(&path, &release, update),
+            None => gitops::prepare(&path, &release, false),
+        });
         let helm_release = change.as_ref().ok().and_then(|it| it.helm_release.clone());
         let compare = |change| match &maker {
             Some(maker) => gitops::compare_maker(&path, &change, maker).map(|()| change),
@@ -43,6 +79,9 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<()> 
     });
     let (change, helm_release) = prepared.await?;
     match change {
+        Ok(_) if matches!(ctx.request, Some(Request::Keys(_))) => {
+            findings.pass("repository-change", "new keys change no values");
+        }
         Ok(change) if change.is_empty() => {
             findings.pass("repository-change", change.describe_empty());
         }
@@ -61,14 +100,50 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<()> 
 
     let id = "repository-unseal-key";
     match compare_unseal_key(ctx).await {
-        Ok(None) => {}
-        Ok(Some(file)) => findings.pass(id, format!("{file} has the key of the cluster")),
+        Ok(file) => {
+            if let Some(file) = &file {
+                findings.pass(id, format!("{file} has the key of the cluster"));
+            }
+            check_new_key(ctx, file, findings).await?;
+        }
         Err(error @ Error::Repository(_)) => {
             let hint =
                 "put the key that unseals the server into that file: Flux writes it to the cluster";
             findings.fail(id, error.to_string(), hint);
         }
         Err(error) => return Err(error),
+    }
+    Ok(())
+}
+
+/// Checks that Git can follow a run that may write to the unseal Secret. `file` has its copy.
+async fn check_new_key(ctx: &Context, file: Option<String>, findings: &mut Findings) -> Result<()> {
+    let may_write = match &ctx.request {
+        Some(Request::Keys(_)) => true,
+        Some(Request::Seal(seal, _)) => !seal.stanza.is_empty(),
+        _ => false,
+    };
+    let Some(repository) = ctx.repository.as_ref().filter(|_| may_write) else {
+        return Ok(());
+    };
+    let id = "repository-new-key";
+    let Some(file) = file else {
+        if let Some((writer, _)) = list_key_writers(ctx).await?.first() {
+            let found = format!(
+                "{writer} applies the unseal Secret, and Git has no such Secret that SOPS has encrypted"
+            );
+            let hint =
+                "if the run changes the Secret, change its source by hand before that is resumed";
+            findings.warn(id, found, hint);
+        }
+        return Ok(());
+    };
+    let (path, release) = (repository.path.clone(), wanted_release(ctx, None));
+    let (name, field) = ctx.platform.unseal_field();
+    let place = (name.to_owned(), field.to_owned());
+    match blocking(move || gitops::try_secret(&path, &release, (&place.0, &place.1))).await {
+        Ok(()) => findings.pass(id, format!("`sops` can replace the key in {file}")),
+        Err(error) => findings.fail(id, error.to_string(), HINT),
     }
     Ok(())
 }

@@ -9,18 +9,22 @@ use super::target::DEFAULT_VOTERS;
 use serde_json::json;
 use uuid::Uuid;
 
-use crate::context::{RepositorySource, Source};
+use crate::check::wanted_update;
+use crate::context::{FormerShares, RepositorySource, Source};
 use crate::engine::fact;
-use crate::gitops::{self, Branch, Change, Release};
+use crate::gitops::{self, Branch, Change, Release, Update};
 use crate::journal::{self, State};
-use crate::session::{Exit, OrExit, Result, RunCommand, RunOptions, recorded_voters};
+use crate::session::{Exit, OrExit, Result, RunCommand, RunOptions, find_request, recorded_voters};
 use crate::ui;
 
-/// Write the switch to Raft to Git, then let Flux or Argo CD manage the release again
+/// Write the change of the last run to Git, then let Flux or Argo CD manage the release again
 ///
 /// It finds the release's values, the variable with its replicas, network policies, node firewalls, clients' addresses and
 /// Jobs in the repository, and commits their change to a new branch. Your working tree stays as it is. Merge the branch only
 /// after the migration: earlier, Flux would start an empty server.
+///
+/// After `upgrade`, `migrate-seal` or `rotate-keys` it commits only their change: the image tag, the seal, or the encrypted
+/// unseal Secret.
 ///
 /// Once it is merged, pull and repeat the command. It compares the release in Git with the one that runs, lets Flux or
 /// Argo CD manage the release again, and watches it.
@@ -98,15 +102,9 @@ async fn land_in_git(args: &Args) -> Result<bool> {
     let has_moved = state
         .as_ref()
         .is_some_and(|it| has_moved(it) && !it.is_rolling_back());
+    let update = find_update(args, state.as_ref()).await?;
     if !is_harmless && !has_moved {
-        let why = "found no finished migration of this release on this machine, and the change would start an empty server \
-                   once it is merged";
-        let next = [
-            "the same command with --context NAME    # finds the run",
-            "the same command with --dry-run    # shows the change",
-            "the same command with --network-only    # is harmless before the migration",
-        ];
-        return Err(why).or_exit(Exit::Preflight, &next);
+        return refuse_unfinished(update.is_some());
     }
     let (name, namespace) = args.run.target().release_and_namespace()?;
     let source: Source = state.as_ref().and_then(fact).unwrap_or_default();
@@ -135,8 +133,11 @@ async fn land_in_git(args: &Args) -> Result<bool> {
     // On a thread of its own, so that a signal stops the command.
     let (repo, wanted) = (args.repo.clone(), release.clone());
     let (network_only, chart) = (args.network_only, args.render_chart.clone());
-    let prepare =
-        move || gitops::prepare_after_trial(&repo, &wanted, network_only, tried, chart.as_deref());
+    let servers = update.as_ref().map(|it| it.servers.clone());
+    let prepare = move || match update {
+        Some(update) => gitops::prepare_update(&repo, &wanted, &update),
+        None => gitops::prepare_after_trial(&repo, &wanted, network_only, tried, chart.as_deref()),
+    };
     let change = tokio::task::spawn_blocking(prepare)
         .await
         .or_exit(Exit::Failed, &[])?;
@@ -155,15 +156,20 @@ async fn land_in_git(args: &Args) -> Result<bool> {
         print_change(args, &change, "dry run: nothing was changed")?;
         return Ok(true);
     }
+    let branch = match (servers, state.as_ref().and_then(run_of)) {
+        (Some(servers), Some(run)) => Branch::of_update(&release, &servers, &change, run),
+        (_, run) => Branch::new(&release, &change, args.network_only, run),
+    };
+    publish(args, &change, branch).await?;
+    Ok(true)
+}
+
+/// Commits the change to its branch, and publishes that as the flags say.
+async fn publish(args: &Args, change: &Change, branch: Branch) -> Result<()> {
     let branch = Branch {
         push: args.push,
         pull_request: args.pull_request,
-        ..Branch::new(
-            &release,
-            &change,
-            args.network_only,
-            state.as_ref().and_then(run_of),
-        )
+        ..branch
     };
     if !args.network_only
         && !gitops::has_branch(&args.repo, &branch.name).or_exit(Exit::Usage, &[])?
@@ -172,15 +178,43 @@ async fn land_in_git(args: &Args) -> Result<bool> {
         let target = args.run.target().open_run(true, |_| true).await?;
         let maker = target.platform.find_maker().await;
         if let Some(maker) = maker.or_exit(Exit::Failed, &[])? {
-            gitops::compare_maker(&args.repo, &change, &maker).or_exit(Exit::Preflight, &[])?;
+            gitops::compare_maker(&args.repo, change, &maker).or_exit(Exit::Preflight, &[])?;
         }
     }
-    let mut result = gitops::commit(&args.repo, &change, &branch).or_exit(Exit::Failed, &[])?;
+    let mut result = gitops::commit(&args.repo, change, &branch).or_exit(Exit::Failed, &[])?;
     if !args.network_only {
         result += "\nmerge it, then pull and repeat the command: Flux or Argo CD then manages the release again";
     }
-    print_change(args, &change, &result)?;
-    Ok(true)
+    print_change(args, change, &result)
+}
+
+/// Refuses to commit the change of a run that has not ended, or was rolled back.
+fn refuse_unfinished(is_update: bool) -> Result<bool> {
+    let dry_run = "the same command with --dry-run    # shows the change";
+    if is_update {
+        let why = "the last run of this release has not ended or was rolled back, so Git must not get its change";
+        return Err(why).or_exit(Exit::Preflight, &[dry_run]);
+    }
+    let why = "found no finished migration of this release on this machine, and the change would start an empty server \
+               once it is merged";
+    let next = [
+        "the same command with --context NAME    # finds the run",
+        dry_run,
+        "the same command with --network-only    # is harmless before the migration",
+    ];
+    Err(why).or_exit(Exit::Preflight, &next)
+}
+
+/// Returns what the run has changed, if it is one of `upgrade`, `migrate-seal` or `rotate-keys`.
+async fn find_update(args: &Args, state: Option<&State>) -> Result<Option<Update>> {
+    let request = state.and_then(|it| find_request(&it.header()?.inputs));
+    let Some(request) = request.filter(|_| !args.network_only) else {
+        return Ok(None);
+    };
+    let has_new_key = state.and_then(fact::<FormerShares>).is_some();
+    let target = args.run.target().open_run(true, |_| true).await?;
+    let update = wanted_update(target.platform.as_ref(), &request, has_new_key).await;
+    update.map(Some).or_exit(Exit::Failed, &[])
 }
 
 /// Returns the version that the run set, unless the release was upgraded since: there is no return.

@@ -1,7 +1,8 @@
 //! Changes a Git repository so that it has the release on Raft, for Flux, Argo CD and plain files.
 //!
 //! [`prepare`] reads a checkout and returns its change. [`compare_maker`] and [`compare_secret`]
-//! compare with what the cluster has. Nothing here needs the cluster.
+//! compare with what the cluster has. `update` prepares the change for another version, seal or
+//! key. Nothing here needs the cluster.
 //!
 //! Each directory imports only those after it: `publish`, `render`, `edit`, `find`, `text`.
 
@@ -12,6 +13,7 @@ mod program;
 mod publish;
 mod render;
 mod text;
+mod update;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -33,7 +35,9 @@ pub use self::publish::branch::{
 pub use self::publish::commit::commit;
 pub use self::render::compare::compare_maker;
 pub use self::render::secrets::compare_secret;
+pub(crate) use self::render::secrets::{has_same_file, try_secret};
 use self::render::{compare, helm};
+pub(crate) use self::update::{UnsealField, Update, prepare_update};
 use crate::files;
 use crate::platform::TriedTarget;
 
@@ -114,8 +118,10 @@ pub struct Change {
     pub diff: String,
     /// What Flux or Argo CD makes the release of, before the change. `None` if that is not known.
     maker: Option<Document>,
-    /// True if rendering has shown the release on Raft.
-    is_verified: bool,
+    /// False if the values were not found and do not matter, so that there is no maker to compare.
+    needs_maker: bool,
+    /// What it means if it is empty.
+    when_empty: &'static str,
     /// The `spec` of the `HelmRelease` after the change, as Flux gets it.
     ///
     /// `None` if the changed values are elsewhere, or if only the cluster knows one of its variables.
@@ -130,11 +136,7 @@ impl Change {
 
     /// Says what an empty change means.
     pub(crate) const fn describe_empty(&self) -> &'static str {
-        if self.is_verified {
-            "Git already has the release on Raft"
-        } else {
-            "found nothing to change in the values of the release; not verified"
-        }
+        self.when_empty
     }
 
     /// True if there is nothing to change.
@@ -217,13 +219,17 @@ pub(crate) fn prepare_after_trial(
             compared.shows_raft,
         )?
     };
-    let is_verified = doubt.is_none();
+    let when_empty = match doubt {
+        None => "Git already has the release on Raft",
+        Some(_) => "found nothing to change in the values of the release; not verified",
+    };
     notes.extend(doubt);
     parts.retain(|it| !it.edits.is_empty());
     Ok(Change {
         diff: checkout.diff(&files),
         maker: compared.maker,
-        is_verified,
+        needs_maker: true,
+        when_empty,
         helm_release: compared.helm_release,
         files,
         titles: parts.into_iter().map(|it| it.title).collect(),

@@ -1,7 +1,8 @@
 //! Runs `git` and other programs in a checkout.
 
+use std::io::Write;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::{Command, Output, Stdio};
 
 use super::{Error, Result};
 use crate::files::file_error;
@@ -27,6 +28,32 @@ pub fn run(
     let output = command
         .output()
         .map_err(file_error("run", Path::new(program)))?;
+    read_output(program, arguments, &output)
+}
+
+/// Runs a program with a secret on its standard input, which it reads before it prints much.
+pub(super) fn run_with_input(
+    program: &str,
+    root: &Path,
+    arguments: &[&str],
+    input: &[u8],
+) -> Result<String> {
+    let failed = || file_error("run", Path::new(program));
+    let mut command = Command::new(program);
+    command.current_dir(root).args(arguments);
+    command
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped());
+    let mut child = command.spawn().map_err(failed())?;
+    let written = child.stdin.take().map(|mut it| it.write_all(input));
+    let output = child.wait_with_output().map_err(failed())?;
+    let printed = read_output(program, arguments, &output)?;
+    written.transpose().map_err(failed())?;
+    Ok(printed)
+}
+
+fn read_output(program: &str, arguments: &[&str], output: &Output) -> Result<String> {
     if output.status.success() {
         return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
     }

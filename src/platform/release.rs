@@ -198,6 +198,8 @@ pub trait ClusterRelease: Send + Sync {
     async fn tidy_up(&self, previous: &PreviousRelease, armed: &Armed) -> Option<String>;
     /// Tries [`ReleaseControl::route_clients`] without changing anything.
     async fn try_route(&self, service: &str, to: &str) -> Result<()>;
+    /// Lists the reconcilers that apply the unseal Secret, each with the commit that it has fetched.
+    async fn list_key_writers(&self) -> Result<Vec<(super::Automation, Option<String>)>>;
 }
 
 /// Reads the release's configuration and switches it between storages.

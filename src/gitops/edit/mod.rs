@@ -3,6 +3,7 @@
 //! | File | Changes |
 //! |---|---|
 //! | `raft` | the release's values: Raft in place of the old storage |
+//! | `settings` | the values of a release on Raft: another version or seal |
 //! | `obstacles` | nothing: it refuses or names values that suit a single server only |
 //! | `scripts`, `hook`, `background` | unseal hooks, which retry |
 //! | `replicas` | the number of replicas, and a policy that exempts single ones |
@@ -31,3 +32,4 @@ pub mod raft;
 pub mod replicas;
 pub mod routes;
 pub mod scripts;
+pub mod settings;

@@ -36,6 +36,14 @@ type Candidate<'a> = (Installer<'a>, Location<'a>);
 
 /// Finds the values that configure the release. It refuses none, and several.
 pub fn find<'a>(checkout: &'a Checkout, release: &Release) -> Result<Values<'a>> {
+    find_unchecked(checkout, release)?.check(checkout, release)
+}
+
+/// Finds those values, also if they could not be changed to Raft.
+pub(in crate::gitops) fn find_unchecked<'a>(
+    checkout: &'a Checkout,
+    release: &Release,
+) -> Result<Values<'a>> {
     let found = find_candidates(checkout, release)?;
     let applied = checkout.clusters.own.as_ref();
     let applied = applied.map(|it| find_applied(checkout, it));
@@ -48,7 +56,7 @@ pub fn find<'a>(checkout: &'a Checkout, release: &Release) -> Result<Values<'a>>
         );
         return Err(Error::Refused(foreign::ask_for_values(&why, release)));
     }
-    Values::new(checkout, release, (installer, location), applied)?.check(checkout, release)
+    Values::new(checkout, release, (installer, location), applied)
 }
 
 /// Returns the places of the surest installers of the release, or else guesses. It refuses none.

@@ -43,6 +43,14 @@ const WORKLOAD: &str = "^kind: *(Deployment|StatefulSet)";
 /// The way for a server that baoctl cannot change in place.
 const BY_COPY: &str = "Install OpenBao's chart beside it, without data. Stop the server, copy its data directory, and type \
                        `baoctl restore --from-directory COPY`: `baoctl docs rescue` has the steps";
+/// The beginning of the advice for values that baoctl cannot change.
+const BY_HAND: &str = "Migrate without --repo";
+
+/// Returns the reason of a refusal, without its advice for the move to Raft.
+pub(in crate::gitops) fn without_advice(why: &str) -> &str {
+    let ends = [BY_HAND, BY_COPY].into_iter().filter_map(|it| why.find(it));
+    why[..ends.min().unwrap_or(why.len())].trim_end_matches(['.', ' '])
+}
 
 /// Refuses a repository without a trace of the release.
 pub fn refuse_empty(checkout: &Checkout, release: &Release) -> Error {
@@ -188,7 +196,7 @@ pub fn ask_for_values(why: &str, release: &Release) -> String {
         .unwrap_or_default();
     let values = indent(&serde_saphyr::to_string(&values).unwrap_or_default(), 2);
     format!(
-        "{why}. Migrate without --repo, and then set these values there, before they are applied again. If the release has a \
+        "{why}. {BY_HAND}, and then set these values there, before they are applied again. If the release has a \
          configuration of its own, take that of `helm get values {name} -n {}` after the migration:\n{values}",
         release.namespace
     )
@@ -232,8 +240,8 @@ fn describe_object(document: &Document) -> Option<String> {
             place()
         )),
         "StatefulSet" if runs_server => Some(format!(
-            "{}: the StatefulSet {name} runs the server, and baoctl changes only values of the chart in Git. Migrate \
-             without --repo, and then copy the changed StatefulSet and ConfigMap from the cluster to the repository",
+            "{}: the StatefulSet {name} runs the server, and baoctl changes only values of the chart in Git. \
+             {BY_HAND}, and then copy the changed StatefulSet and ConfigMap from the cluster to the repository",
             place()
         )),
         "HelmRelease" | "Application" if runs_server => Some(format!(

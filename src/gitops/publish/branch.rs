@@ -6,6 +6,7 @@ use uuid::Uuid;
 
 use crate::gitops::program::git;
 use crate::gitops::{Change, Error, Release, Result};
+use crate::platform::ServerChange;
 
 /// The branch that gets a change.
 #[derive(Debug, Clone)]
@@ -35,11 +36,7 @@ impl Branch {
     /// Names the branch of a change, and writes its message. `run` has moved the data.
     pub fn new(release: &Release, change: &Change, network_only: bool, run: Option<Uuid>) -> Self {
         let (name, id) = (&release.name, Self::id(run));
-        let titles: String = change
-            .titles
-            .iter()
-            .flat_map(|it| ["- ", it, "\n"])
-            .collect();
+        let titles = list_titles(change);
         let (of, subject, body) = if network_only {
             let body = "Allows traffic between the members. Safe to merge before the migration.";
             let body = body.to_owned();
@@ -60,6 +57,48 @@ impl Branch {
             pull_request: false,
         }
     }
+
+    /// Returns the name of the branch for another version, another seal or other keys.
+    pub(crate) fn name_update(release: &Release, servers: &ServerChange, run: Uuid) -> String {
+        let of = match (&servers.version, &servers.seal) {
+            (Some(_), _) => "upgrade",
+            (_, Some(_)) => "seal",
+            _ => "keys",
+        };
+        format!("baoctl/{}-{of}{}", release.name, Self::id(Some(run)))
+    }
+
+    /// Names the branch of such a change, and writes its message.
+    pub(crate) fn of_update(
+        release: &Release,
+        servers: &ServerChange,
+        change: &Change,
+        run: Uuid,
+    ) -> Self {
+        let name = &release.name;
+        let subject = match (&servers.version, &servers.seal) {
+            (Some(version), _) => format!("Upgrade {name} to OpenBao {version}"),
+            (_, Some((seal, _))) => format!("Migrate the seal of {name} to {}", seal.kind),
+            _ => format!("Update the unseal Secret of {name} to its new keys"),
+        };
+        let body = format!(
+            "`baoctl` has changed the cluster in run {run}.\nWithout this, Git would bring back what it had before."
+        );
+        Self {
+            name: Self::name_update(release, servers, run),
+            message: format!("{subject}\n\n{body}\n\n{}", list_titles(change)),
+            push: false,
+            pull_request: false,
+        }
+    }
+}
+
+fn list_titles(change: &Change) -> String {
+    change
+        .titles
+        .iter()
+        .flat_map(|it| ["- ", it, "\n"])
+        .collect()
 }
 
 /// True if the checkout has a branch of this name.

@@ -379,7 +379,7 @@ pub fn compare_maker(root: &Path, change: &Change, live: &ReleaseMaker) -> Resul
     }
     let Some(own) = change.maker.as_ref().filter(|it| it.kind() == live.kind) else {
         // An Application may be declared elsewhere than the values that it installs.
-        if live.kind == "Application" && live.commit.is_some() {
+        if !change.needs_maker || live.kind == "Application" && live.commit.is_some() {
             return Ok(());
         }
         return Err(Error::Refused(format!(

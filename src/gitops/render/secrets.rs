@@ -1,21 +1,158 @@
 //! The unseal Secret in Git, which `sops` has encrypted.
+//!
+//! Texts of `sops` are never quoted, as they may have a part of the file.
 
 use std::path::Path;
 
 use base64_simd::STANDARD;
 use secrecy::{ExposeSecret, SecretString};
-use serde_json::Value;
+use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
+use crate::files::{self, file_error};
 use crate::gitops::find::checkout::Checkout;
-use crate::gitops::find::document::Document;
-use crate::gitops::program::run;
+use crate::gitops::find::document::{Document, split};
+use crate::gitops::program::{git, run, run_with_input};
 use crate::gitops::{Error, Release, Result};
+
+/// A field of an encrypted Secret in a checkout.
+pub(in crate::gitops) struct EncryptedField<'a> {
+    checkout: &'a Checkout,
+    document: &'a Document,
+    field: &'a str,
+    /// True if the checkout has the Secret once more, and does not say which one counts.
+    is_ambiguous: bool,
+}
+
+impl<'a> EncryptedField<'a> {
+    /// Finds a field by the Secret's name and its own; `None` if Git has no such Secret.
+    pub(in crate::gitops) fn find(
+        checkout: &'a Checkout,
+        release: &Release,
+        (name, field): (&str, &'a str),
+    ) -> Result<Option<Self>> {
+        let is_it = |it: &&Document| {
+            let is_near = it
+                .namespace
+                .as_ref()
+                .is_none_or(|it| *it == release.namespace);
+            it.kind() == "Secret" && it.name() == name && is_near
+        };
+        let mut found: Vec<&Document> = checkout.encrypted.iter().filter(is_it).collect();
+        if found.iter().any(|it| checkout.clusters.is_own(&it.file)) {
+            found.retain(|it| checkout.clusters.is_own(&it.file));
+        }
+        let Some(document) = found.first().copied() else {
+            return Ok(None);
+        };
+        let first = checkout
+            .encrypted
+            .iter()
+            .find(|it| it.file == document.file);
+        if !first.is_some_and(|it| std::ptr::eq(it, document)) {
+            return Err(document.refuse(
+                0,
+                "has the unseal Secret behind another document, where `sops` cannot address its fields: move it to \
+                 a file of its own",
+            ));
+        }
+        Ok(Some(Self {
+            checkout,
+            document,
+            field,
+            is_ambiguous: found.len() > 1,
+        }))
+    }
+
+    /// Returns its file, relative to the checkout.
+    pub(in crate::gitops) fn file(&self) -> &Path {
+        &self.document.file
+    }
+
+    /// True if it has this value. A missing field is an empty one.
+    pub(in crate::gitops) fn has(&self, value: &SecretString) -> Result<bool> {
+        let (file, field) = (self.file().display().to_string(), self.field);
+        let arguments = ["decrypt", "--output-type", "json", &file];
+        let decrypted = run("sops", self.checkout.root(), &arguments, &[]);
+        let decrypted = decrypted.map(Zeroizing::new).map_err(|_| {
+            Error::Refused(format!(
+                "`sops` cannot decrypt {file}, so its key cannot be compared with the one in the cluster"
+            ))
+        })?;
+        let secret: Value = serde_json::from_str(&decrypted)
+            .map_err(|_| Error::Refused(format!("`sops` returns no object for {file}")))?;
+        let plain = secret["stringData"][field]
+            .as_str()
+            .map(|it| it.as_bytes().to_vec());
+        let encoded = || STANDARD.decode_to_vec(secret["data"][field].as_str()?).ok();
+        let found = Zeroizing::new(plain.or_else(encoded).unwrap_or_default());
+        Ok(found.trim_ascii() == value.expose_secret().trim().as_bytes())
+    }
+
+    /// Returns the text of its file with another value. The checkout stays as it is.
+    pub(in crate::gitops) fn set(&self, value: &SecretString) -> Result<String> {
+        // No file gets the value before `sops` has shown that it encrypts this field.
+        self.try_set()?;
+        self.set_in_copy(value.expose_secret())
+    }
+
+    /// Refuses a field that `sops` cannot set, or leaves in plain text.
+    fn try_set(&self) -> Result<()> {
+        let (file, field) = (self.file(), self.field);
+        if self.is_ambiguous {
+            return Err(Error::Refused(format!(
+                "{} is one of several files with the unseal Secret: name the directory of this cluster with --cluster-dir",
+                file.display()
+            )));
+        }
+        let tried = split(file, &self.set_in_copy("trial")?);
+        let written = tried.first().map(|it| &it.written[self.section()][field]);
+        if written.is_some_and(|it| it.as_str().is_some_and(|it| it.starts_with("ENC["))) {
+            return Ok(());
+        }
+        Err(Error::Refused(format!(
+            "`sops` would leave {field} of {} in plain text: encrypt the file again, with a rule that includes this field",
+            file.display()
+        )))
+    }
+
+    /// Returns the part of the Secret that has the field, or gets it.
+    fn section(&self) -> &'static str {
+        let secret = &self.document.written;
+        if secret["data"].is_null() || !secret["stringData"][self.field].is_null() {
+            "stringData"
+        } else {
+            "data"
+        }
+    }
+
+    /// Sets the field in a private copy of the file. The value goes to `sops` on standard input.
+    fn set_in_copy(&self, value: &str) -> Result<String> {
+        let directory = files::create_scratch()?;
+        let copy = directory.path().join("secret.yaml");
+        let old = self.checkout.read_as_is(self.file()).unwrap_or_default();
+        files::write_private(&copy, old.as_bytes())?;
+        let value = Zeroizing::new(match self.section() {
+            "data" => STANDARD.encode_to_string(value),
+            _ => value.to_owned(),
+        });
+        let input = Zeroizing::new(serde_json::to_vec(&*value).unwrap_or_default());
+        let index = format!("[{}][{}]", json!(self.section()), json!(self.field));
+        let arguments = ["set", "--value-stdin", &copy.to_string_lossy(), &index];
+        run_with_input("sops", self.checkout.root(), &arguments, &input).map_err(|_| {
+            Error::Refused(format!(
+                "`sops set --value-stdin` cannot change {}: it needs sops 3.11 or newer, and a key that decrypts the file",
+                self.file().display()
+            ))
+        })?;
+        Ok(files::read_text(&copy).map_err(file_error("read", &copy))?)
+    }
+}
 
 /// Compares a field of a Secret, which is its name and the field's, with its value in the cluster.
 ///
 /// Returns the file that has it; `None` if there is none. It refuses a difference: Flux would write
-/// the key in Git back. Texts of `sops` are not quoted, as they may have a part of the file.
+/// the key in Git back.
 pub fn compare_secret(
     root: &Path,
     release: &Release,
@@ -23,40 +160,33 @@ pub fn compare_secret(
     value: &SecretString,
 ) -> Result<Option<String>> {
     let checkout = Checkout::open(root, release)?;
-    let is_it = |it: &&Document| {
-        let is_near = it
-            .namespace
-            .as_ref()
-            .is_none_or(|it| *it == release.namespace);
-        it.kind() == "Secret" && it.name() == name && is_near
-    };
-    let Some(document) = checkout.encrypted.iter().find(is_it) else {
+    let Some(copy) = EncryptedField::find(&checkout, release, (name, field))? else {
         return Ok(None);
     };
-    let file = document.file.display().to_string();
-    let decrypted = run(
-        "sops",
-        root,
-        &["decrypt", "--output-type", "json", &file],
-        &[],
-    );
-    let decrypted = decrypted.map(Zeroizing::new).map_err(|_| {
-        Error::Refused(format!(
-            "`sops` cannot decrypt {file}, so its key cannot be compared with the one in the cluster"
-        ))
-    })?;
-    let secret: Value = serde_json::from_str(&decrypted)
-        .map_err(|_| Error::Refused(format!("`sops` returns no object for {file}")))?;
-    let plain = secret["stringData"][field]
-        .as_str()
-        .map(|it| it.as_bytes().to_vec());
-    let encoded = || STANDARD.decode_to_vec(secret["data"][field].as_str()?).ok();
-    let found = Zeroizing::new(plain.or_else(encoded).unwrap_or_default());
-    if found.trim_ascii() == value.expose_secret().trim().as_bytes() {
+    let file = copy.file().display().to_string();
+    if copy.has(value)? {
         return Ok(Some(file));
     }
     Err(Error::Refused(format!(
         "{file} has another {field} than the cluster, and would bring it back. Find out which one is \
          right, and correct the other"
     )))
+}
+
+/// Refuses an encrypted Secret in which `sops` could not replace this field.
+pub(crate) fn try_secret(root: &Path, release: &Release, place: (&str, &str)) -> Result<()> {
+    let checkout = Checkout::open(root, release)?;
+    EncryptedField::find(&checkout, release, place)?.map_or(Ok(()), |it| it.try_set())
+}
+
+/// True if a commit has a file as the checkout has it; false also for an unknown commit.
+pub(crate) fn has_same_file(root: &Path, commit: &str, file: &str) -> bool {
+    let blob = |commit| {
+        git(
+            root,
+            &["rev-parse", "--verify", &format!("{commit}:./{file}")],
+        )
+        .ok()
+    };
+    blob(commit).is_some_and(|it| Some(it) == blob("HEAD"))
 }

@@ -393,7 +393,7 @@ impl Yaml {
 }
 
 /// True for a text that is the same without quotes.
-fn is_plain(text: &str) -> bool {
+pub(in crate::gitops) fn is_plain(text: &str) -> bool {
     serde_saphyr::from_str(text).is_ok_and(|it: serde_json::Value| it == text)
         && !text.contains('\n')
 }

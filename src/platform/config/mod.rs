@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use self::hcl::{Block, Object, is_json, is_true};
 pub(crate) use self::new_seal::{SHAMIR, change_seals, list_seals};
-pub(crate) use self::seal::is_reference;
+pub(crate) use self::seal::{have_same_seals, is_reference};
 use crate::bao::AuditDevice;
 use crate::model::StorageKind;
 use crate::platform::{AUTOPILOT_INTERVAL, Error, RaftSwitch, Result};

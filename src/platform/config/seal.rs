@@ -1,5 +1,6 @@
 //! The stanzas of a server that unseals or initialises itself, and the credentials in them.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use std::ops::Range;
 
@@ -42,6 +43,20 @@ pub(super) fn is_active(seal: &Block<'_>) -> bool {
 /// True if a seal has a credential itself as a value.
 pub(super) fn has_credentials(body: &Object) -> bool {
     !list_credentials(body).is_empty()
+}
+
+/// True if two configurations have the same seals with the same options, however they are written.
+pub(crate) fn have_same_seals(one: &str, other: &str) -> bool {
+    let list = |text| {
+        let body = Object::parse(text).ok()?;
+        let seals = body.blocks(&SEAL).map(|it| {
+            let options = it.object.texts();
+            let options = options.map(|(name, value)| (name.to_owned(), value.to_owned()));
+            (it.kind().to_owned(), options.collect::<BTreeMap<_, _>>())
+        });
+        Some(seals.collect::<BTreeSet<_>>())
+    };
+    list(one).is_some_and(|it| Some(it) == list(other))
 }
 
 /// Names the stanzas that bind the data to another system, or that initialise the server.

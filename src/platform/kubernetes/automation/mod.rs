@@ -1,6 +1,7 @@
 //! Automation that acts on the release, and Jobs that a run repeats.
 
 pub(super) mod backup_jobs;
+mod fetched;
 mod jobs;
 mod marks;
 pub(super) mod owners;

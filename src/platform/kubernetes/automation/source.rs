@@ -15,22 +15,21 @@ use super::owners::{
 use super::suspend::EXEMPT;
 use crate::journal::Armed;
 use crate::model::Meter;
-use crate::platform::config::ServerConfig;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::apply::merge_patch;
 use crate::platform::kubernetes::api::client::call;
 use crate::platform::kubernetes::api::dynamic::{ready_condition, short_message};
 use crate::platform::kubernetes::release::spec::ReleaseSpec;
 use crate::platform::{
-    Automation, AutomationControl, ClusterRelease, Error, Instance, PreviousRelease, RaftSwitch,
-    ReleaseChange, ReleaseControl, ReleaseMaker, Result, Servers, SuspendedBy,
+    Automation, AutomationControl, ClusterRelease, Error, Instance, PreviousRelease,
+    ReleaseControl, ReleaseMaker, Result, Servers, SuspendedBy,
 };
 
 /// Time for the source to be fetched. Flux does that each minute to each hour.
 const SOURCE_LIMIT: Duration = Duration::from_mins(10);
 const READY_LIMIT: Duration = Duration::from_mins(5);
 const PAUSE: Duration = Duration::from_secs(2);
-const SOURCES: &str = "source.toolkit.fluxcd.io";
+pub(super) const SOURCES: &str = "source.toolkit.fluxcd.io";
 /// The annotations by which Flux and Argo CD look at their source at once. Argo CD removes its own
 /// when it has.
 const REQUEST: &str = "reconcile.fluxcd.io/requestedAt";
@@ -275,7 +274,7 @@ impl KubernetesPlatform {
             // Only Argo CD renders its source. Git has more than the run applied, such as the hook.
             let change = format!(
                 "{name} is out of sync. After the merge, run `argocd app diff {0}`. If it shows no change to storage, \
-                 replicas or image, run `argocd app sync {0}`",
+                 replicas, image or seal, run `argocd app sync {0}`",
                 maker.id.name
             );
             return Ok(if is_synced { Vec::new() } else { vec![change] });
@@ -349,10 +348,7 @@ impl KubernetesPlatform {
     /// True if only the text of the configuration has changed, such as a comment.
     async fn is_as_before(&self, before: &Before) -> Result<bool> {
         let now = self.release_spec().await?;
-        let entry_size = ServerConfig::parse(&before.spec.config)?.max_entry_size;
-        let switch = RaftSwitch::new(before.spec.replicas, entry_size);
-        let change = ReleaseChange::SwitchToRaft(&switch);
-        Ok(before.spec.problems_after(change, &now).is_empty())
+        Ok(before.spec.list_changes(&now)?.is_empty())
     }
 
     /// Returns the first object of Flux that has not applied its last change, with the reason.
@@ -383,7 +379,7 @@ fn why_not_ready(object: &DynamicObject) -> Option<String> {
 }
 
 /// Finds the commit in a revision such as `main@sha1:…`, `main/…` or the commit alone.
-fn find_commit(revision: &str) -> Option<String> {
+pub(super) fn find_commit(revision: &str) -> Option<String> {
     let commit = revision.rsplit([':', '/']).next()?;
     let is_commit = commit.len() == 40 && commit.bytes().all(|it| it.is_ascii_hexdigit());
     is_commit.then(|| commit.to_owned())
@@ -392,7 +388,7 @@ fn find_commit(revision: &str) -> Option<String> {
 /// Finds the commit of the values among the several sources of an Application.
 ///
 /// The others may be from other repositories. Of several values files, the last one counts most.
-fn find_commit_of_values(application: &Value) -> Option<String> {
+pub(super) fn find_commit_of_values(application: &Value) -> Option<String> {
     let sources = application["spec"]["sources"].as_array()?;
     let files = sources
         .iter()
@@ -427,7 +423,7 @@ fn now() -> String {
     jiff::Timestamp::now().to_string()
 }
 
-fn is_same(maker: &Owner, it: &Automation) -> bool {
+pub(super) fn is_same(maker: &Owner, it: &Automation) -> bool {
     let id = &maker.id;
     (&id.kind, &id.namespace, &id.name) == (&it.kind, &it.namespace, &it.name)
 }

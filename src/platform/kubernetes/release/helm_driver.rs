@@ -12,14 +12,14 @@ use super::helm::{Chart, ChartSource, Rendered, Upgrade, Values};
 use super::layout::ConfigKey;
 use super::post_render::find_patches;
 use super::record;
+use super::server_change::PodSettings;
 use super::spec::ReleaseSpec;
 use crate::journal::Armed;
-use crate::platform::config::ServerConfig;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::pods::members::spec_replicas;
+use crate::platform::kubernetes::pods::probe::server_of;
 use crate::platform::{
-    AutomationControl, Error, PreviousRelease, RaftSwitch, ReleaseChange, ReleaseControl, Result,
-    Servers,
+    AutomationControl, Error, PreviousRelease, RaftSwitch, ReleaseControl, Result, Servers,
 };
 
 /// An upgrade that succeeded as a dry run. It is not tried again while clients wait.
@@ -175,21 +175,22 @@ impl KubernetesPlatform {
         self.helm.dry_run(&upgrade).await
     }
 
-    /// Lists what a `HelmRelease` would change in the release, apart from a switch to Raft.
+    /// Lists what a `HelmRelease` would change in the release on Raft.
     pub(crate) async fn changes_by_flux(
         &self,
         release: &DynamicObject,
         now: &ReleaseSpec,
     ) -> Result<Vec<String>> {
         let rendered = self.render_helm_release(release).await?;
-        let entry_size = ServerConfig::parse(&now.config)?.max_entry_size;
-        let switch = RaftSwitch::new(now.replicas, entry_size);
-        let after = self.rendered_spec(&rendered)?;
-        let found = now.problems_after(ReleaseChange::SwitchToRaft(&switch), &after);
+        let found = now.list_changes(&self.rendered_spec(&rendered)?)?;
         if !found.is_empty() {
             return Ok(found);
         }
-        let fields = self.changes_of_pods(&self.rendered_set(&rendered)?).await?;
+        let set = self.rendered_set(&rendered)?;
+        if has_unseal_hook(&set) && !has_unseal_hook(&self.stateful_set().await?) {
+            return Ok(vec!["the pods would get an unseal hook".to_owned()]);
+        }
+        let fields = self.changes_of_pods(&set).await?;
         let fields = fields.into_iter();
         Ok(fields
             .map(|it| format!("{it} of the pods would change"))
@@ -274,6 +275,14 @@ impl KubernetesPlatform {
         })?;
         Ok(ReleaseSpec::new(&set, config.to_owned()))
     }
+}
+
+fn has_unseal_hook(set: &StatefulSet) -> bool {
+    let settings = PodSettings {
+        config: String::new(),
+        server: server_of(set).cloned().unwrap_or_default(),
+    };
+    settings.has_hook()
 }
 
 fn find_object<'a>(objects: &'a [Value], kind: &str, name: &str) -> Result<&'a Value> {

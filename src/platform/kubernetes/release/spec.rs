@@ -10,7 +10,7 @@ use sha2::{Digest, Sha256};
 use super::isolation::is_isolated;
 use super::layout::{CLUSTER_ADDRESS, NODE_ID, first_env, has_env, server_in};
 use crate::model::StorageKind;
-use crate::platform::config::{ServerConfig, seal};
+use crate::platform::config::{ServerConfig, have_same_seals, seal};
 use crate::platform::kubernetes::pods::members::wanted_replicas;
 use crate::platform::kubernetes::pods::probe::image_of_version;
 use crate::platform::{Error, PreviousRelease, RaftSwitch, ReleaseChange, Result};
@@ -116,6 +116,22 @@ impl ReleaseSpec {
             ReleaseChange::SwitchBack => {}
         }
         found
+    }
+
+    /// Lists what `after` changes in this release on Raft, apart from harmless edits of its text.
+    ///
+    /// What the release lacks already, such as a `retry_join`, is no change.
+    pub(crate) fn list_changes(&self, after: &Self) -> Result<Vec<String>> {
+        let entry_size = ServerConfig::parse(&self.config)?.max_entry_size;
+        let switch = RaftSwitch::new(self.replicas, entry_size);
+        let change = ReleaseChange::SwitchToRaft(&switch);
+        let known = self.problems_after(change, self);
+        let mut found = self.problems_after(change, after);
+        found.retain(|it| !known.contains(it));
+        if found.is_empty() && !have_same_seals(&self.config, &after.config) {
+            found.push("the `seal` stanzas differ".to_owned());
+        }
+        Ok(found)
     }
 
     /// True if its image is the one that the switch leaves.
@@ -349,6 +365,25 @@ mod tests {
             let found =
                 was.problems_after(SwitchToRaft(&large), &spec("bao:2.6.2", 3, "10Gi", &own));
             assert_eq!(found.len(), faults, "{size}: {found:?}");
+        }
+    }
+
+    #[test]
+    fn release_that_was_always_on_raft_differs_by_image_and_seal_only() {
+        let release = |image, seal: &str| {
+            let mut spec = spec(image, 3, "1Gi", &format!("storage \"raft\" {{}}\n{seal}"));
+            spec.has_node_id = false;
+            spec
+        };
+        let seal = "seal \"transit\" { key_name = \"new\" }";
+        let changes = |image, other: &str| {
+            let now = release("bao:2.7.2", seal);
+            now.list_changes(&release(image, other)).unwrap()
+        };
+        assert!(changes("bao:2.7.2", &format!("# ours\n{seal}")).is_empty());
+        assert!(changes("bao:2.6.2", seal)[0].contains("the image is bao:2.6.2"));
+        for old in ["", &seal.replace("new", "old")] {
+            assert!(changes("bao:2.7.2", old)[0].contains("`seal`"), "{old}");
         }
     }
 

@@ -20,8 +20,8 @@ use crate::platform::kubernetes::inspect::inspect_release;
 use crate::platform::kubernetes::pods::members::spec_replicas;
 use crate::platform::kubernetes::pods::probe;
 use crate::platform::{
-    ClientService, ClusterRelease, Error, PreviousRelease, RaftSwitch, Release, ReleaseChange,
-    ReleaseControl, Result, ServerSettings, SwitchPlan,
+    Automation, ClientService, ClusterRelease, Error, PreviousRelease, RaftSwitch, Release,
+    ReleaseChange, ReleaseControl, Result, ServerSettings, SwitchPlan,
 };
 
 /// The label by which a Service selects the leader, and the one with its release.
@@ -239,6 +239,10 @@ impl ReleaseControl for KubernetesPlatform {
 impl ClusterRelease for KubernetesPlatform {
     async fn inspect_with_key(&self) -> Result<Vec<Finding>> {
         Box::pin(inspect_release(self, false)).await
+    }
+
+    async fn list_key_writers(&self) -> Result<Vec<(Automation, Option<String>)>> {
+        self.find_key_writers().await
     }
 
     fn describe_tidy_up(&self, previous: &PreviousRelease) -> Option<String> {

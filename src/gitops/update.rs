@@ -1,0 +1,140 @@
+//! Prepares the change of a release on Raft that got another version, another seal or other keys.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use secrecy::SecretString;
+
+use super::edit::settings;
+use super::find::checkout::Checkout;
+use super::find::{choice, foreign};
+use super::render::compare::compare;
+use super::render::secrets::EncryptedField;
+use super::{Change, Error, Release, Result};
+use crate::platform::ServerChange;
+
+/// What a run has changed in a release on Raft.
+#[derive(Clone)]
+pub(crate) struct Update {
+    /// The new version or seal; neither for new keys.
+    pub(crate) servers: ServerChange,
+    /// The unseal Secret, if the run has written to it.
+    pub(crate) key: Option<UnsealField>,
+}
+
+/// The field of the unseal Secret, as the cluster has it.
+#[derive(Clone)]
+pub(crate) struct UnsealField {
+    pub(crate) secret: String,
+    pub(crate) field: String,
+    pub(crate) value: SecretString,
+}
+
+/// Prepares the change of a checkout, without any edit of the move to Raft.
+pub(crate) fn prepare_update(root: &Path, release: &Release, update: &Update) -> Result<Change> {
+    let checkout = Checkout::open(root, release)?;
+    let mut change = match change_settings(&checkout, release, &update.servers) {
+        // New keys change no values, so those may be anywhere.
+        Err(Error::Refused(_)) if update.servers == ServerChange::default() => {
+            Change::without_values()
+        }
+        change => change?,
+    };
+    if let Some(key) = &update.key
+        && let Some(copy) = EncryptedField::find(&checkout, release, (&key.secret, &key.field))?
+        && !copy.has(&key.value)?
+    {
+        let text = copy.set(&key.value)?;
+        change.files.insert(copy.file().to_owned(), text);
+        change.titles.push(format!(
+            "give {} the {} that the cluster has",
+            copy.file().display(),
+            key.field
+        ));
+    }
+    change.diff = checkout.diff(&change.files);
+    Ok(change)
+}
+
+impl Change {
+    /// Returns the empty change of a repository whose values do not matter.
+    fn without_values() -> Self {
+        Self {
+            files: BTreeMap::new(),
+            titles: Vec::new(),
+            notes: Vec::new(),
+            diff: String::new(),
+            maker: None,
+            needs_maker: false,
+            when_empty: "Git needs no change for this run",
+            helm_release: None,
+        }
+    }
+}
+
+/// Changes the values of the release, and verifies them as far as they can be rendered.
+fn change_settings(
+    checkout: &Checkout,
+    release: &Release,
+    wanted: &ServerChange,
+) -> Result<Change> {
+    let found = choice::find_unchecked(checkout, release).map_err(|error| match error {
+        Error::Refused(why) => Error::Refused(format!(
+            "{}. After the run, {}. Once Flux or Argo CD has that, resume them by hand",
+            foreign::without_advice(&why),
+            settings::describe(wanted)
+        )),
+        error => error,
+    })?;
+    if !found.is_on_raft() {
+        return Err(Error::Refused(format!(
+            "{} does not have the release on Raft: merge the change of its migration first",
+            found.location.place()
+        )));
+    }
+    let part = settings::change(checkout, &found, release, wanted)?;
+    let files = checkout.change(&part.edits)?;
+    verify(checkout, &files, release, wanted)?;
+    let compared = compare(checkout, &found, release, &files, true)?;
+    if let Some(spec) = &compared.helm_release {
+        settings::check_rendered(&spec["values"]["server"], wanted)?;
+    }
+    let mut change = Change {
+        maker: compared.maker.clone(),
+        needs_maker: true,
+        ..Change::without_values()
+    };
+    if files.is_empty() {
+        return Ok(change);
+    }
+    let for_others = part.for_others.iter();
+    let for_others = for_others.filter(|it| !checkout.clusters.is_own(&it.0));
+    let for_others = for_others.filter_map(|(file, effect)| compared.note_on_others(file, effect));
+    change.notes = for_others.chain(part.notes).collect();
+    change.notes.extend(compared.notes);
+    (change.files, change.titles) = (files, vec![part.title]);
+    Ok(change)
+}
+
+/// Refuses new texts after which the values would need another change.
+fn verify(
+    checkout: &Checkout,
+    files: &BTreeMap<PathBuf, String>,
+    release: &Release,
+    wanted: &ServerChange,
+) -> Result<()> {
+    let changed = checkout.with_texts(files);
+    let found = choice::find_unchecked(&changed, release)?;
+    let again = settings::change(&changed, &found, release, wanted)?;
+    if again.edits.is_empty() {
+        return Ok(());
+    }
+    Err(Error::Refused(format!(
+        "{} cannot be changed safely. After the run, {}",
+        found.location.place(),
+        settings::describe(wanted)
+    )))
+}
+
+#[cfg(test)]
+mod tests;
