@@ -13,7 +13,7 @@ use crate::rollback::expect_rolled_back;
 use crate::table::Figures;
 
 /// The key and the token of the seals.
-const CANARY: &str = "Y2FuYXJ5LW9mLXRoaXJ0eS10d28tYnl0ZXMtaW4taXQ=";
+pub const CANARY: &str = "Y2FuYXJ5LW9mLXRoaXJ0eS10d28tYnl0ZXMtaW4taXQ=";
 const STATIC: Kind = Kind {
     overlays: &["no-hook", "seal-static"],
     ..PLAIN

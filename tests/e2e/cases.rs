@@ -383,6 +383,10 @@ pub const EXCLUSIVE: &[Case] = &[
         flux::full_flux_takes_the_release_back_after_the_merge,
     ),
     (
+        "full_flux_follows_raft_seal_keys_and_upgrade",
+        crate::flux_operations::full_flux_follows_raft_seal_keys_and_upgrade,
+    ),
+    (
         "full_flux_keeps_the_release_after_a_rollback",
         flux::full_flux_keeps_the_release_after_a_rollback,
     ),

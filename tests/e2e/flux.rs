@@ -74,10 +74,12 @@ spec:
 ";
 
 /// A repository whose Kustomization makes the `HelmRelease`.
-struct Platform {
-    release: Release,
+pub struct Platform {
+    pub release: Release,
     /// The namespace of the `HelmRelease`, where Flux also keeps helm's record.
     flux: String,
+    /// True if External Secrets is among the clients.
+    has_external_secrets: bool,
 }
 
 impl Platform {
@@ -85,8 +87,23 @@ impl Platform {
     fn install(case: &str, flux: Option<&str>, kind: Kind) -> Self {
         let release = Release::install(case, kind);
         cluster().fault(&["controllers", "start"]);
+        Self::take_over(release, flux, true)
+    }
+
+    /// Installs such a release without External Secrets.
+    pub fn install_flux_only(case: &str) -> Self {
+        let release = Release::install(case, PLAIN);
+        cluster().fault(&["controllers", "flux"]);
+        Self::take_over(release, None, false)
+    }
+
+    fn take_over(release: Release, flux: Option<&str>, has_external_secrets: bool) -> Self {
         let flux = flux.unwrap_or(&release.namespace).to_owned();
-        let mut platform = Self { release, flux };
+        let mut platform = Self {
+            release,
+            flux,
+            has_external_secrets,
+        };
         let key = platform.release.directory.path().join("age.key");
         let path = std::env::join_paths(
             [&cluster().sops, &cluster().kubectl]
@@ -113,7 +130,7 @@ impl Platform {
 
     /// Lets Flux install the release with its record elsewhere, where baoctl may do the least.
     fn move_record(&self) {
-        let Self { release, flux } = self;
+        let Self { release, flux, .. } = self;
         release.kubectl(&["delete", "secret", "-l", "owner=helm"]);
         cluster().try_kubectl(&["delete", "namespace", flux, "--ignore-not-found"]);
         cluster().kubectl(&["create", "namespace", flux]);
@@ -134,11 +151,11 @@ impl Platform {
         }
     }
 
-    fn root(&self) -> PathBuf {
+    pub fn root(&self) -> PathBuf {
         self.release.directory.path().join("repository")
     }
 
-    fn git(&self, arguments: &[&str]) -> String {
+    pub fn git(&self, arguments: &[&str]) -> String {
         let mut command = Command::new("git");
         let variables = self.release.variables.iter();
         command
@@ -150,7 +167,7 @@ impl Platform {
     }
 
     /// Runs a program with the variables of `baoctl`.
-    fn shell(&self, script: &str) -> String {
+    pub fn shell(&self, script: &str) -> String {
         let mut command = cluster().shell(script);
         let variables = self
             .release
@@ -264,6 +281,9 @@ impl Platform {
             std::fs::create_dir_all(path.parent().unwrap()).unwrap();
             std::fs::write(path, text).unwrap();
         }
+        if !self.has_external_secrets {
+            self.shell("rm -r infrastructure/secrets; sed -i '/- secrets/d' infrastructure/kustomization.yaml");
+        }
         self.write_secret();
         self.git(&["init", "--quiet", "--initial-branch=main"]);
         self.git(&["add", "--all"]);
@@ -321,7 +341,7 @@ impl Platform {
     }
 
     /// Makes the current commit what Flux sees.
-    fn publish(&self) {
+    pub fn publish(&self) {
         let root = self.root();
         cluster().fault(&[
             "publish",
@@ -332,7 +352,7 @@ impl Platform {
         ]);
     }
 
-    fn get(&self, object: &str) -> Value {
+    pub fn get(&self, object: &str) -> Value {
         let is_of_flux = object.starts_with("helmrelease/");
         let namespace = if is_of_flux {
             &self.flux
@@ -343,13 +363,11 @@ impl Platform {
         found.map_or(Value::Null, |it| serde_json::from_str(&it).unwrap())
     }
 
-    fn await_ready(&self) {
-        for object in [
-            "kustomization/infrastructure",
-            "helmrelease/openbao",
-            "externalsecret/app",
-            "externalsecret/credentials",
-        ] {
+    pub fn await_ready(&self) {
+        let flux = ["kustomization/infrastructure", "helmrelease/openbao"];
+        let synced = ["externalsecret/app", "externalsecret/credentials"];
+        let synced = synced.into_iter().filter(|_| self.has_external_secrets);
+        for object in flux.into_iter().chain(synced) {
             wait_for(&format!("{object} to be ready"), || {
                 let object = self.get(object);
                 let conditions = object["status"]["conditions"]
@@ -388,7 +406,7 @@ impl Platform {
             .kubectl(&["rollout", "status", "deployment/api", "--timeout=60s"]);
     }
 
-    fn are_suspended(&self) -> [bool; 2] {
+    pub fn are_suspended(&self) -> [bool; 2] {
         ["kustomization/infrastructure", "helmrelease/openbao"]
             .map(|it| self.get(it)["spec"]["suspend"] == true)
     }

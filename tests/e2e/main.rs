@@ -15,6 +15,7 @@ mod direct;
 mod drivers;
 mod faults;
 mod flux;
+mod flux_operations;
 mod helm;
 #[path = "../journal/common.rs"]
 mod journal;

@@ -7,6 +7,7 @@ import datetime
 import hashlib
 import io
 import json
+import shutil
 import tarfile
 from pathlib import Path
 
@@ -33,13 +34,20 @@ PORT = 19440
 SERVED = settings.RUN / "flux"
 
 
-def start():
+def flux():
+    """Starts Flux alone. External Secrets takes longest to build."""
+    start(without="external-secrets")
+
+
+def start(without: str = ""):
     """Starts the controllers, unless they run. Builds them the first time."""
-    if not settings.SOPS_TOOL.exists():
+    if not settings.SOPS_TOOL.exists() and not shutil.which("sops"):
         package = "github.com/getsops/sops/v3/cmd/sops"
         tools.build_tool(settings.SOPS_TOOL.parent, settings.HERE / "go" / "sops", package, "", ["sops"])
     define("source-controller")
     for number, (name, module) in enumerate(MODULES.items(), PORT + 1):
+        if name == without:
+            continue
         directory = settings.TOOLS / f"{name}-{settings.CONTROLLERS[name]}"
         own = settings.HERE / "go" / name
         if not directory.exists():
