@@ -72,7 +72,9 @@ async fn find_seal_of_data(ctx: &Context, armed: &Armed) -> Result<String> {
 impl Action for ChangeSeal {
     fn title(&self, _: &Context) -> String {
         match self.stage {
-            SealStage::Done => "leave the release with the new seal alone, and with its probes",
+            SealStage::Done => {
+                "keep only the new seal in the release, and give it its probes again"
+            }
             _ => {
                 "give the release the new seal, and take probes and the unseal hook out of the way"
             }
@@ -122,11 +124,11 @@ impl Action for ChangeSeal {
         );
         ensure!(
             Keys::find_old(ctx).await?.count_distinct_shares() >= needed as usize,
-            "the way back needs {needed} of the shares: give them with --keys-file or --ask-keys"
+            "the rollback needs {needed} of the shares: give them with --keys-file or --ask-keys"
         );
         ensure!(
             !has_remote_voters(ctx) || !read_seal_of_data(ctx).await.is_ok_and(|it| it != old),
-            "the cluster has migrated, and its way back is another migration on all machines, which loses nothing: \
+            "the cluster has migrated, and returns by another migration on all machines, which loses nothing: \
              finish this run, clean up, then run `baoctl migrate-seal` with the `{old}` seal"
         );
         Ok(None)

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
+use crate::auto_unseal::CANARY;
 use crate::client::Client;
 use crate::cluster::wait_for;
 use crate::operator::in_action;
 use crate::release::{Kind, PLAIN, Release};
 use crate::table::Figures;
 
-const KEY: &str = "Y2FuYXJ5LW9mLXRoaXJ0eS10d28tYnl0ZXMtaW4taXQ=";
 const STATIC: &str =
     "seal \"static\" {\n  current_key_id = \"one\"\n  current_key = \"env://SEAL_KEY\"\n}\n";
 const UPGRADE: [&str; 2] = ["upgrade", "--to=2.7.2"];
@@ -28,7 +28,7 @@ fn run(release: &Release, words: &[&str]) {
     let began = std::time::Instant::now();
     let output = release.run(&release.with_consent(words)).expect(0);
     println!("    {}: {:.0?}", words[0], began.elapsed());
-    assert!(!output.text.contains(KEY));
+    assert!(!output.text.contains(CANARY));
 }
 
 #[track_caller]
@@ -94,7 +94,7 @@ fn change_all(release: &Release) -> Figures {
     expect_each(release, "version", &json!("2.6.2"));
 
     std::fs::write(&seal, STATIC).unwrap();
-    let key = format!("--from-literal=SEAL_KEY={KEY}");
+    let key = format!("--from-literal=SEAL_KEY={CANARY}");
     release.kubectl(&["create", "secret", "generic", "seal", &key]);
     let migrate = ["migrate-seal", "--seal", &seal, "--seal-secret=seal"];
     kill_and_roll_back(&migrate);
