@@ -1,7 +1,7 @@
 //! `baoctl migrate-seal`: the followers restart with both seals, and the first that leads migrates.
 //!
-//! Each case meets standbys that answer 500 (trap 43), unseals that need `migrate` (44), and servers
-//! that do not start without the seal of their data (45).
+//! Each case meets standbys that answer 500 (trap 43), unseals that need `migrate` (44), and
+//! servers that do not start without the seal of their data (45).
 
 use crate::scenario::THREE_OF_FIVE;
 use crate::scripted::{SHAMIR, in_virtual_time};
@@ -61,7 +61,7 @@ fn rollback_of_migrate_seal_completes_after_crash_at_any_point() {
     TO_SHARES.crash_rollback(END, 7);
 }
 
-/// Trap 45: a follower that still has the new seal migrates the data, although the release has the old one.
+/// Trap 45: a follower that still has the new seal migrates the data, after the release is back.
 #[test]
 fn rollback_of_migrate_seal_completes_if_prepared_follower_leads_meanwhile() {
     THREE

@@ -1,4 +1,4 @@
-//! The cases of `upgrade`, `migrate-seal` and `rotate-keys`, their crashes, and the state they end in.
+//! The cases of `upgrade`, `migrate-seal` and `rotate-keys`, their crashes, and their ends.
 //!
 //! The scripted platform reports what must not happen at any point: a second voter that is down, a
 //! leader that stops or steps down early, a lost write, keys in force that are stored nowhere.
@@ -75,7 +75,7 @@ pub fn find_point(points: &[String], text: &str) -> usize {
     found.unwrap_or_else(|| panic!("no point has `{text}`: {points:#?}"))
 }
 
-/// Lists every `every`th point from `first` on. Of events with no record between them, one is enough.
+/// Lists every `every`th point from `first` on. Events with no record between them count as one.
 fn choose_points(faults: &Faults, first: usize, every: usize) -> impl Iterator<Item = usize> {
     let (points, records) = (faults.points(), faults.records());
     let all = first..points.len();
@@ -286,7 +286,7 @@ impl Case {
         println!("{count} points: {self:?}");
     }
 
-    /// Kills the run at the point named `at`, then its rollback at every `every`th point, and repeats that.
+    /// Kills the run at `at`, then its rollback at every `every`th point, and rolls back again.
     pub fn crash_rollback(self, at: &str, every: usize) {
         let at = find_point(&self.undisturbed().points(), at);
         let prepare = async || {

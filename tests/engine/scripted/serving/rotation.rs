@@ -160,7 +160,7 @@ impl World {
         self.elect(at);
     }
 
-    /// Leaves a follower that stops right after a rotation with the new key in the old shape (trap 52).
+    /// Leaves a follower that stops too soon with the new key in the old shape (trap 52).
     pub fn interrupt_rotation(&mut self, name: &str) {
         let has_new_key = self.is_caught_up(name);
         if let Some(serving) = self.serving.as_mut().filter(|_| has_new_key)

@@ -1,6 +1,6 @@
 //! Starts and unseals servers whose seal may differ from that of their data.
 //!
-//! Source: `adjustForSealMigration`, `unsealFragment` and `migrateSeal` in the server's `vault/core.go`.
+//! Source: `adjustForSealMigration`, `unsealFragment` and `migrateSeal` in `vault/core.go`.
 
 use baoctl::bao::SealStatus;
 use baoctl::model::StorageKind;
@@ -80,7 +80,7 @@ impl World {
         process.migrates_from.is_some() && !process.has_migrated && self.has_other_seal(name)
     }
 
-    /// Refuses `sys/seal-status` and `sys/health` on a server with another seal than its data (trap 43).
+    /// Refuses `sys/seal-status` and `sys/health` if the data has another seal (trap 43).
     pub fn refuse_if_stale(&self, name: &str) -> Answer<()> {
         if self.serving.is_some() && self.is_open(name) && self.has_other_seal(name) {
             let why = "barrier seal type does not match loaded type";

@@ -21,7 +21,7 @@ use crate::scripted::world::{Member, SCRATCH};
 
 /// What a server starts with.
 ///
-/// Without hook and probes, as on a host, two stages of a seal migration may have the same settings.
+/// Without hook and probes, as on a host, two stages of a seal migration may be equal.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Settings {
     pub version: String,
