@@ -38,11 +38,14 @@ complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "attach" -d 'Show the 
 complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "resume" -d 'Continue a run that failed or was stopped'
 complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "rollback" -d 'Return to the old storage'
 complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "report" -d 'Print the report of a run as Markdown'
-complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "land" -d 'Write the switch to Raft to Git, then let Flux or Argo CD manage the release again'
+complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "land" -d 'Write the change of the last run to Git, then let Flux or Argo CD manage the release again'
 complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "cleanup" -d 'Remove the old data and everything else that an ended run left behind'
 complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "scale" -d 'Add members to a release on Raft, up to three or five voters'
+complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "migrate-seal" -d 'Give a cluster on Raft another seal: auto-unseal, or back to unseal shares'
+complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "rotate-keys" -d 'Replace the unseal or recovery keys of a cluster on Raft by new shares'
+complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "upgrade" -d 'Upgrade a cluster on Raft, one member at a time'
 complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "rehearse" -d 'Carry out a whole migration on local servers'
-complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "snapshot" -d 'Inspect, verify, convert and compare Raft snapshots'
+complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "snapshot" -d 'Inspect, verify, convert and compare Raft snapshots, and read their secrets'
 complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "runbook" -d 'List, print and validate runbooks'
 complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "docs" -d 'Print a guide, the token\'s policy or the Kubernetes Role'
 complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "man" -d 'Print the manual page, or write one page per command'
@@ -53,7 +56,7 @@ host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l container -d 'Container of Podman or Docker that runs the server' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, status, resume, rollback and cleanup' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, status, resume, rollback and cleanup' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
@@ -87,7 +90,7 @@ host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
 complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l container -d 'Container of Podman or Docker that runs the server' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, status, resume, rollback and cleanup' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, status, resume, rollback and cleanup' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
@@ -117,7 +120,7 @@ host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l container -d 'Container of Podman or Docker that runs the server' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, status, resume, rollback and cleanup' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, status, resume, rollback and cleanup' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
@@ -162,7 +165,7 @@ host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l container -d 'Container of Podman or Docker that runs the server' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, status, resume, rollback and cleanup' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, status, resume, rollback and cleanup' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
@@ -201,7 +204,7 @@ host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l container -d 'Container of Podman or Docker that runs the server' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, status, resume, rollback and cleanup' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, status, resume, rollback and cleanup' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
@@ -240,7 +243,7 @@ host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l container -d 'Container of Podman or Docker that runs the server' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, status, resume, rollback and cleanup' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, status, resume, rollback and cleanup' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
@@ -278,7 +281,7 @@ host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l container -d 'Container of Podman or Docker that runs the server' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, status, resume, rollback and cleanup' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, status, resume, rollback and cleanup' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
@@ -316,7 +319,7 @@ host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
 complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l container -d 'Container of Podman or Docker that runs the server' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, status, resume, rollback and cleanup' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, status, resume, rollback and cleanup' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand status" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
@@ -343,7 +346,7 @@ host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l container -d 'Container of Podman or Docker that runs the server' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, status, resume, rollback and cleanup' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, status, resume, rollback and cleanup' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
@@ -375,7 +378,7 @@ host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l container -d 'Container of Podman or Docker that runs the server' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, status, resume, rollback and cleanup' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, status, resume, rollback and cleanup' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
@@ -414,7 +417,7 @@ host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l container -d 'Container of Podman or Docker that runs the server' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, status, resume, rollback and cleanup' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, status, resume, rollback and cleanup' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
@@ -448,7 +451,7 @@ host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
 complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l container -d 'Container of Podman or Docker that runs the server' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, status, resume, rollback and cleanup' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, status, resume, rollback and cleanup' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand report" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
@@ -479,7 +482,7 @@ host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l container -d 'Container of Podman or Docker that runs the server' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, status, resume, rollback and cleanup' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, status, resume, rollback and cleanup' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
@@ -516,7 +519,7 @@ host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l container -d 'Container of Podman or Docker that runs the server' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, status, resume, rollback and cleanup' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, status, resume, rollback and cleanup' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
@@ -549,7 +552,7 @@ host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l container -d 'Container of Podman or Docker that runs the server' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, status, resume, rollback and cleanup' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, status, resume, rollback and cleanup' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
@@ -583,6 +586,131 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l json -d 'Print o
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -s q -l quiet -d 'Print only failures and the summary'
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -s v -l verbose -d 'Print each call and more details'
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l seal -d 'File with the `seal` stanza, or `shamir`. A credential in it must be `env://NAME` or `file://PATH`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l seal-secret -d 'On Kubernetes: Secret with the seal\'s credentials. Each of its fields becomes a variable of the servers' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l seal-stanza -d 'The stanza itself, from the machine that has its file' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l platform -d 'Platform of the server [default: the one that the other flags are for, else local]' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
+host\t'The server of this machine: a systemd unit or a container'
+local\t'`bao` processes of a rehearsal on this machine'"
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l container -d 'Container of Podman or Docker that runs the server' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, status, resume, rollback and cleanup' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+flux\t''
+manifests\t''
+manual\t''"
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l journal -d 'Journal of the run, if it was moved' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l voters -d 'Members of the cluster afterwards: 1, 3 or 5 [default: as the runbook says, 3]. A single one has no failover: clients wait while it restarts' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l from -d 'First step to run, if those before it are done. `baoctl runbook show` prints the steps' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l until -d 'Last step to run' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, which takes about another minute' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data: the namespace, the unit or container of a host, or `local`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads. The run checks first that it can change it, and commits the change to a new branch at its end; see `baoctl land`' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l cluster-dir -d 'Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l dry-run -d 'Print each call and change nothing'
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l json -d 'Print one JSON object per line instead of text'
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -s q -l quiet -d 'Print only failures and the summary'
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -s v -l verbose -d 'Print each call and more details'
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l shares -l key-shares -d 'Number of new shares' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l threshold -l key-threshold -d 'Number of them that is needed to unseal' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l out -d 'New private file for the shares, which --keys-file reads. With --encrypt-to a new directory' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l encrypt-to -d 'Public key of each holder, for PGP or age: one file for each share' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l platform -d 'Platform of the server [default: the one that the other flags are for, else local]' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
+host\t'The server of this machine: a systemd unit or a container'
+local\t'`bao` processes of a rehearsal on this machine'"
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l container -d 'Container of Podman or Docker that runs the server' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, status, resume, rollback and cleanup' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+flux\t''
+manifests\t''
+manual\t''"
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l journal -d 'Journal of the run, if it was moved' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l voters -d 'Members of the cluster afterwards: 1, 3 or 5 [default: as the runbook says, 3]. A single one has no failover: clients wait while it restarts' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l from -d 'First step to run, if those before it are done. `baoctl runbook show` prints the steps' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l until -d 'Last step to run' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, which takes about another minute' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data: the namespace, the unit or container of a host, or `local`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads. The run checks first that it can change it, and commits the change to a new branch at its end; see `baoctl land`' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l cluster-dir -d 'Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l dry-run -d 'Print each call and change nothing'
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l json -d 'Print one JSON object per line instead of text'
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -s q -l quiet -d 'Print only failures and the summary'
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -s v -l verbose -d 'Print each call and more details'
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l to -d 'Version of OpenBao, for example 2.7.2. The image keeps its registry and the suffix of its tag' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l platform -d 'Platform of the server [default: the one that the other flags are for, else local]' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
+host\t'The server of this machine: a systemd unit or a container'
+local\t'`bao` processes of a rehearsal on this machine'"
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l container -d 'Container of Podman or Docker that runs the server' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, status, resume, rollback and cleanup' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+flux\t''
+manifests\t''
+manual\t''"
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l journal -d 'Journal of the run, if it was moved' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l voters -d 'Members of the cluster afterwards: 1, 3 or 5 [default: as the runbook says, 3]. A single one has no failover: clients wait while it restarts' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l from -d 'First step to run, if those before it are done. `baoctl runbook show` prints the steps' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l until -d 'Last step to run' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, which takes about another minute' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data: the namespace, the unit or container of a host, or `local`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads. The run checks first that it can change it, and commits the change to a new branch at its end; see `baoctl land`' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l cluster-dir -d 'Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l dry-run -d 'Print each call and change nothing'
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l json -d 'Print one JSON object per line instead of text'
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -s q -l quiet -d 'Print only failures and the summary'
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -s v -l verbose -d 'Print each call and more details'
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l entries -d 'Create at least this many entries' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l seal -d 'Let the servers unseal themselves by the `seal` stanza in this file. They contact that seal, and get no variables' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l shares -d 'Number of unseal shares' -r
@@ -612,12 +740,14 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l json -d 'Prin
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -s q -l quiet -d 'Print only failures and the summary'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -s v -l verbose -d 'Print each call and more details'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and not __fish_seen_subcommand_from inspect verify convert diff help" -s h -l help -d 'Print help'
-complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and not __fish_seen_subcommand_from inspect verify convert diff help" -f -a "inspect" -d 'Verify a snapshot and show what it contains'
-complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and not __fish_seen_subcommand_from inspect verify convert diff help" -f -a "verify" -d 'Verify checksums, sizes, order and end of a snapshot'
-complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and not __fish_seen_subcommand_from inspect verify convert diff help" -f -a "convert" -d 'Convert the data directory of a sealed or stopped server to a snapshot'
-complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and not __fish_seen_subcommand_from inspect verify convert diff help" -f -a "diff" -d 'Compare two snapshots or data directories by entry'
-complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and not __fish_seen_subcommand_from inspect verify convert diff help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and not __fish_seen_subcommand_from inspect verify convert diff list get help" -s h -l help -d 'Print help'
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and not __fish_seen_subcommand_from inspect verify convert diff list get help" -f -a "inspect" -d 'Verify a snapshot and show what it contains'
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and not __fish_seen_subcommand_from inspect verify convert diff list get help" -f -a "verify" -d 'Verify checksums, sizes, order and end of a snapshot'
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and not __fish_seen_subcommand_from inspect verify convert diff list get help" -f -a "convert" -d 'Convert the data directory of a sealed or stopped server to a snapshot'
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and not __fish_seen_subcommand_from inspect verify convert diff list get help" -f -a "diff" -d 'Compare two snapshots or data directories by entry'
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and not __fish_seen_subcommand_from inspect verify convert diff list get help" -f -a "list" -d 'List KV mounts, secrets or versions in a snapshot or data directory, without a server'
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and not __fish_seen_subcommand_from inspect verify convert diff list get help" -f -a "get" -d 'Print a KV secret from a snapshot or data directory, without a server'
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and not __fish_seen_subcommand_from inspect verify convert diff list get help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from inspect" -l json -d 'Print one JSON object'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from inspect" -s h -l help -d 'Print help'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from verify" -s h -l help -d 'Print help'
@@ -626,10 +756,40 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from convert" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from diff" -l json -d 'Print one JSON object'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from diff" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from list" -l mount -d 'The mount that PATH is relative to' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from list" -l namespace -l ns -d 'The OpenBao namespace that paths are relative to [default: `$BAO_NAMESPACE`]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from list" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from list" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from list" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from list" -l seal-key-file -d 'File or pipe with the key of a `static` seal: 32 bytes, or those in hex or base64' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from list" -l format -d 'The form of the output [default: `$BAO_FORMAT`, then table]' -r -f -a "table\t''
+json\t''
+yaml\t''"
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from list" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from list" -l versions -d 'Show the versions of the secret PATH, as `bao kv metadata get` does'
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from list" -l json -d 'The same as --format json'
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from list" -s h -l help -d 'Print help'
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from get" -l mount -d 'The mount that PATH is relative to' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from get" -l namespace -l ns -d 'The OpenBao namespace that paths are relative to [default: `$BAO_NAMESPACE`]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from get" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from get" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from get" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from get" -l seal-key-file -d 'File or pipe with the key of a `static` seal: 32 bytes, or those in hex or base64' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from get" -l field -d 'Print only this field; into a pipe or file exactly as it is, without a line end' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from get" -l version -d 'The version to read; 0 is the current one' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from get" -l format -d 'The form of the output [default: `$BAO_FORMAT`, then table]' -r -f -a "table\t''
+json\t''
+yaml\t''"
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from get" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from get" -l deleted -d 'Show the data of a deleted version too'
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from get" -l json -d 'The same as --format json'
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from get" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from help" -f -a "inspect" -d 'Verify a snapshot and show what it contains'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from help" -f -a "verify" -d 'Verify checksums, sizes, order and end of a snapshot'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from help" -f -a "convert" -d 'Convert the data directory of a sealed or stopped server to a snapshot'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from help" -f -a "diff" -d 'Compare two snapshots or data directories by entry'
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from help" -f -a "list" -d 'List KV mounts, secrets or versions in a snapshot or data directory, without a server'
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from help" -f -a "get" -d 'Print a KV secret from a snapshot or data directory, without a server'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
 complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and not __fish_seen_subcommand_from list show validate schema help" -s h -l help -d 'Print help'
 complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and not __fish_seen_subcommand_from list show validate schema help" -f -a "list" -d 'List the built-in runbooks'
@@ -651,32 +811,37 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand docs" -s h -l help -d 'Pri
 complete -c baoctl -n "__fish_baoctl_using_subcommand man" -l out -d 'Write the pages to this directory' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand man" -s h -l help -d 'Print help'
 complete -c baoctl -n "__fish_baoctl_using_subcommand completions" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "check" -d 'Run the preflight checks, and change nothing'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "watch" -d 'Estimate the outage on the live data, and change nothing'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "migrate-raft" -d 'Move a server from file storage to a Raft cluster'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "migrate-vault" -d 'Move a HashiCorp Vault to an empty release of OpenBao beside it'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "join" -d 'Make the server of this machine a member of a cluster on other machines'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "restore" -d 'Restore a Raft snapshot or a data directory into a release without data'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "reseed" -d 'Replace a server with an empty Raft cluster that has new keys'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "status" -d 'Show the migration\'s progress and each server\'s state'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "attach" -d 'Show the run that another terminal started, and answer its questions'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "resume" -d 'Continue a run that failed or was stopped'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "rollback" -d 'Return to the old storage'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "report" -d 'Print the report of a run as Markdown'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "land" -d 'Write the switch to Raft to Git, then let Flux or Argo CD manage the release again'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "cleanup" -d 'Remove the old data and everything else that an ended run left behind'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "scale" -d 'Add members to a release on Raft, up to three or five voters'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "rehearse" -d 'Carry out a whole migration on local servers'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "snapshot" -d 'Inspect, verify, convert and compare Raft snapshots'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "runbook" -d 'List, print and validate runbooks'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "docs" -d 'Print a guide, the token\'s policy or the Kubernetes Role'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "man" -d 'Print the manual page, or write one page per command'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "completions" -d 'Print the completion script of a shell'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale rehearse snapshot runbook docs man completions help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale migrate-seal rotate-keys upgrade rehearse snapshot runbook docs man completions help" -f -a "check" -d 'Run the preflight checks, and change nothing'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale migrate-seal rotate-keys upgrade rehearse snapshot runbook docs man completions help" -f -a "watch" -d 'Estimate the outage on the live data, and change nothing'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale migrate-seal rotate-keys upgrade rehearse snapshot runbook docs man completions help" -f -a "migrate-raft" -d 'Move a server from file storage to a Raft cluster'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale migrate-seal rotate-keys upgrade rehearse snapshot runbook docs man completions help" -f -a "migrate-vault" -d 'Move a HashiCorp Vault to an empty release of OpenBao beside it'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale migrate-seal rotate-keys upgrade rehearse snapshot runbook docs man completions help" -f -a "join" -d 'Make the server of this machine a member of a cluster on other machines'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale migrate-seal rotate-keys upgrade rehearse snapshot runbook docs man completions help" -f -a "restore" -d 'Restore a Raft snapshot or a data directory into a release without data'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale migrate-seal rotate-keys upgrade rehearse snapshot runbook docs man completions help" -f -a "reseed" -d 'Replace a server with an empty Raft cluster that has new keys'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale migrate-seal rotate-keys upgrade rehearse snapshot runbook docs man completions help" -f -a "status" -d 'Show the migration\'s progress and each server\'s state'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale migrate-seal rotate-keys upgrade rehearse snapshot runbook docs man completions help" -f -a "attach" -d 'Show the run that another terminal started, and answer its questions'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale migrate-seal rotate-keys upgrade rehearse snapshot runbook docs man completions help" -f -a "resume" -d 'Continue a run that failed or was stopped'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale migrate-seal rotate-keys upgrade rehearse snapshot runbook docs man completions help" -f -a "rollback" -d 'Return to the old storage'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale migrate-seal rotate-keys upgrade rehearse snapshot runbook docs man completions help" -f -a "report" -d 'Print the report of a run as Markdown'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale migrate-seal rotate-keys upgrade rehearse snapshot runbook docs man completions help" -f -a "land" -d 'Write the change of the last run to Git, then let Flux or Argo CD manage the release again'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale migrate-seal rotate-keys upgrade rehearse snapshot runbook docs man completions help" -f -a "cleanup" -d 'Remove the old data and everything else that an ended run left behind'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale migrate-seal rotate-keys upgrade rehearse snapshot runbook docs man completions help" -f -a "scale" -d 'Add members to a release on Raft, up to three or five voters'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale migrate-seal rotate-keys upgrade rehearse snapshot runbook docs man completions help" -f -a "migrate-seal" -d 'Give a cluster on Raft another seal: auto-unseal, or back to unseal shares'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale migrate-seal rotate-keys upgrade rehearse snapshot runbook docs man completions help" -f -a "rotate-keys" -d 'Replace the unseal or recovery keys of a cluster on Raft by new shares'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale migrate-seal rotate-keys upgrade rehearse snapshot runbook docs man completions help" -f -a "upgrade" -d 'Upgrade a cluster on Raft, one member at a time'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale migrate-seal rotate-keys upgrade rehearse snapshot runbook docs man completions help" -f -a "rehearse" -d 'Carry out a whole migration on local servers'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale migrate-seal rotate-keys upgrade rehearse snapshot runbook docs man completions help" -f -a "snapshot" -d 'Inspect, verify, convert and compare Raft snapshots, and read their secrets'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale migrate-seal rotate-keys upgrade rehearse snapshot runbook docs man completions help" -f -a "runbook" -d 'List, print and validate runbooks'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale migrate-seal rotate-keys upgrade rehearse snapshot runbook docs man completions help" -f -a "docs" -d 'Print a guide, the token\'s policy or the Kubernetes Role'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale migrate-seal rotate-keys upgrade rehearse snapshot runbook docs man completions help" -f -a "man" -d 'Print the manual page, or write one page per command'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale migrate-seal rotate-keys upgrade rehearse snapshot runbook docs man completions help" -f -a "completions" -d 'Print the completion script of a shell'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale migrate-seal rotate-keys upgrade rehearse snapshot runbook docs man completions help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and __fish_seen_subcommand_from snapshot" -f -a "inspect" -d 'Verify a snapshot and show what it contains'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and __fish_seen_subcommand_from snapshot" -f -a "verify" -d 'Verify checksums, sizes, order and end of a snapshot'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and __fish_seen_subcommand_from snapshot" -f -a "convert" -d 'Convert the data directory of a sealed or stopped server to a snapshot'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and __fish_seen_subcommand_from snapshot" -f -a "diff" -d 'Compare two snapshots or data directories by entry'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and __fish_seen_subcommand_from snapshot" -f -a "list" -d 'List KV mounts, secrets or versions in a snapshot or data directory, without a server'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and __fish_seen_subcommand_from snapshot" -f -a "get" -d 'Print a KV secret from a snapshot or data directory, without a server'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and __fish_seen_subcommand_from runbook" -f -a "list" -d 'List the built-in runbooks'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and __fish_seen_subcommand_from runbook" -f -a "show" -d 'Print a built-in runbook, to read it or to start your own from it'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and __fish_seen_subcommand_from runbook" -f -a "validate" -d 'Validate a runbook file'
