@@ -21,6 +21,11 @@ fn await_serving(release: &Release) {
         let found = release.members().map(|it| release.health_status(&it));
         found.contains(&Some(200)) && found.iter().all(|it| matches!(it, Some(200 | 429 | 473)))
     });
+    wait_for("three voters", || {
+        let api = release.api(&release.member(0));
+        let peers = api.get("sys/storage/raft/configuration").1;
+        peers.to_string().matches(r#""voter":true"#).count() == 3
+    });
 }
 
 /// Runs a command that must succeed. Its output must not have the seal's key.

@@ -12,6 +12,12 @@ fn install(host: &Container, program: &str) {
     host.shell("mv /usr/bin/new /usr/bin/bao");
 }
 
+fn remove_hook(host: &Container) {
+    host.shell(
+        "sed -i /^ExecStartPost/d /etc/systemd/system/openbao.service; systemctl daemon-reload",
+    );
+}
+
 fn add_seal_key(host: &Container) {
     host.shell(&format!(
         "echo SEAL_KEY={CANARY} >>/etc/openbao/openbao.env"
@@ -34,6 +40,8 @@ fn unit_with_an_unseal_script_gets_a_seal_new_keys_and_2_7_and_returns_from_it()
     clean_up();
     host.shell(&format!("cat >/root/seal.hcl <<'END'\n{STATIC}END"));
     let migrate = "migrate-seal --seal /root/seal.hcl";
+    baoctl(&host, migrate, 5, &["an `ExecStartPost` unseals openbao"]);
+    remove_hook(&host);
     baoctl(&host, migrate, 1, &["no member was changed", "SEAL_KEY"]);
 
     add_seal_key(&host);
@@ -45,7 +53,6 @@ fn unit_with_an_unseal_script_gets_a_seal_new_keys_and_2_7_and_returns_from_it()
     baoctl(&host, migrate, 0, &[]);
     assert_eq!(find_canary(&host), "");
     clean_up();
-    host.shell("sed -i /BAO_UNSEAL_KEY/d /etc/openbao/openbao.env; systemctl restart openbao");
     assert_status(&host, "type", "static");
 
     let rotate = "rotate-keys --shares 5 --threshold 3 --out /root/new.json";
@@ -72,6 +79,7 @@ fn full_three_machines_get_a_seal_and_2_7_with_the_leader_last() {
     all.baoctl(&["migrate-raft"]);
     clean_up();
 
+    all.machines.iter().for_each(remove_hook);
     all.machines.iter().for_each(add_seal_key);
     let migrate = ["migrate-seal", "--seal", seal.to_str().unwrap()];
     all.run_until(&migrate, Some("migrate"), "1");

@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn edit_beside_the_seal_survives_the_way_back() {
+    fn edit_beside_the_seal_survives_a_rollback() {
         let done = change_seals(HCL, HCL, &change(SealStage::Done)).unwrap();
         let back = change_seals(
             &done.replace("true", "false"),

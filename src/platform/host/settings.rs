@@ -6,9 +6,11 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use serde_json::Value;
 
+use super::automation;
 use super::installation::Runner;
 use super::platform::HostPlatform;
 use super::process::read_variable;
+use super::program::blocking;
 use super::writable::check_replaceable;
 use crate::bao::Node;
 use crate::files;
@@ -74,15 +76,8 @@ impl ServerSettings for HostPlatform {
     }
 
     async fn inspect_for(&self, change: &ServerChange, _: bool) -> Result<Vec<Finding>> {
-        let mut findings = Vec::new();
-        if change.version.is_some() && matches!(self.installation.runner, Runner::Container(_)) {
-            findings.push(Finding::fail(
-                "host-image",
-                "a container keeps its image, and baoctl does not create it again",
-                "follow `baoctl docs upgrade` by hand: a snapshot first, then the followers, the leader last",
-            ));
-        }
-        Ok(findings)
+        let (installation, change) = (self.installation.clone(), change.clone());
+        blocking(move || automation::inspect_for(&installation, &change)).await
     }
 
     fn is_manual(&self) -> bool {

@@ -218,7 +218,7 @@ mod tests {
     use crate::platform::{NewSeal, SealStage};
 
     fn settings() -> PodSettings {
-        let server = json!({"name": "openbao", "image": "mirror:5000/bao:v2.6.2-ubi@sha256:ab",
+        let server = json!({"name": "openbao", "image": "images:5000/bao:v2.6.2-ubi@sha256:ab",
             "lifecycle": {"postStart": {"exec": {"command": ["sh", "-c", "bao operator unseal canary"]}}},
             "readinessProbe": {"exec": {"command": ["bao", "status"]}},
             "livenessProbe": {"httpGet": {"path": "/v1/sys/health", "port": 8200}}});
@@ -269,7 +269,7 @@ mod tests {
             .unwrap()
             .server
             .image;
-        assert_eq!(image.unwrap(), "mirror:5000/bao:v2.7.2-ubi");
+        assert_eq!(image.unwrap(), "images:5000/bao:v2.7.2-ubi");
         for (now, tag) in [
             ("2.6.2-corp.3", "2.7.2-corp.3"),
             ("bao:latest", "2.7.2"),
