@@ -92,6 +92,7 @@ fn change_all(release: &Release) -> Figures {
     let rotate = ["rotate-keys", "--shares=5", "--threshold=3", "--out", &keys];
     run(release, &rotate);
     assert_ne!(share(), old);
+    release.expect_hook_unseals();
     expect_each(release, "t", &json!(3));
     run(release, &CLEANUP);
 

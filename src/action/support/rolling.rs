@@ -90,11 +90,15 @@ pub async fn read_voters(ctx: &Context, node: &dyn Node) -> Result<Vec<Value>> {
         .collect())
 }
 
-/// Waits until every voter has a write that is made now.
+/// Waits until every voter has a write that is made now; on a follower's machine, the leader's last one.
 pub async fn await_caught_up(ctx: &Context, armed: &Armed) -> Result<()> {
     let token = Keys::find_old(ctx).await?.token;
     let write = async || {
         let node = ctx.node(&await_spokesman(ctx).await?)?;
+        // A standby on 2.6.2 does not forward this write, and answers 500.
+        if has_remote_voters(ctx) && !node.leader().await?.is_self {
+            return Ok(Readiness::Ready(node));
+        }
         match node.write_probe(&token, armed).await {
             // The leader has just changed.
             Err(error)
