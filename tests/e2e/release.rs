@@ -111,7 +111,9 @@ impl Release {
             args.extend(["-f", file]);
         }
         let output = cluster.run_helm(kind.helm(), &args);
-        if no_helm {
+        if no_helm && kind.overlays.contains(&"ha-raft") {
+            cluster.apply(&namespace, &output);
+        } else if no_helm {
             cluster.apply(&namespace, &without_addresses(&output));
         }
         namespace

@@ -12,7 +12,7 @@ use super::cluster::give_shares;
 use super::voters::await_applied_index;
 use crate::action::RollTo;
 use crate::action::prelude::*;
-use crate::bao::Node;
+use crate::bao::{self, Node};
 use crate::files::{read_if_exists, remove_file, write_private};
 
 /// The file with the name of a pass, and the servers that ran when it began.
@@ -79,15 +79,25 @@ pub async fn await_spokesman(ctx: &Context) -> Result<String> {
 /// Returns what the leader knows of each voter: `status`, `version`, `healthy`, `last_index`.
 pub async fn read_voters(ctx: &Context, node: &dyn Node) -> Result<Vec<Value>> {
     let token = Keys::find_old(ctx).await?.token;
-    let state = node
-        .read(&token, "sys/storage/raft/autopilot/state")
-        .await?
-        .unwrap_or_default();
-    Ok(state["data"]["servers"]
-        .as_object()
-        .into_iter()
-        .flat_map(|it| it.values().cloned())
-        .collect())
+    let observe = async || {
+        let state = match node.read(&token, "sys/storage/raft/autopilot/state").await {
+            Err(error) if is_between_leaders(&error) => {
+                return Ok(Readiness::NotYet(error.to_string()));
+            }
+            read => read?.unwrap_or_default(),
+        };
+        Ok(match state["data"]["servers"].as_object() {
+            Some(all) if !all.is_empty() => Readiness::Ready(all.values().cloned().collect()),
+            _ => Readiness::NotYet("the leader names none".to_owned()),
+        })
+    };
+    ctx.wait_for("the state of the voters", LIMIT, PAUSE, observe)
+        .await
+}
+
+/// True for the answer of a member that cannot forward to a leader yet.
+fn is_between_leaders(error: &bao::Error) -> bool {
+    matches!(error.status(), Some(500 | 503)) || matches!(error, bao::Error::Redirected { .. })
 }
 
 /// Waits until every voter has a write that is made now; on a follower's machine, the leader's last one.
@@ -100,13 +110,7 @@ pub async fn await_caught_up(ctx: &Context, armed: &Armed) -> Result<()> {
             return Ok(Readiness::Ready(node));
         }
         match node.write_probe(&token, armed).await {
-            // The leader has just changed.
-            Err(error)
-                if matches!(error.status(), Some(500 | 503))
-                    || matches!(error, crate::bao::Error::Redirected { .. }) =>
-            {
-                Ok(Readiness::NotYet(error.to_string()))
-            }
+            Err(error) if is_between_leaders(&error) => Ok(Readiness::NotYet(error.to_string())),
             written => Ok(written.map(|()| Readiness::Ready(node))?),
         }
     };
@@ -122,12 +126,9 @@ pub async fn await_caught_up(ctx: &Context, armed: &Armed) -> Result<()> {
     }
     // The leader's view of the voters is up to 2 s old.
     let mut needed = None;
-    let observe = || async { read_voters(ctx, node.as_ref()).await.map(Readiness::Ready) };
     let deadline = tokio::time::Instant::now() + LIMIT;
     loop {
-        let voters = ctx
-            .wait_for("the state of the voters", LIMIT, PAUSE, observe)
-            .await?;
+        let voters = read_voters(ctx, node.as_ref()).await?;
         let last = |it: &Value| it["last_index"].as_u64().unwrap_or_default();
         let needed = *needed.get_or_insert_with(|| voters.iter().map(last).fold(index, u64::max));
         let Some(late) = voters

@@ -252,6 +252,19 @@ impl Node for HttpNode {
         to: &Path,
         meter: &dyn Meter,
     ) -> Result<u64> {
+        for _ in 0..10 {
+            match self.download_snapshot(token, to, meter).await {
+                Err(error) if error.to_string().contains("nothing new to snapshot") => {}
+                saved => return saved,
+            }
+            // A standby that applied nothing since its start. This deletes nothing, and Raft logs it.
+            let absent = format!("cubbyhole/{}", uuid::Uuid::now_v7());
+            let deleted = self.request(Method::DELETE, &absent).token(token)?;
+            if deleted.send().await.is_err() {
+                break;
+            }
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
         self.download_snapshot(token, to, meter).await
     }
 
