@@ -74,7 +74,6 @@ use crate::platform::SealStage;
 
 impl ActionSpec {
     /// Builds the action with its parameters. `voters` is the number of its runbook.
-    #[expect(clippy::too_many_lines, reason = "a table")]
     pub fn build(&self, voters: u32) -> Box<dyn Action> {
         match self.clone() {
             Self::Preflight {} => Box::new(preflight::Preflight),

@@ -67,25 +67,8 @@ impl Engine {
             .flat_map(|it| it.inner.describe_consequences(&self.context(it)));
         let mut consequences: Vec<String> = own.collect();
         let has_outage = consequences.is_empty();
-        let usual = match impact {
-            _ if is_down && !state.may_have_client_writes() => match time_to_serve {
-                Some(expected) if impact > Impact::Change => format!(
-                    "the server is down already; clients are served again after about {:.0}s",
-                    expected.seconds
-                ),
-                _ => "the server is down already: clients are not served yet".to_owned(),
-            },
-            Impact::Read | Impact::Change => "clients are served as before".to_owned(),
-            _ if !needs_consent => "this program may interrupt clients".to_owned(),
-            _ => match estimate_next_outage(&self.plan, &state) {
-                None => "clients are not served until the new cluster is ready".to_owned(),
-                Some(expected) => format!(
-                    "clients are not served for about {:.0}s, as measured in the trial restore",
-                    expected.seconds
-                ),
-            },
-        };
-        consequences.extend(has_outage.then_some(usual));
+        consequences
+            .extend(has_outage.then(|| self.describe_service(&state, impact, needs_consent)));
         if asks_consent && !state.is_in_outage() {
             if has_outage {
                 let seconds = time_to_serve.map(|it| it.seconds);
@@ -133,6 +116,30 @@ impl Engine {
             confirmation,
         })
         .await
+    }
+
+    /// Says what a step of this impact means for clients.
+    fn describe_service(&self, state: &State, impact: Impact, needs_consent: bool) -> String {
+        let is_down = self.plan.starts_without_clients(state);
+        let time_to_serve = estimate_time_to_serve(&self.plan, state);
+        match impact {
+            _ if is_down && !state.may_have_client_writes() => match time_to_serve {
+                Some(expected) if impact > Impact::Change => format!(
+                    "the server is down already; clients are served again after about {:.0}s",
+                    expected.seconds
+                ),
+                _ => "the server is down already: clients are not served yet".to_owned(),
+            },
+            Impact::Read | Impact::Change => "clients are served as before".to_owned(),
+            _ if !needs_consent => "this program may interrupt clients".to_owned(),
+            _ => match estimate_next_outage(&self.plan, state) {
+                None => "clients are not served until the new cluster is ready".to_owned(),
+                Some(expected) => format!(
+                    "clients are not served for about {:.0}s, as measured in the trial restore",
+                    expected.seconds
+                ),
+            },
+        }
     }
 
     /// Says when the run rolls back by itself.

@@ -253,7 +253,7 @@ impl<'a> Pass<'a> {
             for member in self.ctx.platform.members() {
                 match observe_role(self.ctx, &member).await {
                     Ok(role) => {
-                        members.push((role, member.clone(), self.is_outdated(&member).await?))
+                        members.push((role, member.clone(), self.is_outdated(&member).await?));
                     }
                     // It is being unsealed.
                     Err(error) if matches!(error.status(), Some(500 | 503)) => {
@@ -338,11 +338,19 @@ impl<'a> Pass<'a> {
         if restarts {
             ctx.meter.waiting(&format!("{member} to restart"));
             ctx.platform.restart_server(member, armed).await?;
-            ensure!(
-                !self.is_outdated(member).await?,
-                "{member} has restarted, but not with the new settings: something sets them back. {}",
-                ctx.platform.diagnosis_hint(member)
-            );
+            // The kubelet may report a server after it has answered.
+            let observe = async || {
+                Ok(if self.is_outdated(member).await? {
+                    let hint = ctx.platform.diagnosis_hint(member);
+                    Readiness::NotYet(format!(
+                        "it has restarted, but something sets them back; {hint}"
+                    ))
+                } else {
+                    Readiness::Ready(())
+                })
+            };
+            let what = format!("{member} to run with the new settings");
+            ctx.wait_for(&what, LIMIT, PAUSE, observe).await?;
         }
         open_server(
             ctx,

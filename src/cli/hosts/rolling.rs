@@ -98,7 +98,7 @@ impl Hosts<'_> {
                         if has_run(status)
                             && (round > 0
                                 || self.command != name
-                                || status.run.as_ref().is_some_and(|it| it.blocks_new_run)) =>
+                                || status.run.as_ref().is_some_and(|it| it.has_changes)) =>
                     {
                         vec!["resume".to_owned()]
                     }

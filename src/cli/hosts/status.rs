@@ -23,7 +23,8 @@ pub(super) struct Run {
     pub finished: bool,
     pub rolling_back: bool,
     /// True if it has changes that must be finished or undone.
-    pub blocks_new_run: bool,
+    #[serde(rename = "blocks_new_run")]
+    pub has_changes: bool,
 }
 
 #[derive(Debug, Default, Deserialize)]

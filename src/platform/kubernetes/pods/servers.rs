@@ -63,7 +63,9 @@ impl Servers for KubernetesPlatform {
         if found.is_some() || pod.metadata.deletion_timestamp.is_some() {
             return Ok(found);
         }
-        let answers = self.http_node(member)?.seal_status().await.is_ok();
+        // A standby answers 500 in a seal migration.
+        let status = self.http_node(member)?.seal_status().await;
+        let answers = status.err().is_none_or(|it| it.status() == Some(500));
         Ok(unreported_instance(&pod, container).filter(|_| answers))
     }
 
