@@ -570,6 +570,8 @@ mod tests {
             });
             assert!(is_open, "{new}");
         }
+        // The last loop ends only while its `bao` exists.
+        std::thread::sleep(std::time::Duration::from_secs(1));
     }
 
     #[test]

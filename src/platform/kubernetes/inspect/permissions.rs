@@ -264,6 +264,8 @@ mod tests {
                 "kustomizations",
                 "get patch",
             ),
+            ("Role", "source.toolkit.fluxcd.io", "gitrepositories", "get"),
+            ("Role", "source.toolkit.fluxcd.io", "ocirepositories", "get"),
             ("Role", "argoproj.io", "applications", "patch"),
             ("ClusterRole", "argoproj.io", "applications", "list"),
             ("ClusterRole", "argoproj.io", "applicationsets", "get"),
