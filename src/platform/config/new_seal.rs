@@ -26,7 +26,8 @@ impl NewSeal {
 
     /// Reads the only stanza of a text, in HCL or JSON. An error never quotes the text.
     pub(crate) fn parse(text: &str) -> Result<Self> {
-        let text = &text.trim_start_matches('\u{feff}').replace("\r\n", "\n");
+        let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n");
+        let text = &text.replace('\r', "\n");
         let refuse = |why: &str| Err(Error::Refused(why.to_owned()));
         let body = Object::parse(text)?;
         let seals: Vec<Block<'_>> = body.blocks(&SEAL).filter(is_active).collect();
@@ -153,7 +154,7 @@ mod tests {
 
     fn change(stage: SealStage) -> ServerChange {
         let seal =
-            NewSeal::parse("\u{feff}seal \"transit\" {\r\n  token = \"env://T\"\r\n}\r\n").unwrap();
+            NewSeal::parse("\u{feff}seal \"transit\" {\r\n  token = \"env://T\"\r}\r\n").unwrap();
         ServerChange {
             seal: Some((seal, stage)),
             version: None,

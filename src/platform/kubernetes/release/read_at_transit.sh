@@ -1,3 +1,4 @@
+# shellcheck shell=sh
 # Reads path $5 of the transit server $2, with the seal's token $1, CA $3 and namespace $4.
 export HOME="${HOME:-/tmp}"
 umask 077
