@@ -67,7 +67,9 @@ pub use spec::{
 };
 pub(crate) use support::credentials;
 pub use support::{live_copy::copy_live_data, lost_writes, program::OUTPUT_DIRECTORY};
-pub(crate) use support::{new_cluster, source::ROLLBACK_HINT, undo_role::UndoRole};
+pub(crate) use support::{
+    new_cluster, rotation::SHARES_HINT, source::ROLLBACK_HINT, undo_role::UndoRole,
+};
 
 use crate::model::Impact;
 use crate::platform::SealStage;

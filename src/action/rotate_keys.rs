@@ -105,10 +105,13 @@ impl Action for MakeKeys {
         open_members(ctx, None, &armed).await?;
         let (rotator, old) = (Rotator::find(ctx).await?, Keys::list_all(ctx).await?);
         let Some(made) = rotator.start(&request, &old, is_repeated, &armed).await? else {
-            bail!(
-                "the server refuses the given {}: resume with those that were valid before this run",
-                describe_keys(ctx)
-            );
+            return Err(Error::WrongKey {
+                member: "the leader".to_owned(),
+                why: format!(
+                    "it needs the {} that were valid before this run",
+                    describe_keys(ctx)
+                ),
+            });
         };
         let new = Keys {
             shares: made.shares,

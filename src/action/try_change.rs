@@ -29,6 +29,8 @@ async fn open_copy(ctx: &Context, armed: &Armed) -> Result<(String, Vec<String>)
     };
     convert_copy(ctx, data, EntryFilter::Inert, copy.clone()).await?;
     let change = ctx.request()?.change_at(SealStage::Forward);
+    ctx.meter
+        .waiting("the scratch node to get its image and start");
     let node = ctx
         .settings()?
         .start_scratch_with(&copy, &change, armed)
@@ -136,8 +138,10 @@ impl Action for TryChange {
         ctx.platform.discard_scratch(&armed).await?;
         remove_file(&ctx.file(STORE_SNAPSHOT))?;
         let (summary, warnings) = match opened {
-            Err(error) if !error.is_transient() => {
-                bail!("the trial failed, and no member was changed: {error}")
+            Err(error) if !error.is_transient() && !matches!(error, Error::WrongKey { .. }) => {
+                bail!(
+                    "the trial failed, and no member was changed. Repair the cause and resume, or repeat the command with other arguments: {error}"
+                )
             }
             opened => opened?,
         };

@@ -105,6 +105,11 @@ impl Error {
         }
     }
 
+    /// True for the answer of an unsealed member whose seal is not that of the data: in a seal migration.
+    pub(crate) fn is_other_seal(&self) -> bool {
+        self.status() == Some(500) && self.to_string().contains("does not match loaded type")
+    }
+
     /// True if the server may have carried out the call although no response came.
     pub const fn is_outcome_unknown(&self) -> bool {
         matches!(self, Self::Timeout { .. } | Self::Broken { .. })

@@ -403,7 +403,7 @@ async fn check_new_keys(
     keys: &KeyRequest,
     findings: &mut Findings,
 ) -> Result<()> {
-    let (id, status) = ("keys-rotation", cluster.status);
+    let (id, status) = ("server-rotation", cluster.status);
     if parse_version(&status.version) < vec![2, 4] {
         let why = format!("OpenBao {} has no `sys/rotate/root/init`", status.version);
         findings.fail(id, why, "upgrade to 2.4 or later first");

@@ -2,6 +2,8 @@
 
 use std::path::Path;
 
+use secrecy::ExposeSecret;
+
 use super::args::{RepositoryArgs, check_readable};
 use super::run::StartArgs;
 use crate::context::Request;
@@ -62,11 +64,21 @@ async fn list_variables(target: &OpenTarget, secret: &str) -> Result<Vec<String>
             CommandError::new(Exit::Usage, "--seal-secret is only for Kubernetes").hint(next),
         );
     };
-    let fields = cluster
-        .list_secret_fields(secret)
+    let values = cluster
+        .read_secret_fields(secret)
         .await
-        .or_exit(Exit::Failed, &[])?
-        .unwrap_or_default();
+        .or_exit(Exit::Failed, &[])?;
+    // A text of several lines, such as a certificate, may end with one.
+    let has_line_end = |text: &str| {
+        text.ends_with('\n') && text.trim_end().lines().count() == 1 && !text.starts_with('{')
+    };
+    if let Some((name, _)) = values.iter().find(|it| has_line_end(it.1.expose_secret())) {
+        let why = format!(
+            "--seal-secret {secret}: its field {name} has a line end, which the seal would take for a part of it"
+        );
+        return Err(CommandError::new(Exit::Usage, why).hint("baoctl docs migrate-seal"));
+    }
+    let fields: Vec<String> = values.into_keys().collect();
     let is_variable = |name: &String| {
         name.chars()
             .all(|it| it.is_ascii_alphanumeric() || it == '_')

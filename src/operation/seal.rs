@@ -1,7 +1,9 @@
 //! `baoctl migrate-seal`: a cluster on Raft gets another seal, one member at a time.
 
 use super::{Command, OldData, Operation, Profile, Progress, RunKind, Service, request};
-use crate::context::{Achievement, CheckGroup, DataOrigin, TriedChange, fact};
+use crate::context::{
+    Achievement, CheckGroup, CheckedCluster, DataOrigin, Request, TriedChange, fact,
+};
 use crate::journal::{Phase, State};
 
 pub(super) const COMMAND: Command = Command {
@@ -61,6 +63,11 @@ impl Operation for MigrateSeal {
     fn list_leftovers(&self, state: &State) -> Vec<String> {
         let mut leftovers = request::list_leftovers(state);
         leftovers.push("older snapshots still need the old seal or shares".to_owned());
+        let request = fact::<CheckedCluster>(state).map(|it| it.request);
+        if matches!(request, Some(Request::Seal(seal, _)) if seal.stanza.is_empty()) {
+            leftovers
+                .push("to do: unseal each member with the shares whenever it starts".to_owned());
+        }
         let warnings = fact::<TriedChange>(state).into_iter().flat_map(|it| it.0);
         leftovers.into_iter().chain(warnings).collect()
     }

@@ -7,7 +7,7 @@ use super::next_command::{
 };
 use super::serving::describe_changes;
 use super::{Inputs, RunCommand, RunSession, join_flags};
-use crate::action::{ROLLBACK_HINT, STORE_KEYS};
+use crate::action::{ROLLBACK_HINT, SHARES_HINT, STORE_KEYS};
 use crate::check;
 use crate::context;
 use crate::engine::{Engine, Error};
@@ -120,6 +120,7 @@ fn next_commands(
             next.extend(migrate.map(|runbook| command(&start_command(&runbook, &kept))));
             next
         }
+        (Error::Conflict { why, .. }, _) if why.contains(SHARES_HINT) => vec![other_keys],
         // The operator adds what is missing, then repeats the command.
         (Error::Conflict { kind, .. }, _) if NOT_CHECKED.contains(&kind.as_str()) => {
             state.map(|_| resume).into_iter().collect()

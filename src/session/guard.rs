@@ -175,7 +175,8 @@ fn check_needs_no_journal(target: &OpenTarget) -> Result<()> {
     if !own && !copied_run(target)?.as_ref().is_some_and(can_return) {
         return Ok(());
     }
-    let why = "the last run can still be rolled back. A new run would end that: clean up first";
+    let why = "a new run would replace the journal of the last one, by which its changes can still be rolled back or \
+               written to Git: clean up first";
     let cleanup = format!("cleanup --grace 0s{from_cluster}");
     let next = [&*format!("{cleanup} --dry-run"), &cleanup];
     Err(target.error(Exit::Preflight, why, &next))

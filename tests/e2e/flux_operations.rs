@@ -98,6 +98,10 @@ pub fn full_flux_follows_raft_seal_keys_and_upgrade() -> Figures {
     let migrate = ["migrate-seal", "--seal", &seal, "--seal-secret=transit"];
     let output = platform.baoctl(&[&migrate[..], &[&keys, &repository]].concat());
     assert!(output.contains("`sops` can replace the key"), "{output}");
+    assert!(
+        !output.contains("cannot ask the transit server"),
+        "{output}"
+    );
     let commit = format!("Migrate the seal of openbao to transit\n\n{RELEASE}\n{SECRET}\n");
     assert_eq!(platform.merge(), commit);
     platform.land(Some(("the new unseal Secret to be fetched", [true, true])));

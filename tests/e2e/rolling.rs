@@ -100,8 +100,12 @@ fn change_all(release: &Release) -> Figures {
     expect_each(release, "version", &json!("2.6.2"));
 
     std::fs::write(&seal, STATIC).unwrap();
-    let key = format!("--from-literal=SEAL_KEY={CANARY}");
-    release.kubectl(&["create", "secret", "generic", "seal", &key]);
+    for (name, end) in [("seal", ""), ("of-a-file", "\n")] {
+        let key = format!("--from-literal=SEAL_KEY={CANARY}{end}");
+        release.kubectl(&["create", "secret", "generic", name, &key]);
+    }
+    let refused = release.run(&["migrate-seal", "--seal", &seal, "--seal-secret=of-a-file"]);
+    assert!(refused.expect(2).text.contains("SEAL_KEY has a line end"));
     let migrate = ["migrate-seal", "--seal", &seal, "--seal-secret=seal"];
     kill_and_roll_back(&migrate);
     expect_each(release, "type", &json!("shamir"));

@@ -6,6 +6,9 @@ use super::rolling::{await_spokesman, find_leader};
 use crate::action::prelude::*;
 use crate::bao::{Node, Rotation, RotationCall, rotation_path};
 
+/// Ends the message of a run that waits for the holders of new shares.
+pub const SHARES_HINT: &str = "Then resume with the decrypted shares: --ask-keys, or --keys-file";
+
 /// The leader, which alone knows of a rotation, and only in its memory.
 pub struct Rotator {
     node: Arc<dyn Node>,
@@ -41,8 +44,7 @@ pub async fn find_new_shares(ctx: &Context) -> Result<Keys> {
     );
     bail!(
         "the new shares are in {out}, and {needed} holders must show that they can read theirs ({found} did). Hand the \
-         files out; `gpg --decrypt` or `age --decrypt` prints a share. Then run `baoctl resume --ask-keys`, or use \
-         --keys-file, with the decrypted shares"
+         files out; `gpg --decrypt` or `age --decrypt` prints a share. {SHARES_HINT}"
     )
 }
 

@@ -137,7 +137,9 @@ impl<'a> SecretPath<'a> {
     }
 
     fn report_missing(&self) -> CommandError {
-        let parent = self.name.rfind('/').map_or("", |it| &self.name[..=it]);
+        // The path of the API, which `get` prints, has `data/` after the mount.
+        let name = self.name.strip_prefix("data/").unwrap_or(self.name);
+        let parent = name.rfind('/').map_or("", |it| &name[..=it]);
         let next = self
             .source
             .suggest_list(&format!("{}{parent}", self.mount_path));

@@ -108,7 +108,7 @@ pub(in crate::platform) trait Service: Send + Sync {
     async fn await_api(&self, api: &HttpNode) -> Result<()> {
         let deadline = Instant::now() + START_TIMEOUT;
         let mut first = None;
-        while api.seal_status().await.is_err() {
+        while api.seal_status().await.is_err_and(|it| !it.is_other_seal()) {
             let now = self.instance().await?;
             // One that is started again at once may run whenever it is observed.
             let why = if now.is_none() || *first.get_or_insert_with(|| now.clone()) != now {

@@ -152,7 +152,7 @@ fn encrypted_shares_take_effect_only_once_their_holders_have_read_them_and_a_new
         &target,
         "age --decrypt -i ben.key shares/share-2-ben.age >one; cat one one >read",
     );
-    assert!(resume().out.contains("(1 did)"));
+    resume().expect_words(&["(1 did)", "baoctl resume --keys-file FILE"]);
     decrypt();
     let leader = target.leader();
     call(&target, "PUT", "sys/step-down", &json!({}));

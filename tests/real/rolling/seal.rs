@@ -77,7 +77,9 @@ fn single_voter_goes_from_static_to_transit_and_back_to_shares_and_its_secret_ke
         .expect_words(&["no member runs for 768 h"]);
     assert_each(&target, |it| it.kind == "transit");
     clean_up(&target);
-    run(&target, &["migrate-seal", "--seal=shamir"]).expect_code(0);
+    run(&target, &["migrate-seal", "--seal=shamir"])
+        .expect_code(0)
+        .expect_words(&["to do: unseal each member"]);
     assert_each(&target, |it| it.kind == "shamir");
     restart(&target, "openbao-0").unwrap();
     assert!(status(&target, "openbao-0").sealed);

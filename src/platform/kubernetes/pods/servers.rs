@@ -63,9 +63,8 @@ impl Servers for KubernetesPlatform {
         if found.is_some() || pod.metadata.deletion_timestamp.is_some() {
             return Ok(found);
         }
-        // A standby answers 500 in a seal migration.
         let status = self.http_node(member)?.seal_status().await;
-        let answers = status.err().is_none_or(|it| it.status() == Some(500));
+        let answers = status.err().is_none_or(|it| it.is_other_seal());
         Ok(unreported_instance(&pod, container).filter(|_| answers))
     }
 
@@ -332,6 +331,7 @@ impl KubernetesPlatform {
         let container = &self.layout.container;
         Ok(match node.seal_status().await {
             Ok(_) => None,
+            Err(error) if error.is_other_seal() => None,
             Err(_) if instance_of(&pod, container).is_none() => {
                 if let Some(why) = exits.find_repeated(self, &pod).await {
                     return Err(self.start_error(member, why).await);

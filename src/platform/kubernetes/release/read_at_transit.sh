@@ -3,9 +3,10 @@
 export HOME="${HOME:-/tmp}"
 umask 077
 case $1 in
-env://*) printenv "${1#env://}" ;;
+env://*[!A-Za-z0-9_]*) ;;
+env://*) eval "printf %s \"\$${1#env://}\"" ;;
 file://*) cat "${1#file://}" ;;
-*) printenv BAO_TOKEN || printenv VAULT_TOKEN ;;
+*) printf %s "${BAO_TOKEN:-$VAULT_TOKEN}" ;;
 esac >"$HOME/.vault-token"
 unset BAO_TOKEN VAULT_TOKEN
 bao read -format=json -address="$2" ${3:+"-ca-cert=$3"} ${4:+"-namespace=$4"} "$5"

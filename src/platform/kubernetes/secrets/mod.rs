@@ -53,10 +53,10 @@ impl Secrets for KubernetesPlatform {
 }
 
 impl KubernetesPlatform {
-    /// Lists the names of a Secret's fields; `None` if it does not exist.
-    pub(crate) async fn list_secret_fields(&self, name: &str) -> Result<Option<Vec<String>>> {
+    /// Reads the fields of a Secret; none if it does not exist.
+    pub(crate) async fn read_secret_fields(&self, name: &str) -> Result<SecretData> {
         let found = self.secrets.find(name).await?;
-        Ok(found.map(|it| take_fields(it).into_keys().collect()))
+        Ok(found.map(take_fields).unwrap_or_default())
     }
 }
 
