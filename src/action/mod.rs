@@ -68,7 +68,8 @@ pub use spec::{
 pub(crate) use support::credentials;
 pub use support::{live_copy::copy_live_data, lost_writes, program::OUTPUT_DIRECTORY};
 pub(crate) use support::{
-    new_cluster, rotation::SHARES_HINT, source::ROLLBACK_HINT, undo_role::UndoRole,
+    new_cluster, return_point::RETURN_POINT, rotation::SHARES_HINT, source::ROLLBACK_HINT,
+    undo_role::UndoRole,
 };
 
 use crate::model::Impact;

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::action::{OUTPUT_DIRECTORY, cleanup::COPIES};
+use crate::action::{OUTPUT_DIRECTORY, RETURN_POINT, cleanup::COPIES};
 use crate::context::{
     BackupJobs, LostData, Source, StoppedCluster, SuspendedReconcilers, SyncedClients,
     VerifiedBackups, fact,
@@ -48,6 +48,7 @@ pub(super) fn list_leftovers(state: &State, journal: &Path) -> Vec<String> {
     let directory = journal.parent().unwrap_or(Path::new("."));
     let copies: Vec<&str> = COPIES
         .into_iter()
+        .chain([RETURN_POINT])
         .filter(|name| directory.join(name).is_file())
         .collect();
     if header.mode == Mode::Rehearsal && copies.is_empty() {
@@ -57,12 +58,14 @@ pub(super) fn list_leftovers(state: &State, journal: &Path) -> Vec<String> {
     let mut leftovers = state.undo_summaries().to_vec();
     leftovers.retain(|it| it.starts_with("to do: "));
     let operation = operation::of_run(state);
+    // No server ran on Raft before the release was switched to it. Lost writes are in such files.
     let starts_raft = operation.profile().starts_raft;
+    let has_files_aside =
+        starts_raft.is_some_and(|it| state.count_intents(it) > 0) || state.lost_writes().is_some();
     if !state.is_cleaning_up() && !state.is_rolling_back() {
         leftovers = list_migration_leftovers(state, &header.target.platform);
         leftovers.extend(operation.list_leftovers(state));
-    } else if !state.is_cleaning_up() && starts_raft.is_some_and(|it| state.count_intents(it) > 0) {
-        // No server ran on Raft before the release was switched to it.
+    } else if !state.is_cleaning_up() && has_files_aside {
         let aside = "Raft files that were moved aside on their volumes, until `baoctl cleanup` \
                      removes them";
         leftovers.push(aside.to_owned());
