@@ -11,6 +11,8 @@ use crate::session::{Exit, Result, RunOptions};
 /// namespace, and the outage starts. You can stop it at any time: `baoctl resume` continues, `baoctl rollback` returns to
 /// the old storage.
 ///
+/// A server with auto-unseal keeps its seal, and needs no recovery keys: see `baoctl docs auto-unseal`.
+///
 /// It also moves the data of a server that does not run, for example because OpenBao 2.7 stopped it with `unknown storage
 /// type file`.
 #[derive(Debug, clap::Args)]

@@ -320,6 +320,7 @@ fn assert_bad_input_is_explained(server: &Server, file: &Path) {
     refuse(file, &["none/app"], "no KV mount has the path /none/app");
     refuse(file, &["cubbyhole/app"], "a mount of type cubbyhole");
     refuse(file, &["one"], "no value found at one/");
+    refuse(file, &["deep/two/data/app/db"], " deep/two/app/");
     refuse(file, &["one/app", "--version=1"], "keeps no versions");
     refuse(Path::new("-"), &["one/app"], "cannot read a pipe");
     let (cut, bytes) = (server.target.path("cut.snap"), fs::read(file).unwrap());
