@@ -13,7 +13,7 @@ pub struct Timings {
     pub read_entry: f64,
     /// The manifest of the data directory.
     pub manifest: f64,
-    /// Copying the data directory.
+    /// What copying the data directory adds to that.
     pub copy: f64,
     /// Converting the copy.
     pub convert: f64,

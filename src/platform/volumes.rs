@@ -68,6 +68,26 @@ pub trait Volumes: Send + Sync {
     ) -> Result<()> {
         self.archive_data(member, to, meter).await
     }
+    /// Archives at least the files of the manifest, and returns that manifest.
+    ///
+    /// `base` is an earlier archive, which may be `to`.
+    #[doc(hidden)]
+    async fn copy_data(
+        &self,
+        member: &str,
+        phase: SourceState,
+        base: Option<&Path>,
+        to: &Path,
+        meter: &dyn Meter,
+    ) -> Result<Arc<DigestList>> {
+        let manifest = Arc::new(self.data_manifest(member, phase, meter).await?);
+        match base {
+            Some(base) => self.update_archive(member, base, &manifest, to, meter),
+            None => self.archive_data(member, to, meter),
+        }
+        .await?;
+        Ok(manifest)
+    }
 
     /// Reads an entry's file in the data directory; `None` if it does not exist.
     async fn read_entry(&self, member: &str, key: &str) -> Result<Option<Vec<u8>>>;

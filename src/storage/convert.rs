@@ -207,6 +207,8 @@ struct ManifestCheck<'a> {
     /// True for each file of the manifest that was found unchanged.
     matched: Vec<bool>,
     others: DigestList,
+    /// The position after the last file, where the next one is if they come in order.
+    next: usize,
 }
 
 impl<'a> ManifestCheck<'a> {
@@ -215,13 +217,14 @@ impl<'a> ManifestCheck<'a> {
             manifest,
             matched: vec![false; manifest.len()],
             others: DigestList::default(),
+            next: 0,
         }
     }
 
     fn add(&mut self, key: &str, digest: Digest) -> Result<(), StorageError> {
-        match self.manifest.find(key) {
+        match self.manifest.find_from(self.next, key) {
             Some((index, listed)) if listed == digest && !self.matched[index] => {
-                self.matched[index] = true;
+                (self.matched[index], self.next) = (true, index + 1);
                 Ok(())
             }
             _ => self.others.push(key, digest),

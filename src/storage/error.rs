@@ -133,6 +133,12 @@ pub enum DataFileProblem {
 }
 
 impl StorageError {
+    /// Returns the error that ends a read for which nothing waits any more.
+    pub(crate) fn cancelled() -> Self {
+        let source = std::io::Error::other("the operation was cancelled");
+        crate::files::file_error("read", "the data directory".as_ref())(source).into()
+    }
+
     pub(crate) fn data_file(path: impl Into<String>, problem: DataFileProblem) -> Self {
         let path = path.into();
         Self::DataFile { path, problem }

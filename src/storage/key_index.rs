@@ -118,11 +118,18 @@ impl<T: Copy> KeyIndex<T> {
 
     /// Returns the payload of `key` in a sorted index.
     pub fn get(&self, key: &str) -> Option<T> {
-        self.find(key).map(|(_, payload)| payload)
+        self.find_from(0, key).map(|(_, payload)| payload)
     }
 
-    /// Returns the position and the payload of `key` in a sorted index.
-    pub(crate) fn find(&self, key: &str) -> Option<(usize, T)> {
+    /// Returns the position and the payload of `key` in a sorted index. It tries `likely` first.
+    pub(crate) fn find_from(&self, likely: usize, key: &str) -> Option<(usize, T)> {
+        if let Some(row) = self
+            .rows
+            .get(likely)
+            .filter(|it| self.parts(it) == split(key))
+        {
+            return Some((likely, row.payload));
+        }
         let found = self
             .rows
             .binary_search_by(|row| compare(self.parts(row), split(key)));

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 use prost::Message;
 
-use super::digests::{Digest, DigestList};
+use super::digests::{Digest, DigestList, DigestSource};
 use super::error::StorageError;
 use super::snapshot::{Meta, Written, entry_length, write};
 use crate::files::file_error;
@@ -98,13 +98,21 @@ pub fn save_store(store: &Path, out: &Path) -> Result<Option<SavedStore>, Storag
 /// Lists the digests of a store's values.
 #[doc(hidden)]
 pub fn list_store(store: &Path) -> Result<DigestList, StorageError> {
-    let store = Store::open(store)?;
-    let (mut entries, mut list) = (store.bucket(DATA)?, DigestList::default());
-    while let Some(entry) = entries.next()? {
-        let key = std::str::from_utf8(entry.key).map_err(|_| store.damaged("a key"))?;
-        list.push(key, Digest::of(entry.value))?;
-    }
-    Ok(list)
+    read_store(store, |entries| {
+        let (mut list, mut key) = (DigestList::default(), String::new());
+        while let Some(digest) = entries.next_digest(&mut key)? {
+            list.push(&key, digest)?;
+        }
+        Ok(list)
+    })
+}
+
+/// Passes the digests of a store's values to `read`, and keeps none in memory.
+pub(crate) fn read_store<T, E: From<StorageError>>(
+    store: &Path,
+    read: impl FnOnce(&mut dyn DigestSource) -> Result<T, E>,
+) -> Result<T, E> {
+    read(&mut Store::open(store)?.bucket(DATA)?)
 }
 
 /// The last Raft index in a store.
@@ -264,6 +272,18 @@ impl Elements<'_> {
         element
             .map(Some)
             .ok_or_else(|| self.store.damaged("a leaf"))
+    }
+}
+
+impl DigestSource for Elements<'_> {
+    fn next_digest(&mut self, key: &mut String) -> Result<Option<Digest>, StorageError> {
+        let store = self.store;
+        let Some(entry) = self.next()? else {
+            return Ok(None);
+        };
+        let text = std::str::from_utf8(entry.key).map_err(|_| store.damaged("a key"))?;
+        text.clone_into(key);
+        Ok(Some(Digest::of(entry.value)))
     }
 }
 

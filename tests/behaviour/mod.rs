@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use baoctl::journal::{Armed, Journal};
 use baoctl::model::{SilentMeter, StorageKind};
 use baoctl::platform::{Error, Platform, RaftSwitch, SecretData, SecretName};
-use baoctl::storage::SourceState;
+use baoctl::storage::{DataSource, DigestList, ReadOptions, SourceState, create_manifest};
 use secrecy::ExposeSecret;
 use uuid::Uuid;
 
@@ -79,6 +79,7 @@ async fn check_volumes(platform: &dyn Platform, armed: &Armed) {
         before,
         "the lock is not in a manifest"
     );
+    check_copy(platform, &before, file).await;
     for _ in 0..2 {
         platform.remove_entry(&first, LOCK, armed).await.unwrap();
         assert_eq!(platform.read_entry(&first, LOCK).await.unwrap(), None);
@@ -94,6 +95,23 @@ async fn check_volumes(platform: &dyn Platform, armed: &Armed) {
         "no Raft files to move aside"
     );
     platform.restart_server(&first, armed).await.unwrap();
+}
+
+/// A copy has the files of the manifest, with and without an earlier archive.
+async fn check_copy(platform: &dyn Platform, manifest: &DigestList, lock: &[u8]) {
+    let (first, work) = (first(platform), tempfile::tempdir().unwrap());
+    let (phase, to) = (SourceState::Sealed, work.path().join("copy.tar"));
+    let options = ReadOptions {
+        phase,
+        migration_lock: Some(lock.to_vec()),
+    };
+    for base in [None, Some(to.as_path())] {
+        let copied = platform.copy_data(&first, phase, base, &to, &SilentMeter);
+        assert_eq!(*copied.await.unwrap(), *manifest);
+        let tar = DataSource::Tar(Box::new(std::fs::File::open(&to).unwrap()));
+        let (archived, _) = create_manifest(tar, &options, &SilentMeter).unwrap();
+        assert_eq!(archived, *manifest);
+    }
 }
 
 async fn check_secrets(platform: &dyn Platform, armed: &Armed) {

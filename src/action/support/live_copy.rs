@@ -1,7 +1,5 @@
 //! A copy of the data directory while its server runs.
 
-use std::sync::Arc;
-
 use super::run_files::open_run_file;
 use super::source::read_manifest;
 use super::stopwatch::Stopwatch;
@@ -22,14 +20,21 @@ pub async fn copy_live_data(ctx: &Context, name: &str, write_values: bool) -> Re
     let mut watch = Stopwatch::start();
     platform.read_entry(&first, migration_lock::KEY).await?;
     timings.read_entry = watch.lap();
-    let manifest = Arc::new(read_manifest(ctx, SourceState::Live).await?);
-    timings.manifest = watch.lap();
+    // It comes first: the outage finds the files in the page cache too.
     platform.archive_data(&first, &tar, meter.as_ref()).await?;
     watch.lap();
+    read_manifest(ctx, SourceState::Live).await?;
+    timings.manifest = watch.lap();
     platform
-        .update_archive(&first, &tar, &manifest, &again, meter.as_ref())
+        .copy_data(
+            &first,
+            SourceState::Live,
+            Some(&tar),
+            &again,
+            meter.as_ref(),
+        )
         .await?;
-    timings.copy = watch.lap();
+    timings.copy = (watch.lap() - timings.manifest).max(0.0);
     let _ = std::fs::remove_file(&again);
     let scratch = ctx.platform.run_dir().to_owned();
     blocking(move || -> Result<Backup> {

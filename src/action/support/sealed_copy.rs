@@ -78,17 +78,22 @@ pub async fn make_sealed_copy(
         migration_lock.is_some(),
         "the migration lock is not in the data directory"
     );
-    ctx.meter
-        .waiting("the manifest of the sealed data directory");
-    let manifest = Arc::new(read_manifest(ctx, SourceState::Sealed).await?);
+    ctx.meter.waiting("the copy of the sealed data directory");
     let files = SealedCopyFiles::of(ctx);
-    ensure!(
-        expected.is_none_or(|expected| manifest.sha256() == expected),
-        "something wrote to the data directory of {first} after the seal. Nothing was copied; the \
-         sealed data is in {}",
-        files.archive.display()
-    );
-    archive_again(ctx, &manifest).await?;
+    let check = |manifest: &DigestList, kept: &str| {
+        ensure!(
+            expected.is_none_or(|expected| manifest.sha256() == expected),
+            "something wrote to the data directory of {first} after the seal. {kept}"
+        );
+        Ok(())
+    };
+    if expected.is_some() {
+        let archive = files.archive.display();
+        let kept = format!("Nothing was copied; the sealed data is in {archive}");
+        check(&read_manifest(ctx, SourceState::Sealed).await?, &kept)?;
+    }
+    let manifest = archive_again(ctx, SourceState::Sealed).await?;
+    check(&manifest, "Find out what writes to it")?;
     let meter = ctx.meter.clone();
 
     let filter = ctx.fact::<Source>()?.entry_filter();
@@ -129,26 +134,22 @@ pub async fn make_sealed_copy(
 ///
 /// During the outage only the changes are left to copy.
 pub async fn copy_before_seal(ctx: &Context) -> Result<()> {
-    let manifest = read_manifest(ctx, SourceState::Live).await?;
-    archive_again(ctx, &Arc::new(manifest)).await
+    archive_again(ctx, SourceState::Live).await.map(drop)
 }
 
 /// Archives the data directory from the newest archive on this machine and what changed since.
-async fn archive_again(ctx: &Context, manifest: &Arc<DigestList>) -> Result<()> {
+async fn archive_again(ctx: &Context, phase: SourceState) -> Result<Arc<DigestList>> {
     let (platform, first, meter) = (&ctx.platform, ctx.first()?, ctx.meter.as_ref());
     let to = SealedCopyFiles::of(ctx).archive;
     let backup = ctx.find::<Backup>().map(|it| it.archive);
-    let mut archives = [Some(to.clone()), backup].into_iter().flatten();
     // Another machine than the one that made them has none.
-    match archives.find(|it| it.is_file()) {
-        Some(base) => {
-            platform
-                .update_archive(&first, &base, manifest, &to, meter)
-                .await?;
-        }
-        None => platform.archive_data(&first, &to, meter).await?,
-    }
-    Ok(())
+    let base = [Some(to.clone()), backup]
+        .into_iter()
+        .flatten()
+        .find(|it| it.is_file());
+    Ok(platform
+        .copy_data(&first, phase, base.as_deref(), &to, meter)
+        .await?)
 }
 
 /// Returns the keys of the entries that differ.

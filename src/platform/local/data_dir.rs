@@ -23,22 +23,35 @@ pub(super) fn entry_file(data: &Path, key: &str) -> Result<PathBuf> {
     Ok(data.join(key_to_path(key)?))
 }
 
-/// Hashes a data directory. Any migration lock is left out: the caller decides whether it is valid.
-pub(super) fn manifest(data: &Path, phase: SourceState, relay: &Relay) -> Result<DigestList> {
+/// Hashes a data directory, and archives the same bytes if there is a place for that.
+///
+/// Any migration lock is left out: the caller decides whether it is valid.
+pub(super) fn manifest(
+    data: &Path,
+    phase: SourceState,
+    archive: Option<&Path>,
+    relay: &Relay,
+) -> Result<DigestList> {
     let options = ReadOptions {
         phase,
         migration_lock: files::read_if_exists(&entry_file(data, MIGRATION_LOCK)?)?,
     };
     let mut tries = 0;
     loop {
-        let made = storage::create_manifest(DataSource::Directory(data), &options, relay);
+        let made = match archive {
+            Some(to) => storage::data_dir::archive_directory(data, &options, to, relay, &|| {
+                relay.is_cancelled()
+            }),
+            None => storage::create_manifest(DataSource::Directory(data), &options, relay)
+                .map(|it| it.0),
+        };
         match made {
             // A server that has just been sealed may still finish requests.
             Err(StorageError::DataFile {
                 problem: DataFileProblem::Vanished,
                 ..
             }) if tries < 3 => tries += 1,
-            made => return Ok(made?.0),
+            made => return Ok(made?),
         }
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
+use std::sync::Arc;
 
 use async_trait::async_trait;
 
@@ -42,7 +43,23 @@ impl<T: Machine> Volumes for T {
         meter: &dyn Meter,
     ) -> Result<DigestList> {
         let data = self.data_dir(member, meter).await?;
-        blocking(meter, move |relay| data_dir::manifest(&data, phase, relay)).await
+        blocking(meter, move |relay| {
+            data_dir::manifest(&data, phase, None, relay)
+        })
+        .await
+    }
+
+    async fn copy_data(
+        &self,
+        member: &str,
+        phase: SourceState,
+        _: Option<&Path>,
+        to: &Path,
+        meter: &dyn Meter,
+    ) -> Result<Arc<DigestList>> {
+        let (data, to) = (self.data_dir(member, meter).await?, to.to_owned());
+        let copy = move |relay: &_| data_dir::manifest(&data, phase, Some(&to), relay);
+        blocking(meter, copy).await.map(Arc::new)
     }
 
     async fn archive_data(&self, member: &str, to: &Path, meter: &dyn Meter) -> Result<()> {

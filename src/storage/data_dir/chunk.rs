@@ -15,10 +15,22 @@ const FULL_FILES: usize = 4096;
 const LOCK: &str = "core/lock";
 const MIGRATION: &str = "core/migration";
 
+/// What is kept of each file besides its value.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Detail {
+    None,
+    /// Its digest.
+    Digest,
+    /// Its digest and its bytes.
+    Content,
+}
+
 /// Files that are decoded into one buffer.
 #[derive(Debug, Default)]
 pub(super) struct Chunk {
     data: Vec<u8>,
+    /// The files one after the other, with [`Detail::Content`].
+    contents: Vec<u8>,
     files: Vec<FileRecord>,
     /// Bytes of the files that were read.
     pub bytes: u64,
@@ -59,7 +71,7 @@ pub(super) const fn check_size(bytes: u64) -> Result<(), DataFileProblem> {
 
 impl Chunk {
     pub(super) fn is_full(&self) -> bool {
-        self.data.len() >= FULL || self.files.len() >= FULL_FILES
+        self.data.len() + self.contents.len() >= FULL || self.files.len() >= FULL_FILES
     }
 
     pub(super) fn len(&self) -> usize {
@@ -81,7 +93,7 @@ impl Chunk {
         key: String,
         content: &[u8],
         options: &ReadOptions,
-        hash: bool,
+        detail: Detail,
     ) -> Result<(), StorageError> {
         let at = |problem| {
             let path = key_to_path(&key).unwrap_or_else(|_| key.clone());
@@ -104,9 +116,21 @@ impl Chunk {
                 Err(problem) => return Err(at(problem)),
             }
         };
-        let file = hash.then(|| Digest::of(content));
+        let file = (detail != Detail::None).then(|| Digest::of(content));
+        if detail == Detail::Content {
+            self.contents.extend_from_slice(content);
+        }
         self.files.push(FileRecord { key, file, value });
         Ok(())
+    }
+
+    /// Returns key, digest and bytes of the files that were read with [`Detail::Content`].
+    pub(super) fn contents(&self) -> impl Iterator<Item = (&str, Digest, &[u8])> {
+        let mut rest = self.contents.as_slice();
+        self.files.iter().filter_map(move |file| {
+            let content = rest.split_off(..usize::try_from(file.file?.bytes).ok()?)?;
+            Some((file.key.as_str(), file.file?, content))
+        })
     }
 
     /// Returns the files in the order in which they were added.

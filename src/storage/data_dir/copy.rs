@@ -6,7 +6,7 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use super::archive::{Archive, Format};
-use super::chunk::Chunk;
+use super::chunk::{Chunk, Detail};
 use super::layout::{KEYRING_FILE, is_store, is_stray_directory};
 use super::members::MemberReader;
 use super::types::{DataSource, ReadOptions};
@@ -126,16 +126,16 @@ impl DataCopy {
     pub(super) fn read(
         &self,
         options: &ReadOptions,
-        hash: bool,
+        detail: Detail,
         each: &mut dyn FnMut(Chunk) -> Result<(), StorageError>,
     ) -> Result<(), StorageError> {
         let leaves_out = |name: &str, is_directory| self.leaves_out(name, is_directory);
         match &self.container {
             Container::Directory(path) => {
-                read_directory(&path.join(&self.root), options, hash, &leaves_out, each)
+                read_directory(&path.join(&self.root), options, detail, &leaves_out, each)
             }
             Container::Archive(archive) => {
-                let mut reader = MemberReader::new(options, hash, each);
+                let mut reader = MemberReader::new(options, detail, each);
                 archive.for_each(&mut |member| {
                     let Some(path) = member.path.strip_prefix(self.root.as_bytes()) else {
                         return reader.leave_out(member.path);

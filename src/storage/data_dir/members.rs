@@ -2,7 +2,7 @@
 
 use std::io;
 
-use super::chunk::{Chunk, check_size, is_foreign, is_ignored, is_unfinished};
+use super::chunk::{Chunk, Detail, check_size, is_foreign, is_ignored, is_unfinished};
 use super::types::{ReadOptions, SkipReason};
 use crate::storage::error::{DataFileProblem, StorageError};
 use crate::storage::key::path_to_key;
@@ -32,7 +32,7 @@ pub(super) fn strip_start(mut path: &[u8]) -> &[u8] {
 /// Collects members in chunks.
 pub(super) struct MemberReader<'a> {
     options: &'a ReadOptions,
-    hash: bool,
+    detail: Detail,
     each: &'a mut dyn FnMut(Chunk) -> Result<(), StorageError>,
     chunk: Chunk,
     buffer: Vec<u8>,
@@ -43,12 +43,12 @@ pub(super) struct MemberReader<'a> {
 impl<'a> MemberReader<'a> {
     pub(super) fn new(
         options: &'a ReadOptions,
-        hash: bool,
+        detail: Detail,
         each: &'a mut dyn FnMut(Chunk) -> Result<(), StorageError>,
     ) -> Self {
         Self {
             options,
-            hash,
+            detail,
             each,
             chunk: Chunk::default(),
             buffer: Vec::new(),
@@ -101,7 +101,8 @@ impl<'a> MemberReader<'a> {
                 if read as u64 != size {
                     return Err(broken(format!("{key} has {read} of {size} bytes")));
                 }
-                self.chunk.add(key, &self.buffer, self.options, self.hash)?;
+                self.chunk
+                    .add(key, &self.buffer, self.options, self.detail)?;
             }
         }
         self.pass_on_if_full()

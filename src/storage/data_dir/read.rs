@@ -1,6 +1,9 @@
 //! Reads a data directory from either source.
 
-use super::chunk::Chunk;
+use std::sync::mpsc::sync_channel;
+use std::thread;
+
+use super::chunk::{Chunk, Detail};
 use super::tarball::read_archive;
 use super::types::{DataSource, DataSummary, Entry, ReadOptions, Skipped};
 use super::walk::read_directory;
@@ -20,7 +23,7 @@ pub fn read(
     each: &mut dyn FnMut(&Entry<'_>) -> Result<(), StorageError>,
 ) -> Result<DataSummary, StorageError> {
     let mut summary = DataSummary::default();
-    let mut take = |chunk: Chunk| {
+    let take = |chunk: Chunk| -> Result<(), StorageError> {
         for entry in chunk.entries() {
             match entry.value {
                 Ok((_, digest)) => {
@@ -39,13 +42,24 @@ pub fn read(
         meter.advance(Unit::Bytes, chunk.bytes);
         Ok(())
     };
-    match source {
-        DataSource::Directory(root) => {
-            read_directory(root, options, hash, &|_, _| false, &mut take)?;
-        }
-        DataSource::Copy(copy) => copy.read(options, hash, &mut take)?,
-        DataSource::Tar(stream) => read_archive(stream, options, hash, &mut take)?,
-    }
+    let detail = if hash { Detail::Digest } else { Detail::None };
+    thread::scope(|scope| {
+        let (out, chunks) = sync_channel(2);
+        let reader = scope.spawn(move || {
+            let mut send = |chunk: Chunk| out.send(chunk).map_err(|_| StorageError::cancelled());
+            match source {
+                DataSource::Directory(root) => {
+                    read_directory(root, options, detail, &|_, _| false, &mut send)
+                }
+                DataSource::Copy(copy) => copy.read(options, detail, &mut send),
+                DataSource::Tar(stream) => read_archive(stream, options, detail, &mut send),
+            }
+        });
+        chunks.into_iter().try_for_each(take)?;
+        reader
+            .join()
+            .unwrap_or_else(|it| std::panic::resume_unwind(it))
+    })?;
     Ok(summary)
 }
 

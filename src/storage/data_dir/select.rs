@@ -5,7 +5,7 @@ use std::path::Path;
 use super::chunk::check_size;
 use super::copy::{Container, DataCopy};
 use super::entry::decode;
-use super::walk::{open, read_whole};
+use super::walk::FileReader;
 use crate::files::file_error;
 use crate::storage::error::{DataFileProblem, StorageError};
 use crate::storage::key::{TEMP_SUFFIX, path_to_key};
@@ -32,12 +32,14 @@ impl DataCopy {
             }
         };
         match &self.container {
-            Container::Directory(top) => walk(&top.join(self.root()), wants, &mut |key, path| {
-                let read = open(path).and_then(|mut file| read_whole(&mut file, &mut content));
-                let length = read.map_err(file_error("read", path))?;
-                let length = length.map_err(|it| StorageError::data_file(key, it))?;
-                add(key, &content[..length])
-            }),
+            Container::Directory(top) => {
+                let (root, mut reader) = (top.join(self.root()), FileReader::default());
+                walk(&root, wants, &mut |key, path| {
+                    let read = reader.read(&root, path);
+                    let read = read.map_err(file_error("read", &root.join(path)))?;
+                    add(key, read.map_err(|it| StorageError::data_file(key, it))?)
+                })
+            }
             Container::Archive(archive) => archive.for_each(&mut |member| {
                 let path = String::from_utf8_lossy(member.path);
                 let key = path.strip_prefix(self.root()).map(path_to_key);
@@ -57,11 +59,11 @@ impl DataCopy {
     }
 }
 
-/// Calls `each` with the key and the path of the wanted files below `root`.
+/// Calls `each` with the key and the relative path of the wanted files below `root`.
 fn walk(
     root: &Path,
     wants: &dyn Fn(&str) -> bool,
-    each: &mut dyn FnMut(&str, &Path) -> Result<()>,
+    each: &mut dyn FnMut(&str, &str) -> Result<()>,
 ) -> Result<()> {
     let mut pending = vec![String::new()];
     while let Some(prefix) = pending.pop() {
@@ -79,7 +81,7 @@ fn walk(
             if kind.is_dir() {
                 pending.extend(wants(&below).then_some(below));
             } else if kind.is_file() {
-                key.map_or(Ok(()), |key| each(&key, &child.path()))?;
+                key.map_or(Ok(()), |key| each(&key, &name))?;
             } else if key.is_some() || wants(&below) {
                 let problem = DataFileProblem::NotAFile("symbolic link or special file");
                 return Err(StorageError::data_file(name, problem));

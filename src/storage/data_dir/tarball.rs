@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::fs::File;
 use std::io::{self, BufReader, Read, Seek, SeekFrom};
 
-use super::chunk::Chunk;
+use super::chunk::{Chunk, Detail};
 use super::members::{Member, MemberReader, MemberVisitor, strip_start};
 use super::types::ReadOptions;
 use crate::storage::error::StorageError;
@@ -83,10 +83,10 @@ impl Seek for Counted<'_> {
 pub(super) fn read_archive(
     stream: impl Read,
     options: &ReadOptions,
-    hash: bool,
+    detail: Detail,
     each: &mut dyn FnMut(Chunk) -> Result<(), StorageError>,
 ) -> Result<(), StorageError> {
-    let mut reader = MemberReader::new(options, hash, each);
+    let mut reader = MemberReader::new(options, detail, each);
     for_each(TarInput::stream(stream), &mut |member| {
         reader.add(member.path, member)
     })?;

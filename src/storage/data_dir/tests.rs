@@ -286,3 +286,70 @@ fn archive_with_parent_paths_or_repeated_keys_is_refused() {
     .unwrap_err();
     assert_eq!(error.to_string(), "the key a/b occurs twice");
 }
+
+#[test]
+fn archive_made_with_the_manifest_has_exactly_its_files_in_key_order() {
+    let (root, work) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let long = format!("logical/{}/x", "d".repeat(200));
+    write_entries(root.path(), &[("a/x", b"1"), ("a!", b"2"), (&long, b"3")]);
+    for number in 0..1500 {
+        let value = vec![7; if number % 500 == 0 { 3 << 20 } else { number }];
+        write_entries(root.path(), &[(&format!("k/{number:04}"), &value)]);
+    }
+    let lock = encode(b"ours");
+    write_file(root.path(), "core/_migration", &lock);
+    write_file(root.path(), "b/_empty", b"");
+    write_file(root.path(), "b/_half.temp", b"{\"Val");
+    write_file(root.path(), "b/audit.log", b"no entry");
+    let sealed = ReadOptions {
+        phase: SourceState::Sealed,
+        migration_lock: Some(lock),
+    };
+    let to = work.path().join("copy.tar");
+    let manifest = archive_directory(root.path(), &sealed, &to, &SilentMeter, &|| false).unwrap();
+    assert_eq!(manifest.len(), 1505);
+
+    let bytes = fs::read(&to).unwrap();
+    let archive = DataSource::Tar(Box::new(bytes.as_slice()));
+    for source in [DataSource::Directory(root.path()), archive] {
+        assert!(create_manifest(source, &sealed, &SilentMeter).unwrap().0 == manifest);
+    }
+    let (keys, summary) = stream(&bytes).unwrap();
+    assert!(keys.is_sorted());
+    assert_eq!((summary.entries, summary.skipped.total), (1503, 2));
+}
+
+#[test]
+fn archive_that_fails_or_is_cancelled_leaves_the_earlier_one() {
+    let (root, work) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    write_entries(root.path(), &[("a", b"1")]);
+    let (to, sealed) = (work.path().join("copy.tar"), options(SourceState::Sealed));
+    fs::write(&to, "earlier").unwrap();
+    let fail = |is_cancelled: bool| {
+        let made = archive_directory(root.path(), &sealed, &to, &SilentMeter, &|| is_cancelled);
+        assert_eq!(fs::read_to_string(&to).unwrap(), "earlier");
+        assert_eq!(fs::read_dir(work.path()).unwrap().count(), 1);
+        made.unwrap_err().to_string()
+    };
+    assert!(fail(true).contains("cancelled"));
+    write_file(root.path(), "b/_broken", b"no JSON");
+    assert!(fail(false).starts_with("b/_broken: "));
+}
+
+#[test]
+fn error_of_the_receiver_ends_a_long_read_and_is_returned() {
+    let value = encode(&vec![7; 1 << 20]);
+    let names: Vec<String> = (0..8).map(|it| format!("_{it}")).collect();
+    let bytes = tar(&names
+        .iter()
+        .map(|it| (it.as_str(), &value[..]))
+        .collect::<Vec<_>>());
+    let (source, live) = (
+        DataSource::Tar(Box::new(&bytes[..])),
+        options(SourceState::Live),
+    );
+    let ended = read(source, &live, false, &SilentMeter, &mut |_| {
+        Err(StorageError::TooManyKeys)
+    });
+    assert!(matches!(ended, Err(StorageError::TooManyKeys)));
+}

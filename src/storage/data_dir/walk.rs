@@ -1,18 +1,19 @@
 //! Reads a directory in the order of its keys, with two threads.
 
-use std::fs::{File, OpenOptions};
+use std::fs::File;
 use std::io::{self, Read};
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 use std::sync::Mutex;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread;
 
-use super::chunk::{Chunk, check_size, is_foreign, is_ignored, is_unfinished};
+use rustix::fs::{Mode, OFlags, openat};
+
+use super::chunk::{Chunk, Detail, check_size, is_foreign, is_ignored, is_unfinished};
 use super::types::{ReadOptions, SkipReason, SourceState};
 use crate::files::file_error;
 use crate::storage::error::{DataFileProblem, StorageError};
-use crate::storage::key::{key_to_path, path_to_key};
+use crate::storage::key::{key_to_path, path_to_key, split};
 
 const READERS: usize = 2;
 /// Files per job, enough to make the exchange between threads cheap.
@@ -36,7 +37,7 @@ struct Job {
 pub(super) fn read_directory(
     root: &Path,
     options: &ReadOptions,
-    hash: bool,
+    detail: Detail,
     leaves_out: LeavesOut<'_>,
     each: &mut dyn FnMut(Chunk) -> Result<(), StorageError>,
 ) -> Result<(), StorageError> {
@@ -46,7 +47,7 @@ pub(super) fn read_directory(
         let queue = std::sync::Arc::new(Mutex::new(queue));
         for _ in 0..READERS {
             let queue = std::sync::Arc::clone(&queue);
-            scope.spawn(move || read_jobs(root, options, hash, &queue));
+            scope.spawn(move || read_jobs(root, options, detail, &queue));
         }
         drop(queue);
         scope.spawn(move || {
@@ -166,8 +167,8 @@ fn list(
 }
 
 /// Reads files until no job is left.
-fn read_jobs(root: &Path, options: &ReadOptions, hash: bool, queue: &Mutex<Receiver<Job>>) {
-    let mut buffer = Vec::new();
+fn read_jobs(root: &Path, options: &ReadOptions, detail: Detail, queue: &Mutex<Receiver<Job>>) {
+    let mut reader = FileReader::default();
     loop {
         // A reader that panicked has not changed the queue itself.
         let next = queue
@@ -177,7 +178,7 @@ fn read_jobs(root: &Path, options: &ReadOptions, hash: bool, queue: &Mutex<Recei
         let Ok(job) = next else { return };
         let mut chunk = Chunk::default();
         for key in job.keys {
-            if let Err(error) = read_file(root, key, options, hash, &mut buffer, &mut chunk) {
+            if let Err(error) = read_file(root, key, options, detail, &mut reader, &mut chunk) {
                 let _ = job.out.send(Err(error));
                 return;
             }
@@ -195,8 +196,8 @@ fn read_file(
     root: &Path,
     key: String,
     options: &ReadOptions,
-    hash: bool,
-    buffer: &mut Vec<u8>,
+    detail: Detail,
+    reader: &mut FileReader,
     chunk: &mut Chunk,
 ) -> Result<(), StorageError> {
     if is_unfinished(&key, options.phase) {
@@ -204,9 +205,8 @@ fn read_file(
         return Ok(());
     }
     let relative = key_to_path(&key)?;
-    let path = root.join(&relative);
-    let length = match open(&path).and_then(|mut file| read_whole(&mut file, buffer)) {
-        Ok(Ok(length)) => length,
+    let content = match reader.read(root, &relative) {
+        Ok(Ok(content)) => content,
         Ok(Err(problem)) => return Err(StorageError::data_file(relative, problem)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             if options.phase == SourceState::Sealed {
@@ -215,24 +215,42 @@ fn read_file(
             chunk.skip(key, SkipReason::Vanished);
             return Ok(());
         }
-        Err(error) => return Err(file_error("read", &path)(error).into()),
+        Err(error) => return Err(file_error("read", &root.join(relative))(error).into()),
     };
-    chunk.add(key, &buffer[..length], options, hash)
+    chunk.add(key, content, options, detail)
 }
 
-pub(super) fn open(path: &Path) -> io::Result<File> {
-    // It was a file when it was listed: do not follow a link that replaced it.
-    let flags = i32::try_from(rustix::fs::OFlags::NOFOLLOW.bits()).unwrap_or_default();
-    OpenOptions::new().read(true).custom_flags(flags).open(path)
+/// Reads many small files. It keeps their directory open, which saves a fifth of the time.
+#[derive(Default)]
+pub(super) struct FileReader {
+    directory: Option<(String, File)>,
+    buffer: Vec<u8>,
+}
+
+impl FileReader {
+    /// Reads the file at `relative` below `root`, which is the same in each call.
+    pub(super) fn read(
+        &mut self,
+        root: &Path,
+        relative: &str,
+    ) -> io::Result<Result<&[u8], DataFileProblem>> {
+        let (parent, name) = split(relative);
+        let (_, directory) = match &mut self.directory {
+            Some(open) if open.0 == parent => open,
+            other => other.insert((parent.to_owned(), File::open(root.join(parent))?)),
+        };
+        // It was a file when it was listed: do not follow a link that replaced it.
+        let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+        let mut file = File::from(openat(directory, name, flags, Mode::empty())?);
+        let length = read_whole(&mut file, &mut self.buffer)?;
+        Ok(length.map(|it| &self.buffer[..it]))
+    }
 }
 
 /// Reads a whole file into `buffer` and returns its length.
 ///
 /// `read_to_end` would add an `fstat` and an `lseek` for each of a million small files.
-pub(super) fn read_whole(
-    file: &mut File,
-    buffer: &mut Vec<u8>,
-) -> io::Result<Result<usize, DataFileProblem>> {
+fn read_whole(file: &mut File, buffer: &mut Vec<u8>) -> io::Result<Result<usize, DataFileProblem>> {
     let (mut length, mut is_checked) = (0, false);
     loop {
         if length >= 1 << 16

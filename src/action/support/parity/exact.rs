@@ -13,7 +13,7 @@ use crate::files::remove_file;
 use crate::storage::barrier::offline::{EntryEdits, is_of_mount_table};
 use crate::storage::changes::Changes;
 use crate::storage::key::TEMP_SUFFIX;
-use crate::storage::raft_store::list_store;
+use crate::storage::raft_store::{list_store, read_store};
 use crate::storage::snapshot::{RAFT_TLS, SnapshotDigests, merge_digests};
 use crate::storage::{Digest, DigestReader, DigestSource, SnapshotReader};
 
@@ -41,15 +41,17 @@ pub(in crate::action) async fn check_written_store(
     let (name, store) = (store.display().to_string(), store.to_owned());
     let check = prepare_check(ctx, name.clone(), edits.keys().cloned().collect())?;
     blocking(move || {
-        let found = list_store(&store)?;
-        for (key, value) in &edits {
-            let is_right = found.get(key) == value.as_deref().map(Digest::of);
-            ensure!(
-                is_right,
-                "{name} does not have {key} as baoctl made it. {NEXT}"
-            );
+        if !edits.is_empty() {
+            let found = list_store(&store)?;
+            for (key, value) in &edits {
+                let is_right = found.get(key) == value.as_deref().map(Digest::of);
+                ensure!(
+                    is_right,
+                    "{name} does not have {key} as baoctl made it. {NEXT}"
+                );
+            }
         }
-        check(&mut found.digests())
+        read_store(&store, check)
     })
     .await
 }
