@@ -10,7 +10,7 @@ use k8s_openapi::api::core::v1::{
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use kube::ResourceExt;
 use kube::api::ListParams;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{fail, pass, warn};
 use crate::model::Finding;
@@ -259,7 +259,7 @@ pub(crate) async fn check_nodes(
     let nodes = listed?;
     let free = nodes
         .iter()
-        .filter(|it| is_schedulable(it, tolerations))
+        .filter(|it| is_schedulable(it, tolerations) && is_selected(it, &json!(pod)))
         .count();
     Ok(if free >= members {
         pass(format!(
@@ -268,7 +268,7 @@ pub(crate) async fn check_nodes(
     } else {
         fail(
             format!("{members} members need a node each, and only {free} nodes are schedulable"),
-            "add nodes, relax server.affinity in the release's values, or start with one member: `--voters 1`. It has no \
+            "add nodes, relax server.affinity or server.nodeSelector in the release's values, or start with one member: `--voters 1`. It has no \
              failover: clients wait while it restarts. `baoctl scale --voters 3` adds the others later",
         )
     })
@@ -286,6 +286,29 @@ fn is_schedulable(node: &Node, tolerations: &[Toleration]) -> bool {
         && taints.all(|taint| {
             taint.effect == "PreferNoSchedule" || tolerations.iter().any(|it| tolerates(it, taint))
         })
+}
+
+/// True if the node fits the `nodeSelector` and the required node affinity of a pod's spec.
+fn is_selected(node: &Node, pod: &Value) -> bool {
+    let name = node.name_any();
+    let label = |key: &str| node.labels().get(key);
+    let fits = |term: &Value| {
+        let mut labels = term["matchExpressions"]
+            .as_array()
+            .cloned()
+            .unwrap_or_default();
+        // The test pods before the outage decide about these.
+        labels.retain(|it| it["operator"] != "Gt" && it["operator"] != "Lt");
+        selects(&json!({"matchExpressions": labels}), label)
+            && selects(&json!({"matchExpressions": term["matchFields"]}), |_| {
+                Some(&name)
+            })
+    };
+    let required =
+        &pod["affinity"]["nodeAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"];
+    let terms = required["nodeSelectorTerms"].as_array();
+    selects(&json!({"matchLabels": pod["nodeSelector"]}), label)
+        && terms.is_none_or(|it| it.iter().any(fits))
 }
 
 /// Compares as the scheduler does: what a toleration leaves out matches everything.
@@ -352,6 +375,35 @@ mod tests {
         let other = json!([{"key": "for", "value": "web"}]);
         assert_eq!(free(other), [false, false, true]);
         assert_eq!(free(json!([{"operator": "Exists"}])), [true, true, true]);
+    }
+
+    #[test]
+    fn node_counts_only_if_the_selector_and_the_affinity_of_the_pod_choose_it() {
+        let nodes = [("a", "east"), ("b", "east"), ("c", "west")].map(|(name, zone)| {
+            let metadata =
+                json!({"name": name, "labels": {"host": name, "zone": zone, "cores": "4"}});
+            serde_json::from_value::<Node>(json!({"metadata": metadata})).unwrap()
+        });
+        let chosen = |selector: Value, terms: Value| {
+            let required = json!({"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": terms}});
+            let pod = json!({"nodeSelector": selector, "affinity": {"nodeAffinity": required}});
+            nodes.each_ref().map(|it| is_selected(it, &pod))
+        };
+        let rule =
+            |key, operator, value| json!([{"key": key, "operator": operator, "values": [value]}]);
+        assert_eq!(chosen(Value::Null, Value::Null), [true; 3]);
+        assert_eq!(
+            chosen(json!({"host": "b"}), Value::Null),
+            [false, true, false]
+        );
+        let terms = json!([
+            {"matchExpressions": rule("zone", "NotIn", "east")},
+            {"matchFields": rule("metadata.name", "In", "a")},
+        ]);
+        assert_eq!(chosen(Value::Null, terms.clone()), [true, false, true]);
+        assert_eq!(chosen(json!({"zone": "east"}), terms), [true, false, false]);
+        let large = json!([{"matchExpressions": rule("cores", "Gt", "2")}]);
+        assert_eq!(chosen(Value::Null, large), [true; 3]);
     }
 
     #[test]
