@@ -43,6 +43,11 @@ pub fn kill_everywhere(release: &Release, mut command: &[&str]) -> Figures {
     let in_it = in_action("write-store", Duration::from_millis(500));
     let killed = release.run_and_kill(&release.with_consent(command), in_it);
     assert_eq!(killed.code, -1, "{}", killed.text);
+    let status = release.run(&["status"]).expect(0).text;
+    assert!(
+        status.contains("stopped; next:") && !status.contains("locked by"),
+        "{status}"
+    );
     release.run(&release.with_consent(&["rollback"])).expect(0);
     expect_rolled_back(release);
 

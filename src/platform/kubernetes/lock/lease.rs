@@ -17,7 +17,7 @@ use tokio_util::task::AbortOnDropHandle;
 use super::holder::{
     Holder, HolderState, LOCK_DURATION, PROCESS, epoch_of, holder_of, holder_state,
 };
-use super::owner::{LockOwner, start_of};
+use super::owner::{LockOwner, Process, start_of};
 use super::version;
 use crate::platform::kubernetes::api::client::Cluster;
 use crate::platform::kubernetes::api::labels::labels;
@@ -86,11 +86,13 @@ pub fn lease_name(release: &str) -> String {
     format!("baoctl-{release}")
 }
 
-/// Returns the holder of the lock on a release. It may have ended without releasing the lock.
+/// Returns the holder of the lock on a release. One on another machine may have ended meanwhile.
 pub async fn holder(cluster: &Cluster, release: &str) -> Result<Option<Holder>> {
     let client = LeaseClient::new(cluster, release, LockOwner::named(""));
     let lease = client.read().await?;
-    let held = lease.filter(|lease| holder_of(lease).is_some());
+    let (this, now) = (Process::this(), Timestamp::now());
+    let state = |lease: &Lease| holder_state(lease, this.as_ref(), Duration::ZERO, now, start_of);
+    let held = lease.filter(|lease| !matches!(state(lease), HolderState::Free));
     Ok(held.map(|lease| client.holder(&lease)))
 }
 
