@@ -72,6 +72,10 @@ impl Keys {
                 Some(bytes) if bytes.len() > 100 => {
                     "is encrypted with PGP: its holder decrypts it with `base64 -d | gpg -dq`"
                 }
+                Some(bytes) if threshold > 1 && bytes.len() == 32 => {
+                    "does not have the length of a share of this server, but that of a single key: if the keys were \
+                     rotated, give the new shares"
+                }
                 Some(bytes) if threshold > 1 && bytes.len() != 33 => {
                     "does not have the length of a share of this server: 44 characters, or 66 in hex"
                 }

@@ -80,7 +80,11 @@ fn describe_serving_source(run: &Progress<'_>) -> &'static str {
     } else if run.state.is_rolling_back() {
         "all changes are rolled back: the source serves from its old storage as before"
     } else if run.has_changed_target_itself() {
-        "the source serves as before, but its unseal key may be stashed: after a restart its hook would not unseal it"
+        if run.state.count_intents("stash-unseal-key") > 0 {
+            "the source serves as before, but its unseal key may be stashed: after a restart its hook would not unseal it"
+        } else {
+            "the source serves as before; `baoctl rollback` undoes what the run has prepared"
+        }
     } else if run.state.count_intents("prepare-followers") > 0 {
         "the source serves as before; the run made only its own files, its scratch node and the followers' empty PVCs"
     } else {
