@@ -5,6 +5,12 @@ use std::cmp::Ordering;
 use super::error::StorageError;
 use super::key::split;
 
+/// Keys from which an index reserves [`MAPPED`] bytes for each large buffer.
+const LONG: usize = 1 << 13;
+/// glibc returns a buffer of this size to the system, and keeps smaller ones for each thread. What
+/// is only reserved takes no memory.
+const MAPPED: usize = 32 << 20;
+
 /// Keys with a payload each, in two buffers: directories, which neighbours share, and last
 /// segments.
 ///
@@ -59,6 +65,11 @@ impl<T: Copy> KeyIndex<T> {
 
     /// Adds a key. Call [`sort`](Self::sort) after the last one.
     pub fn push(&mut self, key: &str, payload: T) -> Result<(), StorageError> {
+        if self.rows.len() == LONG {
+            // Without the address space, the buffers grow as usual.
+            let _ = self.rows.try_reserve(MAPPED / size_of::<Row<T>>());
+            let _ = self.names.try_reserve(MAPPED);
+        }
         let (directory, name) = split(key);
         if let Some(last) = self.rows.last() {
             self.sorted = self.sorted && compare(self.parts(last), (directory, name)).is_lt();
