@@ -411,7 +411,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -s v -l verbose -d
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l lose-data -d 'Accept the loss of the source\'s data'
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l no-sops-file -d 'Write the new keys to no `sops` file'
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l export -d 'Save a Raft snapshot of the new cluster to this file first. The old server lacks what clients wrote since' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l export -d 'Save a Raft snapshot of the new cluster to this file first. The old server lacks what clients wrote since. If they write until the members stop, FILE.last has that too' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l platform -d 'Platform of the server [default: the one that the other flags are for, else local]' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"

@@ -4,7 +4,7 @@
 //! entries. Until then nothing depends on it, and it can be restarted.
 
 use super::prelude::*;
-use super::support::cluster::unseal_node;
+use super::support::cluster::{rollback_label, unseal_node};
 use super::support::release::start_dependents;
 use super::support::voters::{advance_index, await_applied_index, find_remaining_members};
 use crate::bao::{self, Node, RaftServer, Tunnel};
@@ -215,7 +215,7 @@ impl Action for JoinCluster {
         if status.storage_type == StorageKind::Raft.name() {
             remove_member(ctx, &armed).await?;
         }
-        let (platform, label) = (&ctx.platform, format!("rolled-back-{}", ctx.run));
+        let (platform, label) = (&ctx.platform, rollback_label(ctx));
         let moved = platform.stop_and_move_raft_aside(std::slice::from_ref(&first), &label, &armed);
         moved.await?;
         let meter = ctx.meter.as_ref();

@@ -7,7 +7,8 @@ use std::path::PathBuf;
 
 use super::prelude::*;
 use super::support::cluster::{
-    await_active_member, list_unsealed_members, outage_end_mark, start_and_unseal, start_members,
+    await_active_member, list_unsealed_members, outage_end_mark, rollback_label, start_and_unseal,
+    start_members,
 };
 use super::support::release::check_automation_is_suspended;
 use super::support::release::start_dependents;
@@ -200,7 +201,7 @@ impl Action for StopOtherCluster {
             if let Some(stopped) = ctx.find::<StoppedCluster>().filter(|it| it.is_saved) {
                 let mut others = platform.members();
                 others.retain(|member| !stopped.members.contains(member));
-                let label = format!("rolled-back-{}", ctx.run);
+                let label = rollback_label(ctx);
                 platform
                     .stop_and_move_raft_aside(&others, &label, &armed)
                     .await?;

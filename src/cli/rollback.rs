@@ -25,7 +25,7 @@ pub struct Args {
     #[arg(long)]
     pub(super) dry_run: bool,
     /// Save a Raft snapshot of the new cluster to this file first. The old server lacks what
-    /// clients wrote since
+    /// clients wrote since. If they write until the members stop, FILE.last has that too
     #[arg(long, value_name = "FILE")]
     export: Option<PathBuf>,
     /// Accept the loss of what clients wrote to the new cluster, and save nothing

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use super::confirm::describe_approval;
 use super::execution_plan::StepAction;
 use super::{Engine, Error, Result, RunOutcome};
-use crate::action::{lost_writes, new_cluster};
+use crate::action::{last_writes, lost_writes, new_cluster};
 use crate::context::{self, Context, DATA_ACTIONS, Timings, fact};
 use crate::event::{ApprovedBy, Confirmation, Level, Question};
 use crate::journal::{self, LostWrites, Mark, Record};
@@ -70,6 +70,10 @@ impl Engine {
         }
         let actions = actions.into_iter().map(|(action, _)| action);
         self.undo_actions(actions.collect()).await?;
+        let export = self.state().lost_writes().and_then(|it| it.export.clone());
+        if let Some(export) = export {
+            last_writes::save_last_writes(&self.observing_context(), &export).await;
+        }
         self.record(Record::RolledBack)?;
         Ok(RunOutcome::RolledBack)
     }
@@ -184,10 +188,13 @@ impl Engine {
         }
         if let Some(export) = &options.export {
             let recorded = known.as_ref().and_then(|loss| loss.export.as_ref());
-            if recorded != Some(export) && export.exists() {
+            let files = [export.clone(), last_writes::last_export(export)];
+            if recorded != Some(export)
+                && let Some(file) = files.iter().find(|it| it.exists())
+            {
                 let source = context::Error::refused(format!(
                     "{} already exists; name a new file",
-                    export.display()
+                    file.display()
                 ));
                 return Err(Error::ExportFailed { source });
             }

@@ -110,6 +110,19 @@ pub trait Volumes: Send + Sync {
         to: &Path,
         meter: &dyn Meter,
     ) -> Result<Option<SavedStore>>;
+    /// Saves the Raft store in a directory of [`Volume::raft_aside`] in the same way.
+    #[doc(hidden)]
+    async fn save_moved_store(
+        &self,
+        _member: &str,
+        _directory: &str,
+        _to: &Path,
+        _: &dyn Meter,
+    ) -> Result<Option<SavedStore>> {
+        Err(Error::Refused(
+            "this platform reads no moved Raft store".to_owned(),
+        ))
+    }
     /// Lists the values in the Raft store of a stopped server. It may use the file `scratch`.
     #[doc(hidden)]
     async fn list_raft_store(

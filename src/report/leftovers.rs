@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::action::{OUTPUT_DIRECTORY, RETURN_POINT, cleanup::COPIES};
+use crate::action::{OUTPUT_DIRECTORY, RETURN_POINT, cleanup::COPIES, last_writes::last_export};
 use crate::context::{
     BackupJobs, LostData, Source, StoppedCluster, SuspendedReconcilers, SyncedClients,
     VerifiedBackups, fact,
@@ -71,6 +71,14 @@ pub(super) fn list_leftovers(state: &State, journal: &Path) -> Vec<String> {
         leftovers.push(aside.to_owned());
     } else if !state.is_rolling_back() {
         leftovers.extend(operation.lasting_task(state).map(str::to_owned));
+    }
+    let export = state.lost_writes().and_then(|it| it.export.as_deref());
+    if let Some(last) = export.map(last_export).filter(|it| it.is_file()) {
+        let last = last.display();
+        leftovers.insert(
+            0,
+            format!("to do: read the lost writes from {last}, which has more than the export"),
+        );
     }
     if !copies.is_empty() {
         let (directory, copies) = (directory.display(), copies.join(", "));

@@ -102,9 +102,13 @@ pub fn full_rollback_after_the_last_step() -> Figures {
     assert!(output.text.contains("--export FILE"), "{}", output.text);
     let saved = release.directory.path().join("saved.snap");
     let export = ["rollback", "--export", saved.to_str().unwrap()];
-    release.run(&release.with_consent(&export)).expect(0);
+    let client = Client::start(&release);
+    let output = release.run(&release.with_consent(&export)).expect(0);
+    client.end_after_rollback();
     expect_rolled_back(&release);
-    assert!(saved.is_file());
+    // The pods take seconds to stop, in which the client writes.
+    assert!(saved.is_file() && saved.with_added_extension("last").is_file());
+    assert!(!output.text.contains("may lack"), "{}", output.text);
     let clean = ["cleanup", "--grace", "0s"];
     release.run(&release.with_consent(&clean)).expect(0);
     let left = release.kubectl(&["get", "lease,secret,pod", "-o", "name"]);

@@ -16,7 +16,7 @@ use crate::context::migration_lock::remove_own_lock;
 /// Time for a member to find its leader, or to take its shares.
 const JOIN_LIMIT: Duration = Duration::from_mins(2);
 /// Time to move a follower's Raft files aside; a helper pod may have to start.
-const CLEAR_LIMIT: Duration = Duration::from_secs(90);
+pub(super) const CLEAR_LIMIT: Duration = Duration::from_secs(90);
 /// Time after which a standby that redirects has a leader.
 const ELECTION_LIMIT: Duration = Duration::from_secs(15);
 /// Attempts to unseal a node that answers with a server error.
@@ -396,12 +396,17 @@ pub fn describe_clear(ctx: &Context) -> Vec<String> {
     calls
 }
 
+/// Returns the label of the Raft files that a rollback moves aside.
+pub(in crate::action) fn rollback_label(ctx: &Context) -> String {
+    format!("rolled-back-{}", ctx.run)
+}
+
 /// Stops all members and moves Raft files aside.
 ///
 /// With a source, it moves only those of the first member; [`clear_followers`] moves the others
 /// later.
 pub async fn clear_raft_files(ctx: &Context, armed: &Armed) -> Result<()> {
-    let (platform, label) = (&ctx.platform, format!("rolled-back-{}", ctx.run));
+    let (platform, label) = (&ctx.platform, rollback_label(ctx));
     let members = members_to_clear(ctx);
     if !ctx.origin().is_apart() {
         // A source that finds it exits, and is started again only after a while.
@@ -433,7 +438,7 @@ fn note_raft_files(ctx: &Context, member: &str, error: &Error) {
 ///
 /// Only the next migration needs that: where it fails, a warning says what to do.
 pub async fn clear_followers(ctx: &Context, followers: &[String], armed: &Armed) {
-    let label = format!("rolled-back-{}", ctx.run);
+    let label = rollback_label(ctx);
     let clear = async |member: &String| {
         let observe = async || {
             let one = std::slice::from_ref(member);

@@ -25,6 +25,10 @@ async fn find_leader(ctx: &Context) -> Result<String> {
         ctx.auto_seal().is_none() || Keys::find_old(ctx).await?.has_token(),
         "there is no token: set BAO_TOKEN"
     );
+    ensure!(
+        ctx.request.is_none() || !ctx.state.is_restore_received(),
+        "the members have the snapshot from before the run again"
+    );
     let source: Source = ctx.fact()?;
     let unsealed = list_unsealed_members(ctx).await?;
     if unsealed.len() > ctx.platform.members().len() / 2 {

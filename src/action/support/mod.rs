@@ -11,6 +11,7 @@ pub(super) mod entry_paths;
 pub(super) mod jobs;
 pub(super) mod key_files;
 pub(super) mod keys;
+pub(crate) mod last_writes;
 pub(super) mod live_copy;
 pub mod lost_writes;
 pub(super) mod majority;

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use super::cluster::rollback_label;
 use super::rolling::{await_spokesman, find_leader, has_remote_voters, read_voters};
 use super::run_files::WRITTEN_STORE;
 use crate::action::prelude::*;
@@ -104,7 +105,7 @@ pub async fn count_lost_writes(ctx: &Context, leader: &str) -> Result<ParityCoun
 /// Stops all members, and gives each the store of that snapshot. Their Raft files move aside.
 pub async fn place_stores(ctx: &Context, armed: &Armed) -> Result<()> {
     let (snapshot, store) = (find_snapshot(ctx).await?.path, ctx.file(WRITTEN_STORE));
-    let (members, label) = (ctx.platform.members(), format!("rolled-back-{}", ctx.run));
+    let (members, label) = (ctx.platform.members(), rollback_label(ctx));
     for member in members.iter().rev() {
         ctx.platform.stop_server(member, armed).await?;
     }

@@ -112,7 +112,17 @@ impl<T: Machine> Volumes for T {
         to: &Path,
         meter: &dyn Meter,
     ) -> Result<Option<SavedStore>> {
-        let store = self.files(member)?.data().join(RAFT[0]);
+        self.save_moved_store(member, "", to, meter).await
+    }
+
+    async fn save_moved_store(
+        &self,
+        member: &str,
+        directory: &str,
+        to: &Path,
+        meter: &dyn Meter,
+    ) -> Result<Option<SavedStore>> {
+        let store = self.files(member)?.data().join(directory).join(RAFT[0]);
         let to = to.to_owned();
         blocking(meter, move |_| Ok(storage::save_store(&store, &to)?)).await
     }

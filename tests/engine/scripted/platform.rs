@@ -383,6 +383,30 @@ impl Volumes for ScriptedPlatform {
         .await
     }
 
+    async fn save_moved_store(
+        &self,
+        member: &str,
+        directory: &str,
+        to: &Path,
+        _: &dyn Meter,
+    ) -> Result<Option<SavedStore>> {
+        self.handle.faults.point("before a moved store is saved");
+        self.read(|world| {
+            let mut aside = world.member(member).aside.iter();
+            let (_, files) = aside.find(|(label, _)| format!("raft-aside-{label}") == directory)?;
+            World::opened_by(&files.entries)?;
+            data_dir::pack(&files.entries, to);
+            let entries = files.entries.len() as u64;
+            let index = baoctl::storage::snapshot::Meta::converted(0).index + entries;
+            Some(SavedStore {
+                index,
+                entries,
+                members: Vec::new(),
+            })
+        })
+        .await
+    }
+
     async fn run_operator_migrate(
         &self,
         member: &str,

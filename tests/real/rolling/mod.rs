@@ -89,8 +89,12 @@ fn restart(target: &TestTarget, member: &str) -> Result<(), String> {
     started.map_err(|it| it.to_string())
 }
 
-/// Writes to one member after the other during `work`, and asserts that each acknowledged write is there.
-fn with_writer(target: &TestTarget, work: impl FnOnce() + Send) {
+/// Writes to one member after the other during `work`. Returns the directory and the acknowledged names.
+fn write_during(
+    target: &TestTarget,
+    pause: Duration,
+    work: impl FnOnce() + Send,
+) -> (uuid::Uuid, Vec<Value>) {
     let servers = target.platform().status().unwrap();
     let addresses: Vec<&str> = servers[..members(target).len()]
         .iter()
@@ -115,7 +119,7 @@ fn with_writer(target: &TestTarget, work: impl FnOnce() + Send) {
                     .is_ok_and(|it| it.status() == 204)
                     .then(|| json!(number.to_string())),
             );
-            tokio::time::sleep(Duration::from_millis(100)).await;
+            tokio::time::sleep(pause).await;
         }
         acknowledged
     };
@@ -126,6 +130,53 @@ fn with_writer(target: &TestTarget, work: impl FnOnce() + Send) {
         result.unwrap();
         writer.join().unwrap()
     });
+    (name, acknowledged)
+}
+
+/// Rolls back while a client writes, and asserts that each acknowledged write is served or exported.
+fn roll_back_with_export(target: &TestTarget, export: &str) -> CommandOutput {
+    let mut output = None;
+    let (name, mut acknowledged) = write_during(target, Duration::from_millis(2), || {
+        output = Some(run(target, &["rollback", "--export", export]));
+    });
+    let (output, last) = (output.unwrap(), format!("{export}.last"));
+    assert!(
+        !output.expect_code(0).err.contains("may lack"),
+        "{}",
+        output.err
+    );
+    let mut file = export;
+    if std::path::Path::new(&last).exists() {
+        output.expect_words(&[&format!("to do: read the lost writes from {last}")]);
+        file = &last;
+    }
+    let (path, keys) = (format!("legacy/{name}"), target.keys_file(""));
+    let listed = crate::target::baoctl(&[
+        "snapshot",
+        "list",
+        file,
+        &path,
+        "--format=json",
+        "--keys-file",
+        &keys,
+    ]);
+    let exported: Vec<Value> = serde_json::from_str(&listed.expect_code(0).out).unwrap();
+    acknowledged.retain(|it| !exported.contains(it));
+    let (leader, token) = (target.leader(), target.token());
+    for number in acknowledged {
+        let path = format!("{path}/{}", number.as_str().unwrap());
+        assert_eq!(
+            target.send("GET", &leader, &path, &token, &Value::Null),
+            200,
+            "{path} is lost"
+        );
+    }
+    output
+}
+
+/// Asserts that each write is there that was acknowledged during `work`.
+fn with_writer(target: &TestTarget, work: impl FnOnce() + Send) {
+    let (name, acknowledged) = write_during(target, Duration::from_millis(100), work);
     let found = call(target, "LIST", &format!("legacy/{name}"), &Value::Null);
     let found = found["data"]["keys"].as_array().unwrap();
     assert!(!acknowledged.is_empty());
@@ -157,4 +208,18 @@ fn file_storage_and_an_unhealthy_cluster_are_refused() {
             .expect_words(&[&format!("{member} is down or sealed")]);
     }
     assert!(!target.path("new.json").exists());
+}
+
+#[test]
+fn export_of_a_migration_has_what_clients_wrote_until_the_members_stopped() {
+    let target = TestTarget::with_source(&["--entries", "200"]);
+    run(&target, &["migrate-raft", "--runbook=migrate-raft-direct"]).expect_code(0);
+    let (export, last) = (target.path("new.snap"), target.path("new.snap.last"));
+    let export = export.to_str().unwrap();
+    std::fs::write(&last, "mine").unwrap();
+    run(&target, &["rollback", "--export", export])
+        .expect_code(5)
+        .expect_words(&["new.snap.last already exists"]);
+    std::fs::remove_file(&last).unwrap();
+    roll_back_with_export(&target, export);
 }

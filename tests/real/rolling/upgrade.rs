@@ -61,13 +61,11 @@ fn upgrade_returns_without_loss_until_the_new_version_leads_and_by_its_snapshot_
         .expect_code(5)
         .expect_words(&["before-upgrade.snap", "--lose-writes"]);
     let export = target.path("export.snap").display().to_string();
-    run(&target, &["rollback", "--export", &export])
-        .expect_code(0)
-        .expect_words(&[
-            "the data of the snapshot",
-            "Raft files that were moved aside",
-            "backup.snap, before-upgrade.snap",
-        ]);
+    roll_back_with_export(&target, &export).expect_words(&[
+        "the data of the snapshot",
+        "Raft files that were moved aside",
+        "backup.snap, before-upgrade.snap",
+    ]);
     assert_each(&target, |it| it.version == "2.6.2");
     assert!(has(&target, "before") && !has(&target, "after"));
     let keys = target.keys_file("");

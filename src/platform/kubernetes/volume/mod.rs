@@ -185,6 +185,21 @@ impl Volumes for KubernetesPlatform {
         raft_store::save(&data, to, meter).await
     }
 
+    async fn save_moved_store(
+        &self,
+        member: &str,
+        directory: &str,
+        to: &Path,
+        meter: &dyn Meter,
+    ) -> Result<Option<SavedStore>> {
+        self.layout.ordinal(member)?;
+        let mut data = require_data(member, self.volumes.open(member).await?)?;
+        data.path = format!("{}/{directory}", data.path);
+        let saved = raft_store::save(&data, to, meter).await;
+        self.remove_unneeded_helper(member).await?;
+        saved
+    }
+
     async fn remove_raft_aside(&self, member: &str, directory: &str, armed: &Armed) -> Result<()> {
         self.layout.ordinal(member)?;
         if !directory.starts_with("raft-aside-") || directory.contains('/') {
