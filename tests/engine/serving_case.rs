@@ -13,7 +13,7 @@ use baoctl::platform::NewSeal;
 use crate::scenario::ONE;
 use crate::scripted::{
     Fault, Faults, Lab, Loss, NEW_VERSION, OLD_VERSION, ProcessEnd, SHAMIR, Settings, Shares,
-    in_virtual_time, run_schedules,
+    World, in_virtual_time, run_schedules,
 };
 
 /// The first point after the trial, which all cases of a command share.
@@ -288,12 +288,17 @@ impl Case {
 
     /// Kills the run at `at`, then its rollback at every `every`th point, and rolls back again.
     pub fn crash_rollback(self, at: &str, every: usize) {
+        self.crash_rollback_with(at, every, false);
+    }
+
+    /// Does the same with a rollback that `exports` what it loses.
+    pub fn crash_rollback_with(self, at: &str, every: usize, exports: bool) {
         let at = find_point(&self.undisturbed().points(), at);
         let prepare = async || {
             let mut lab = self.crash_at(at).await;
             lab.rollback = Some(RollbackOptions::default());
             if lab.world().serving().has_new_led {
-                accept_loss(&mut lab, false);
+                accept_loss(&mut lab, exports);
             }
             lab
         };
@@ -307,8 +312,12 @@ impl Case {
             in_virtual_time(async {
                 let mut lab = prepare().await;
                 crash(&lab, point).await;
+                if lab.state().lost_writes().is_none() {
+                    // A file that the journal does not name is not overwritten.
+                    let _ = std::fs::remove_file(lab.path("export.snap"));
+                }
                 self.disturb(&lab).await;
-                self.roll_back(&mut lab, false).await
+                self.roll_back(&mut lab, exports).await
             })
         });
         println!("{count} points: {self:?}");
@@ -360,8 +369,12 @@ impl Case {
             let serving = world.serving();
             assert_eq!(serving.restored.is_some(), serving.has_new_led);
             assert_eq!(state.lost_writes().is_some(), serving.has_new_led);
-            let export = state.lost_writes().and_then(|it| it.export.as_ref());
-            assert!(export.is_none_or(|it| it.is_file()));
+            if let Some(export) = state.lost_writes().and_then(|it| it.export.as_ref()) {
+                let last = Some(export.with_added_extension("last")).filter(|it| it.exists());
+                let newest = World::count_saved_writes(last.as_ref().unwrap_or(export));
+                assert_eq!(newest, serving.before_return, "a write is in no export");
+                assert!(Some(World::count_saved_writes(export)) > serving.restored);
+            }
             assert_eq!(world.key_sets.len(), 1, "other shares are in force");
             assert_eq!(world.shares_of_secret(), world.key_sets[0].shares);
             assert!(!serving.key_file.exists(), "unused shares are left");

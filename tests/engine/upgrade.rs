@@ -54,7 +54,7 @@ fn rollback_of_upgrade_finds_out_which_version_led_while_run_was_dead() {
 
 #[test]
 fn rollback_of_upgrade_completes_after_crash_at_any_point() {
-    THREE.crash_rollback(END, 1);
+    THREE.crash_rollback_with(END, 1, true);
     SINGLE.crash_rollback(END, 4);
     THREE
         .with(Meanwhile::LeaderChanges)

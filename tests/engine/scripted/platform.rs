@@ -397,7 +397,8 @@ impl Volumes for ScriptedPlatform {
             World::opened_by(&files.entries)?;
             data_dir::pack(&files.entries, to);
             let entries = files.entries.len() as u64;
-            let index = baoctl::storage::snapshot::Meta::converted(0).index + entries;
+            let index = baoctl::storage::snapshot::Meta::converted(0).index
+                + World::index_of(&files.entries);
             Some(SavedStore {
                 index,
                 entries,

@@ -6,6 +6,7 @@ use baoctl::bao::Leader;
 use tokio::time::Instant;
 
 use super::{NEW_VERSION, OLD_VERSION};
+use crate::scripted::data_dir::{Entries, unpack};
 use crate::scripted::server::{Answer, Refusal};
 use crate::scripted::world::{SCRATCH, World};
 
@@ -44,6 +45,18 @@ impl World {
 
     fn read_number(&self, name: &str, key: &str) -> u64 {
         self.entry(name, key).parse().unwrap_or_default()
+    }
+
+    /// Returns the Raft index of a store; 0 for that of a migration, which has none.
+    pub fn index_of(entries: &Entries) -> u64 {
+        let parse = |it: &Vec<u8>| str::from_utf8(it).unwrap().parse().unwrap();
+        entries.get(INDEX).map_or(0, parse)
+    }
+
+    /// Returns the number of clients' writes in a snapshot.
+    pub fn count_saved_writes(file: &std::path::Path) -> u64 {
+        let entries = unpack(file).unwrap();
+        str::from_utf8(&entries[WRITES]).unwrap().parse().unwrap()
     }
 
     /// Returns the number of clients' writes in a member's store.
@@ -93,6 +106,7 @@ impl World {
         let (writes, serving) = (self.count_writes(name), self.serving_mut());
         serving.has_new_led |= is_new;
         if !is_new && std::mem::take(&mut serving.may_restore) {
+            serving.before_return = serving.acknowledged;
             (serving.restored, serving.acknowledged) = (Some(writes), writes);
         }
         if writes < serving.acknowledged {

@@ -35,6 +35,8 @@ pub struct Serving {
     pub has_new_led: bool,
     /// The operator has agreed to one return to the snapshot.
     pub may_restore: bool,
+    /// The number of acknowledged writes before that return.
+    pub before_return: u64,
     /// The number of writes that were left after that return.
     pub restored: Option<u64>,
     /// The server with the key of the `transit` seal is down.
