@@ -31,7 +31,7 @@ pub(crate) fn archive_directory(
     let mut manifest = DigestList::default();
     thread::scope(|scope| {
         let (written, requests) = sync_channel(0);
-        let syncer = scope.spawn(move || sync_on_request(&file, &requests));
+        let thread = scope.spawn(move || sync_on_request(&file, &requests));
         read_directory(
             root,
             options,
@@ -57,7 +57,7 @@ pub(crate) fn archive_directory(
             },
         )?;
         drop(written);
-        let synced = syncer.join();
+        let synced = thread.join();
         synced
             .unwrap_or_else(|it| std::panic::resume_unwind(it))
             .map_err(failed)
