@@ -50,7 +50,8 @@ fn oversized_input_is_refused_with_its_name_and_the_limit() {
 #[test]
 fn every_page_that_a_message_names_is_in_the_program() {
     let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR"));
-    let script = r"for page in $(grep -rhoP 'baoctl docs \K[a-z-]+' src docs README.md | sort -u); do
+    // The manual pages escape hyphens, and are made of `src`.
+    let script = r"for page in $(grep -rhoP --exclude-dir=man 'baoctl docs \K[a-z-]+' src docs README.md | sort -u); do
                        baoctl docs $page | wc -c
                    done";
     let sizes = expect(root, script, 0, &[]);
