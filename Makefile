@@ -1,5 +1,5 @@
 # Two commands do all the set-up: `make rehearse` and `make test`.
-.PHONY: encryption moto etcd postgresql conda kustomize helm install dist fuzz rehearse check test test-crashes test-servers lint deny bench generated picture bao e2e e2e-full cluster-up cluster-down clean
+.PHONY: explore encryption moto etcd postgresql conda kustomize helm install dist fuzz rehearse check test test-crashes test-servers lint deny bench generated picture bao e2e e2e-full cluster-up cluster-down clean
 
 BAO := .cache/bao/2.6.2/bao
 # Serves from `pebbledb`, which 2.6 does not have, and not from `file`.
@@ -10,6 +10,7 @@ POSTGRESQL := .cache/postgresql/17/bin/postgres
 ETCD := .cache/etcd/3.4.16/bin/etcdctl
 MOTO := .cache/moto/5.2.7/moto
 ENCRYPTION := .cache/encryption/bin/age
+CRYPTOGRAPHY := .cache/cryptography/48.0.0/cryptography
 RATTLER := .cache/tools/rattler
 DENY_VERSION := 0.19.0
 DENY := .cache/tools/cargo-deny-$(DENY_VERSION)/bin/cargo-deny
@@ -59,6 +60,19 @@ dist:
 CASES ?= 20000
 fuzz:
 	PROPTEST_CASES=$(CASES) PROPTEST_RNG_SEED=$(shell date +%s) cargo test --locked --lib --test inputs --test journal -- any_
+
+## Draws sequences of commands and faults from SEED on, for MINUTES, and checks each on real servers. JOBS seeds run
+## side by side; BINARY names a program that is built. See tests/explore/README.md.
+explore: bao $(CRYPTOGRAPHY)
+ifndef BINARY
+	cargo build --locked
+endif
+	PYTHONPATH=$(dir $(CRYPTOGRAPHY)) python3 -B tests/explore --binary $(or $(BINARY),$(or $(CARGO_TARGET_DIR),target)/debug/baoctl) \
+	  --seed $(or $(SEED),$(shell date +%s)) --minutes $(or $(MINUTES),3) --jobs $(or $(JOBS),2) $(ARGS)
+
+## AES-GCM for the explorer, which opens snapshots without baoctl.
+.cache/cryptography/%/cryptography:
+	python3 -m pip install --quiet --only-binary :all: --target .cache/cryptography/$* cryptography==$*
 
 ## Format, clippy, unit tests, and the crash tests at each eighth point: for each change.
 check: kustomize helm sops

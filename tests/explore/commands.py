@@ -1,0 +1,174 @@
+"""The steps that are commands of baoctl, and what the operator believes after each."""
+
+import json
+import re
+from collections.abc import Callable
+from dataclasses import replace
+from pathlib import Path
+
+from by_hand import lose_cluster
+from follow import Attempt
+from offline import Closed, read_snapshot
+from script import Step
+from seals import Shares
+from servers import NEW_VERSION
+from traffic import read_contents
+from verdicts import Violation
+from world import Cluster, Loss, Run, World
+
+
+def operate(
+    world: World,
+    step: Step,
+    flags: list[str],
+    result: Callable[[], Cluster],
+    out: Path | None = None,
+) -> bool:
+    """Starts a run and follows it to its end. Returns true if it has finished, with `result`."""
+    run = Run(step.name, world.cluster, world.traffic.ledger.time)
+    last = world.terminal.read_status()["run"] or {}
+    attempt = Attempt(world, step, run, out)
+    attempt.carry_out([step.name, *flags, *world.holdings.make_flags(world.cluster.shares)])
+    now = world.terminal.read_status()["run"] or {}
+    is_new = now.get("run") != last.get("run")
+    has_ended = is_new and now.get("finished", False)
+    if is_new:
+        world.run = run if has_ended else None
+    if has_ended and now["rolling_back"]:
+        accept_rollback(world, attempt)
+    elif has_ended:
+        world.cluster = result()
+    conclude(world, attempt, has_ended)
+    return has_ended and not now["rolling_back"]
+
+
+def conclude(world: World, attempt: Attempt, has_ended: bool) -> None:
+    """Compares the last words of a step with the journal and with what was asked for."""
+    output, cluster = attempt.outputs[-1], world.cluster
+    world.install(cluster.version)
+    attempt.open_victim()
+    if output.code != 0:
+        return
+    found = re.search(r"^[\d:]{8} (done|rolled back): (.*)", output.text, re.MULTILINE)
+    if not has_ended or not found or (found[1] == "rolled back") != attempt.run.is_rolled_back:
+        raise Violation("summary", "exit code 0, but its last words and `baoctl status` disagree")
+    claims = {
+        r"on (\d+) voter": str(cluster.voters),
+        r"OpenBao ([\d.]+) on": cluster.version,
+        r"`(\w+)` seal on": cluster.seal.kind,
+        r"(\d+ of \d+) new": f"{cluster.shares.threshold} of {len(cluster.shares.values)}",
+        r"(\d+) missing": "0",
+        r"(\d+) unexplained": "0",
+    }
+    for pattern, wanted in claims.items():
+        if (claim := re.search(pattern, found[2])) and claim[1] != wanted:
+            raise Violation("summary", f"it says `{claim[0]}`, where {wanted} is right")
+
+
+def accept_rollback(world: World, attempt: Attempt) -> None:
+    """Expects the cluster from before the run, without what the operator has agreed to lose."""
+    run, now, typed = attempt.run, world.cluster, [it.words for it in attempt.outputs]
+    run.is_rolled_back = True
+    exports = [Path(it[it.index("--export") + 1]) for it in typed if "--export" in it]
+    loses_writes = any("--lose-writes" in it for it in typed)
+    is_lossy = run.command in ("migrate-raft", "upgrade") and (exports or loses_writes)
+    if not is_lossy or "with all data" in attempt.outputs[-1].text:
+        world.cluster = replace(run.before, shares=now.shares)
+        return
+    world.cluster = run.before
+    if run.before.shares != now.shares:
+        world.holdings.replace_shares(now.shares, run.before.shares, run.before.seal)
+    said, is_cut_off = "".join(it.text for it in attempt.outputs), attempt.outputs[-1].code != 0
+    lasts = [Path(f"{it}.last") for it in exports if f"{it}.last" in said or is_cut_off]
+    contents = []
+    for file in (it for it in exports + lasts if it.exists()):
+        try:
+            contents.append(read_contents(read_snapshot(file.read_bytes()).open(now.unwrap)))
+        except Closed as error:
+            raise Violation("export", f"{file} does not open: {error}") from None
+    world.loss = Loss(run.kept_until, None if loses_writes else contents)
+
+
+def migrate_raft(world: World, step: Step) -> None:
+    voters = step.get("voters", "3")
+    flags = ["--runbook", step.get("runbook", "migrate-raft-direct"), "--voters", voters]
+    operate(world, step, flags, lambda: replace(world.cluster, storage="raft", voters=int(voters)))
+
+
+def scale(world: World, step: Step) -> None:
+    operate(world, step, ["--voters", "3"], lambda: replace(world.cluster, voters=3))
+
+
+def upgrade(world: World, step: Step) -> None:
+    operate(world, step, ["--to", NEW_VERSION], lambda: replace(world.cluster, version=NEW_VERSION))
+
+
+def migrate_seal(world: World, step: Step) -> None:
+    seal = world.make_seal(step.get("to", "static"))
+    name = world.holdings.write("seal", "hcl", seal.stanza.encode()) if seal.stanza else "shamir"
+    operate(world, step, ["--seal", str(name)], lambda: replace(world.cluster, seal=seal))
+
+
+def rotate_keys(world: World, step: Step) -> None:
+    out, threshold = world.holdings.make_path("new", "json"), step.get("threshold", "2")
+
+    def read_result() -> Cluster:
+        try:
+            file = json.loads(out.read_text())
+            values = file.get("unseal_keys_b64") or file["recovery_keys_b64"]
+        except (OSError, ValueError, KeyError):
+            raise Violation("last-copy", f"the run has finished, and {out} has no shares") from None
+        world.holdings.file = out
+        shares = world.holdings.remember(Shares(tuple(values), int(threshold)))
+        return replace(world.cluster, shares=shares)
+
+    flags = ["--shares", step.get("shares", "3"), "--threshold", threshold, "--out", str(out)]
+    operate(world, step, flags, read_result, out)
+
+
+def restore(world: World, step: Step) -> None:
+    backup, voters = lose_cluster(world, step), step.get("voters", "1")
+    flags = [str(backup.file), "--voters", voters]
+    flags += ["--runbook", step.get("runbook")] if step.get("runbook") else []
+    if not operate(world, step, flags, lambda: replace(backup.cluster, voters=int(voters))):
+        raise Violation("restore", f"{backup.file} opens, but was not restored")
+
+
+def rollback(world: World, step: Step) -> None:
+    if not (run := world.run) or run.is_rolled_back:
+        world.transcript.add_note("there is no run to roll back")
+        return
+    attempt = Attempt(world, step, run)
+    flags = {"export": ["--export", "FILE"], "lose": ["--lose-writes"]}.get(step.get("writes"), [])
+    if step.get("keys") != "remembered":
+        flags += world.holdings.make_flags(world.cluster.shares)
+    attempt.carry_out(attempt.fill_in(["rollback", *flags]))
+    is_rolled_back = world.terminal.read_status()["run"]["rolling_back"]
+    if is_rolled_back:
+        accept_rollback(world, attempt)
+    conclude(world, attempt, is_rolled_back)
+
+
+def cleanup(world: World, step: Step) -> None:
+    if not world.run:
+        world.transcript.add_note("there is no run to clean up")
+        return
+    attempt = Attempt(world, step, world.run)
+    attempt.carry_out(["cleanup", "--grace", "0s"])
+    if "cleaned up" in world.terminal.show_status().text:
+        world.run = None
+    elif attempt.outputs[-1].code == 0:
+        raise Violation("summary", "exit code 0, but `baoctl status` knows of no cleanup")
+    attempt.open_victim()
+
+
+STEPS: dict[str, Callable[[World, Step], None]] = {
+    "migrate-raft": migrate_raft,
+    "scale": scale,
+    "upgrade": upgrade,
+    "migrate-seal": migrate_seal,
+    "rotate-keys": rotate_keys,
+    "restore": restore,
+    "rollback": rollback,
+    "cleanup": cleanup,
+}

@@ -1,0 +1,114 @@
+"""Draws the source and each step from the seed, among those that apply."""
+
+from random import Random
+
+from script import Step
+from servers import OLD_VERSION
+from world import World
+
+SHAPES = [(1, 1), (3, 2), (3, 2), (5, 3), (2, 2)]
+# The actions at whose first line a fault may strike. One that a run lacks means no fault.
+MOMENTS = {
+    "migrate-raft": (
+        "back-up stash-unseal-key seal-source write-migration-lock copy-sealed-data switch-to-raft"
+        " replace-source unseal return-unseal-key await-voters compare-entries"
+    ),
+    "restore": "prepare-snapshot switch-to-raft unseal return-unseal-key await-voters",
+    "scale": "back-up add-members join await-voters compare-entries",
+    "upgrade": "try-change set-version roll-members save-return-point save-return-point",
+    "migrate-seal": "try-change add-seal roll-members roll-members settle-seal",
+    "rotate-keys": "back-up try-change make-keys make-keys activate-keys update-unseal-secret",
+    "cleanup": "remove-",
+}
+UNDO_MOMENTS = {
+    "migrate-raft": "unseal replace-source switch-to-raft write-migration-lock seal-source",
+    "scale": "add-members",
+    "upgrade": "set-version",
+    "migrate-seal": "update-unseal-secret add-seal",
+}
+
+
+def draw_shape(random: Random) -> dict[str, str]:
+    shares, threshold = random.choice(SHAPES)
+    return {"shares": str(shares), "threshold": str(threshold)}
+
+
+def draw_source(seed: int) -> Step:
+    random = Random(f"{seed}/source")
+    seal = random.choice(["shamir", "shamir", "shamir", "static", "transit"])
+    options = {"seal": seal, "keys": random.choice(["file", "secret", "secret-only"])}
+    return Step("source", options | (draw_shape(random) if seal == "shamir" else {}))
+
+
+def weigh_steps(world: World, last_change: str) -> dict[str, float]:
+    """Returns the steps that apply, so that changes of the seal and of the keys alternate."""
+    cluster, run = world.cluster, world.run
+    weights = {"restart-all": 2, "rotate-root-key": 2, "rotate-keyring": 1, "wait": 0.5}
+    weights["move-keys-file"] = 1 if world.holdings.file else 0
+    # A source with auto-unseal starts without recovery keys.
+    weights["replace-shares"] = 1 if cluster.shares.values else 20
+    if run:
+        weights["cleanup"] = 1
+        if not run.is_rolled_back:
+            weights["rollback"] = 4 if run.command in UNDO_MOMENTS else 0.5
+    if cluster.storage == "file":
+        return weights | {"migrate-raft": 30}
+    return weights | {
+        "rotate-keys": 14 if last_change == "migrate-seal" else 4,
+        "migrate-seal": 5 if last_change == "migrate-seal" else 12,
+        "upgrade": 3 if cluster.version == OLD_VERSION else 0,
+        "scale": 2 if cluster.voters == 1 else 0,
+        "step-down": 2 if cluster.voters > 1 else 0,
+        "restore": 2 if world.backups else 0,
+    }
+
+
+def draw_options(random: Random, world: World, name: str, number: int) -> dict[str, str]:
+    seal, voters = world.cluster.seal.kind, random.choice(["1", "3"])
+    match name:
+        case "migrate-raft":
+            others = ["migrate-raft", "migrate-raft-fast", "operator-migrate"]
+            runbooks = ["migrate-raft-direct"] * 4 + (others if seal == "shamir" else [])
+            return {"runbook": random.choice(runbooks), "voters": voters}
+        case "migrate-seal":
+            seals = ["shamir"] * 4 + ["static", "static", "transit"]
+            return {"to": random.choice([it for it in seals if it != seal])}
+        case "rotate-keys" | "replace-shares":
+            return draw_shape(random)
+        case "restore":
+            step, member = random.randrange(1, number), random.randrange(3)
+            route = random.choice([{}, {"runbook": "restore-direct"}])
+            return {"after-step": str(step), "member": str(member), "voters": voters} | route
+        case "rollback":
+            writes = random.choice(["ask", "ask", "export", "lose"])
+            return {"writes": writes, "keys": random.choice(["given", "remembered"])}
+        case "restart-all":
+            return {"how": random.choice(["stop", "kill"])}
+    return {}
+
+
+def draw_fault(random: Random, world: World, name: str) -> dict[str, str]:
+    is_undo = name == "rollback" and world.run
+    moments = UNDO_MOMENTS.get(world.run.command) if is_undo else MOMENTS.get(name)
+    if not moments or random.random() > 0.4:
+        return {}
+    whom = random.choice(["baoctl"] * 5 + ["baoctl-gently", "leader", "follower"])
+    fault = {"kill": whom, "at": random.choice(moments.split())}
+    fault["delay"] = random.choice(["0", "0", "0.03", "0.1", "0.3", "1", "2"])
+    if whom in ("leader", "follower"):
+        fault["supervisor"] = random.choice(["quick", "quick", "slow"])
+    meanwhile = ["", "", "wait", "wait", "move-keys-file"]
+    fault["meanwhile"] = random.choice(meanwhile + ["other-keys"] * 2 * (name == "rotate-keys"))
+    if name not in ("rollback", "cleanup", "restore") and random.random() < 0.25:
+        fault["then"] = "rollback"
+    return {name: value for name, value in fault.items() if value}
+
+
+def draw_step(seed: int, world: World, earlier: list[Step]) -> Step:
+    """Draws the next step. Timing changes it only where it has changed how a run ended."""
+    number = len(earlier)
+    random = Random(f"{seed}/{number}")
+    changes = [it.name for it in earlier if it.name in ("migrate-seal", "rotate-keys")]
+    weights = weigh_steps(world, changes[-1] if changes else "")
+    [name] = random.choices(list(weights), list(weights.values()))
+    return Step(name, draw_options(random, world, name, number) | draw_fault(random, world, name))

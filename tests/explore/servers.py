@@ -1,0 +1,140 @@
+"""The local servers of a work directory: their processes and their API."""
+
+import http.client
+import json
+import os
+import select
+import signal
+import subprocess
+from pathlib import Path
+from typing import Any
+
+from verdicts import Inconclusive, NotYet
+
+OLD_VERSION, NEW_VERSION = "2.6.2", "2.7.2"
+PROGRAMS = Path(__file__).resolve().parents[2] / ".cache" / "bao"
+
+
+def open_processes(text: str) -> list[int]:
+    """Returns handles of the processes with this text, a path of the seed, in their arguments."""
+    handles = []
+    for entry in Path("/proc").glob("[0-9]*"):
+        try:
+            if text.encode() in (entry / "cmdline").read_bytes():
+                handles.append(os.pidfd_open(int(entry.name)))
+        except OSError:
+            continue
+    return handles
+
+
+def end_processes(text: str, first: signal.Signals = signal.SIGKILL) -> int:
+    """Ends those processes, waits until they are gone, and returns their number."""
+    handles = open_processes(text)
+    for sent in (first, signal.SIGKILL):
+        for handle in handles:
+            try:
+                signal.pidfd_send_signal(handle, sent)
+            except ProcessLookupError:
+                continue
+        for handle in handles:
+            select.select([handle], [], [], 20)
+    for handle in handles:
+        os.close(handle)
+    return len(handles)
+
+
+def install(program: Path, version: str) -> None:
+    """Replaces the program as a package does: running servers keep theirs."""
+    new = program.with_suffix(".new")
+    new.write_text(f'#!/bin/sh\nexec "{PROGRAMS / version / "bao"}" "$@"\n')
+    new.chmod(0o755)
+    new.replace(program)
+
+
+class Servers:
+    """The members that `baoctl rehearse --source-only` has prepared in a directory."""
+
+    def __init__(self, directory: Path) -> None:
+        self.directory = directory
+        self.secret = directory / "secrets" / "openbao-unseal.json"
+        self.token: str = json.loads(self.secret.read_text())["root-token"]
+        topology = json.loads((directory / "local.json").read_text())
+        self.program: str = topology["bao"]
+        self.ports: dict[str, int] = {it["name"]: it["api_port"] for it in topology["members"]}
+        self.children: list[subprocess.Popen[bytes]] = []
+
+    def list_members(self, count: int) -> list[str]:
+        return list(self.ports)[:count]
+
+    def send(self, member: str, method: str, path: str, body: Any = None) -> tuple[int, bytes]:
+        """Sends one request and follows no redirect. The status is 0 if no answer came."""
+        connection = http.client.HTTPConnection("127.0.0.1", self.ports[member], timeout=15)
+        try:
+            data = None if body is None else json.dumps(body)
+            connection.request(method, f"/v1/{path}", data, {"X-Vault-Token": self.token})
+            answer = connection.getresponse()
+            return answer.status, answer.read()
+        except (OSError, http.client.HTTPException) as error:
+            return 0, str(error).encode()
+        finally:
+            connection.close()
+
+    def fetch(self, member: str, method: str, path: str, body: Any = None) -> bytes:
+        """Returns the answer to a request, or raises `NotYet`."""
+        status, data = self.send(member, method, path, body)
+        if status not in (200, 204):
+            text = data[:300].decode(errors="replace").strip()
+            raise NotYet(f"{member}: {method} {path}: {status or 'no answer'} {text}")
+        return data
+
+    def call(self, member: str, method: str, path: str, body: Any = None) -> Any:
+        return json.loads(self.fetch(member, method, path, body) or "{}")
+
+    def find_leader(self) -> str:
+        """Returns the member that is active, on any storage, or raises `NotYet`."""
+        for member in self.ports:
+            if self.send(member, "GET", "sys/health")[0] == 200:
+                return member
+        raise NotYet("no member is active")
+
+    def call_leader(self, method: str, path: str, body: Any = None) -> Any:
+        return self.call(self.find_leader(), method, path, body)
+
+    def node(self, member: str) -> Path:
+        return self.directory / "nodes" / member
+
+    def argument(self, member: str) -> str:
+        return f"-config={self.node(member)}/config.hcl"
+
+    def is_running(self, member: str) -> bool:
+        handles = open_processes(self.argument(member))
+        for handle in handles:
+            os.close(handle)
+        return bool(handles)
+
+    def stop(self, member: str, first: signal.Signals = signal.SIGTERM) -> bool:
+        """Ends a member, and returns true if it ran."""
+        return end_processes(self.argument(member), first) > 0
+
+    def start(self, member: str) -> None:
+        """Starts a member on the configuration that is on its disk, as a supervisor does."""
+        node = self.node(member)
+        if not (node / "config.hcl").exists():
+            raise Inconclusive(f"{member} has never run")
+        # With this record baoctl finds the process by its arguments.
+        (node / "process.json").write_text('{"state": "starting"}')
+        with (node / "server.log").open("ab") as log:
+            child = subprocess.Popen(
+                [self.program, "server", self.argument(member)],
+                cwd=node,
+                env={"PATH": os.environ["PATH"], "HOME": str(node)},
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                start_new_session=True,
+            )
+        self.children = [it for it in self.children if it.poll() is None] + [child]
+
+    def read_log(self, member: str, lines: int) -> list[str]:
+        log = self.node(member) / "server.log"
+        return log.read_text(errors="replace").splitlines()[-lines:] if log.exists() else []

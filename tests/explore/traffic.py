@@ -1,0 +1,154 @@
+"""The client that changes data all the time, and the reader of its changes in a store."""
+
+import json
+import random
+import re
+import threading
+from typing import Any
+
+from ledger import Contents, Ledger
+from offline import read_fields
+from servers import Servers
+from verdicts import NotYet, require
+
+# Seconds between two changes.
+PACE = 0.15
+# Names of each kind that are in use at a time, and changes after which one is left alone.
+SLOTS, CHANGES = 4, 5
+
+
+def read_contents(entries: dict[str, bytes]) -> Contents:
+    """Finds the client's secrets, tokens and transit keys among decrypted entries."""
+    contents, current, versions = {}, {}, set()
+    for path, value in entries.items():
+        if found := re.fullmatch(r"logical/[^/]+/(explore-\w+-\d+)", path):
+            contents[found[1]] = json.loads(value)["value"]
+        elif b"explore-" not in value:
+            continue
+        elif re.match(r"logical/[^/]+/policy/explore-", path):
+            keys = json.loads(value)["keys"].values()
+            contents |= {name_version(key): "present" for key in keys}
+        elif re.match(r"logical/[^/]+/[^/]+/metadata/", path):
+            fields = read_fields(value)
+            current[fields[1].decode()] = fields.get(3, b"").decode()
+        elif re.match(r"logical/[^/]+/[^/]+/versions/", path):
+            data = json.loads(read_fields(value)[1])
+            versions.add((data["name"], data["value"]))
+        elif path.startswith("sys/token/id/") and (token := json.loads(value))["num_uses"] >= 0:
+            contents[token["meta"]["name"]] = "valid"
+    return contents | dict(current.items() & versions)
+
+
+def name_version(key: dict[str, str]) -> str:
+    """Names a version of a transit key by its public half: its number recurs after a rollback."""
+    return f"transit-key-{key['public_key'][:12]}"
+
+
+class Client:
+    """Makes one change after the other, each through any member. Holding `lock` pauses it."""
+
+    def __init__(self, servers: Servers, seed: int) -> None:
+        self.servers = servers
+        self.random = random.Random(f"{seed}/client")
+        self.ledger = Ledger()
+        self.lock = threading.Lock()
+        self.count = 0
+        # By kind and slot: the name in use, and its number of changes.
+        self.slots: dict[tuple[str, int], tuple[str, int]] = {}
+        self.accessors: dict[str, str] = {}
+        self.has_ended = threading.Event()
+        self.error: Exception | None = None
+        self.thread = threading.Thread(target=self.run, daemon=True)
+        self.thread.start()
+
+    def end(self) -> None:
+        self.has_ended.set()
+        self.thread.join()
+
+    def run(self) -> None:
+        try:
+            while not self.has_ended.wait(PACE):
+                with self.lock:
+                    if member := self.choose_member():
+                        self.change(member)
+        except (KeyError, TypeError, ValueError) as error:
+            self.error = error
+
+    def choose_member(self) -> str | None:
+        """Returns a member that a load balancer would send requests to."""
+        members = list(self.servers.ports)
+        for member in self.random.sample(members, len(members)):
+            # During a seal migration even the leader may answer 500.
+            if self.servers.send(member, "GET", "sys/health")[0] in (200, 429, 500):
+                return member
+        return None
+
+    def make_name(self, kind: str) -> str:
+        self.count += 1
+        return f"explore-{kind}-{self.count}"
+
+    def change(self, member: str) -> None:
+        changes = {
+            "plain": self.overwrite_or_delete,
+            "versioned": self.check_and_set,
+            "token": self.create_or_revoke,
+            "transit": self.rotate,
+        }
+        slot = (self.random.choice(list(changes)), self.random.randrange(SLOTS))
+        kind = slot[0]
+        name, done = self.slots.pop(slot, None) or (self.make_name(kind), 0)
+        try:
+            changes[kind](member, name, done)
+        except NotYet:
+            return
+        if done + 1 < (2 if kind == "token" else CHANGES):
+            self.slots[slot] = (name, done + 1)
+
+    def record(self, name: str, value: str | None, *request: Any) -> Any:
+        """Sends a request that gives `name` this value."""
+        try:
+            answer = self.servers.call(*request)
+        except NotYet:
+            self.ledger.leave_unanswered(name, value)
+            raise
+        self.ledger.acknowledge(name, value)
+        return answer
+
+    def overwrite_or_delete(self, member: str, name: str, done: int) -> None:
+        if done and self.random.random() < 0.3:
+            self.record(name, None, member, "DELETE", f"legacy/{name}")
+        else:
+            self.record(name, str(done), member, "PUT", f"legacy/{name}", {"value": str(done)})
+
+    def check_and_set(self, member: str, name: str, done: int) -> None:
+        value = str(done + 1)
+        body = {"options": {"cas": done}, "data": {"name": name, "value": value}}
+        self.record(name, value, member, "PUT", f"secret/data/{name}", body)
+
+    def create_or_revoke(self, member: str, name: str, done: int) -> None:
+        if done:
+            # A standby that lags behind answers 200 to this, and revokes nothing.
+            leader, body = self.servers.find_leader(), {"accessor": self.accessors.pop(name)}
+            if self.servers.send(leader, "PUT", "auth/token/revoke-accessor", body)[0] == 204:
+                self.ledger.acknowledge(name, None)
+            else:
+                self.ledger.leave_unanswered(name, None)
+        else:
+            token = {"policies": ["default"], "ttl": "240h", "meta": {"name": name}}
+            answer = self.record(name, "valid", member, "PUT", "auth/token/create-orphan", token)
+            self.accessors[name] = answer["auth"]["accessor"]
+
+    def rotate(self, member: str, name: str, done: int) -> None:
+        path, body = (f"{name}/rotate", {}) if done else (name, {"type": "ed25519"})
+        key = self.servers.call(member, "PUT", f"transit/keys/{path}", body)["data"]
+        self.ledger.acknowledge(name_version(key["keys"][str(key["latest_version"])]), "present")
+
+    def write_marker(self) -> str:
+        """Writes a secret while the client is paused. A member that has it has all before it."""
+
+        def write() -> str:
+            name, leader = self.make_name("marker"), self.servers.find_leader()
+            self.record(name, "0", leader, "PUT", f"legacy/{name}", {"value": "0"})
+            return name
+
+        return require("serves", write)
