@@ -45,3 +45,6 @@ path "sys/storage/raft/snapshot" { capabilities = ["read"] }
 
 # `baoctl rotate-keys` also needs `read`, `update` and `delete` on "sys/rotate/root/*", or with
 # auto-unseal on "sys/rotate/recovery/*".
+
+# A migration to unseal shares after new recovery keys also needs `update` with `sudo` on
+# "sys/raw/core/shamir-kek".

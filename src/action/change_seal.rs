@@ -2,10 +2,12 @@
 
 use super::RollTo;
 use super::prelude::*;
+use super::support::opening::repair_shamir_key;
 use super::support::rolling::{Pass, has_remote_voters};
 use super::support::settings::{
     apply_change, describe_change, describe_restarts, has_change, read_seal_of_data,
 };
+use crate::platform::config::SHAMIR;
 use crate::platform::{NewSeal, SealStage, ServerChange};
 
 /// See [`super::ActionSpec::AddSeal`] and [`super::ActionSpec::SettleSeal`].
@@ -87,6 +89,10 @@ impl Action for ChangeSeal {
         if new_seal(ctx).is_ok_and(|it| !it.stanza.is_empty()) {
             let why = "afterwards only the new seal opens the data and later snapshots: if it is lost, no share helps";
             lines.push(why.to_owned());
+        } else if self.stage == SealStage::Forward {
+            let why = "`sys/raw` is open until the data has migrated: if `core/shamir-kek` has the key of earlier shares, \
+                       the run replaces it, with a token that may do so";
+            lines.push(why.to_owned());
         }
         lines
     }
@@ -113,6 +119,13 @@ impl Action for ChangeSeal {
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
+        let forward = ctx.request()?.change_at(SealStage::Forward);
+        if self.stage == SealStage::Done
+            && new_seal(ctx)?.kind == SHAMIR
+            && has_change(ctx, &forward).await?
+        {
+            repair_shamir_key(ctx, ("Forward", &forward), &armed).await?;
+        }
         apply_change(ctx, &ctx.request()?.change_at(self.stage), &armed).await?;
         Ok(Evidence::new("running members keep their seal").into())
     }
@@ -160,6 +173,9 @@ impl Action for ChangeSeal {
                 .run(RollTo::NewLeader, &armed)
                 .await?;
             check_data_has(ctx, &old).await?;
+            if old == SHAMIR {
+                repair_shamir_key(ctx, ("Backward", &change), &armed).await?;
+            }
         }
         let change = ServerChange::default();
         apply_change(ctx, &change, &armed).await?;

@@ -13,6 +13,7 @@ use uuid::Uuid;
 
 use super::prelude::*;
 use super::support::entry_paths::SOURCE_PATHS;
+use super::support::key_files::WRITTEN_KEYS;
 use super::support::return_point::RETURN_POINT;
 use super::support::rolling::OUTDATED;
 use super::support::run_files::{JOB_SNAPSHOT, STORE_SNAPSHOT, WRITTEN_STORE};
@@ -48,7 +49,12 @@ pub const COPIES: [&str; 11] = [
 /// Copies that only a killed process leaves.
 const STORES: [&str; 3] = [STORE_SNAPSHOT, "trial-store.snap.db", WRITTEN_STORE];
 /// Files of a run that changes a cluster on Raft.
-const OF_REQUESTS: [&str; 3] = [RETURN_POINT, OUTDATED, crate::platform::KEPT_SETTINGS];
+const OF_REQUESTS: [&str; 4] = [
+    RETURN_POINT,
+    OUTDATED,
+    WRITTEN_KEYS,
+    crate::platform::KEPT_SETTINGS,
+];
 /// Lists of the entries in those copies.
 const LISTS: [&str; 4] = [
     "final.snap.values",

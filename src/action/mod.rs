@@ -53,6 +53,7 @@ mod trial_store;
 mod try_change;
 mod unseal;
 mod update_unseal_secret;
+mod verify_keys;
 pub mod write_migration_lock;
 mod write_repository;
 mod write_store;
@@ -65,12 +66,12 @@ pub use spec::{
     ADD_MEMBERS, ActionSpec, DeclaredImpact, JOIN_CLUSTER, Key, Members, RollTo, STOP_SOURCE,
     STORE_KEYS,
 };
-pub(crate) use support::{credentials, last_writes};
+pub(crate) use support::{credentials, last_writes, rollback_trial};
 pub use support::{live_copy::copy_live_data, lost_writes, program::OUTPUT_DIRECTORY};
 pub(crate) use support::{
-    new_cluster, return_point::RETURN_POINT, rotation::SHARES_HINT, source::ROLLBACK_HINT,
-    undo_role::UndoRole,
+    new_cluster, return_point::RETURN_POINT, source::ROLLBACK_HINT, undo_role::UndoRole,
 };
+pub(crate) use verify_keys::VerifyKeys;
 
 use crate::model::Impact;
 use crate::platform::SealStage;

@@ -2,7 +2,7 @@
 
 use super::RollTo;
 use super::prelude::*;
-use super::support::return_point::read_leading_version;
+use super::support::return_point::{read_leading_version, renew_if_outdated};
 use super::support::rolling::Pass;
 use super::support::settings::has_change;
 use super::support::voters::count_voters;
@@ -86,10 +86,15 @@ impl Action for RollMembers {
             has_change(ctx, &change).await?,
             "something has changed the release back, and a member would restart with that: find out what, then roll back"
         );
-        let restarted = Pass::open(ctx, &format!("{stage:?}"), &change)
-            .await?
-            .run(self.to, &armed)
-            .await?;
+        let pass = Pass::open(ctx, &format!("{stage:?}"), &change).await?;
+        let mut restarted = Vec::new();
+        if self.to == RollTo::All && ctx.find::<ReturnPoint>().is_some() {
+            restarted = pass.run(RollTo::Followers, &armed).await?;
+            if let Some(rewind) = renew_if_outdated(ctx).await? {
+                return Ok(rewind);
+            }
+        }
+        restarted.extend(pass.run(self.to, &armed).await?);
         let summary = match restarted.join(", ") {
             none if none.is_empty() => "no member had to restart".to_owned(),
             names => format!("restarted: {names}"),

@@ -1,8 +1,8 @@
 //! Replaces the unseal or recovery keys: the new shares are stored first, and take effect afterwards.
 
 use super::prelude::*;
-use super::support::key_files;
-use super::support::rolling::{await_caught_up, open_server};
+use super::support::key_files::{self, KeyFiles};
+use super::support::rolling::{await_members_caught_up, start_and_open};
 use super::support::rotation::{Rotator, find_new_shares, key_request};
 use crate::bao::RotationCall;
 
@@ -20,23 +20,29 @@ fn describe_keys(ctx: &Context) -> &'static str {
 }
 
 /// Starts and unseals members: one that has missed the rotation takes the old shares only.
+///
+/// One that has stopped with a part of it takes no shares. With `new` ones that is no error while the
+/// others have a majority: the end of the run lets it join again.
 async fn open_members(ctx: &Context, new: Option<&Keys>, armed: &Armed) -> Result<()> {
-    let mut all = Keys::list_all(ctx).await?;
+    let (mut all, members) = (Keys::list_all(ctx).await?, ctx.platform.members());
     all.extend(new.cloned());
-    for member in ctx.platform.members() {
-        if ctx.platform.instance(&member).await?.is_none() {
-            ctx.platform.start_server(&member, armed).await?;
-        }
-        let (node, mut opened) = (ctx.node(&member)?, Ok(()));
+    let (mut open, mut refused) = (Vec::new(), 0);
+    for member in &members {
+        let mut opened = Ok(());
         for keys in &all {
-            opened = open_server(ctx, node.as_ref(), keys, false, armed).await;
+            opened = start_and_open(ctx, member, keys, armed).await;
             if !matches!(opened, Err(Error::WrongKey { .. })) {
                 break;
             }
         }
-        opened?;
+        refused += usize::from(opened.is_err());
+        match opened {
+            Ok(()) => open.push(member.clone()),
+            Err(Error::WrongKey { .. }) if new.is_some() && 2 * refused < members.len() => {}
+            Err(error) => return Err(error),
+        }
     }
-    await_caught_up(ctx, armed).await
+    await_members_caught_up(ctx, &open, armed).await
 }
 
 #[async_trait]
@@ -98,10 +104,8 @@ impl Action for MakeKeys {
             ctx.state.count_intents("make-keys") > 0,
         );
         let out = request.out.display().to_string();
-        ensure!(
-            is_repeated || !request.out.exists(),
-            "{out} exists, and may hold keys: move it away, then resume"
-        );
+        let files = KeyFiles::of(ctx)?;
+        files.check_are_own()?;
         open_members(ctx, None, &armed).await?;
         let (rotator, old) = (Rotator::find(ctx).await?, Keys::list_all(ctx).await?);
         let Some(made) = rotator.start(&request, &old, is_repeated, &armed).await? else {
@@ -113,10 +117,7 @@ impl Action for MakeKeys {
                 ),
             });
         };
-        let new = Keys {
-            shares: made.shares,
-            token: SecretString::default(),
-        };
+        let new = Keys::of_shares(made.shares);
         ensure!(
             new.count_distinct_shares() == request.shares as usize
                 && new.find_bad_share(request.threshold).is_none(),
@@ -126,7 +127,7 @@ impl Action for MakeKeys {
             nonce: made.nonce,
             fingerprints: new.fingerprint_each(ctx.run),
         };
-        blocking(move || key_files::store(&request, &new.shares)).await?;
+        blocking(move || files.store(&new.shares)).await?;
         Ok(Evidence::new(format!("in {out}, not in force yet"))
             .with(&fact)
             .into())
@@ -174,8 +175,11 @@ impl Action for MakeKeys {
                 "to do: the given shares are not the valid ones, so {out} stays. Remove it once the old ones work"
             ));
         }
-        key_files::remove(request)?;
-        Ok(format!("the unused shares in {out} are removed"))
+        Ok(if KeyFiles::of(ctx)?.remove()? {
+            format!("the unused shares in {out} are removed")
+        } else {
+            format!("{out} stays: this run did not write what it holds")
+        })
     }
 }
 
@@ -240,11 +244,17 @@ impl Action for ActivateKeys {
             // Only valid shares start a rotation.
             rotator.call(RotationCall::Cancel, &armed).await?;
         } else {
+            // The rewind drops the fingerprints, so the list of the run's own files must have this one.
+            KeyFiles::of(ctx)?;
             let why = "the leader has forgotten the rotation, so its shares will never be in force: making others".to_owned();
-            return Ok(Outcome::Rewind {
-                to: ctx.step.clone(),
-                why,
-            });
+            // A runbook may make the shares in an earlier step.
+            let made = ctx
+                .state
+                .actions()
+                .iter()
+                .find(|it| it.1.kind == "make-keys");
+            let to = made.map_or(&ctx.step, |((step, _), _)| step).clone();
+            return Ok(Outcome::Rewind { to, why });
         }
         open_members(ctx, Some(&new), &armed).await?;
         tokio::time::sleep(SETTLE).await;
@@ -254,12 +264,17 @@ impl Action for ActivateKeys {
             out,
             ..
         } = request;
+        let void = if ctx.state.count_intents("make-keys") > 1 {
+            ". The run has made shares more than once: copy them again, because earlier copies are void"
+        } else {
+            ""
+        };
         let result = format!(
-            "{threshold} of {shares} new {} are in force: {}",
+            "{threshold} of {shares} new {} are in force: {}{void}",
             describe_keys(ctx),
             out.display()
         );
-        Ok(Evidence::new("each voter has them")
+        Ok(Evidence::new("the leader has verified them")
             .with(&Achievement(result))
             .into())
     }

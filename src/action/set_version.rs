@@ -6,7 +6,9 @@ use super::support::cluster_copy::save_verified_snapshot;
 use super::support::return_point::{
     RETURN_POINT, find_snapshot, is_passed, place_stores, read_leading_version,
 };
-use super::support::rolling::{Pass, await_spokesman, find_leader, has_remote_voters};
+use super::support::rolling::{
+    Pass, await_spokesman, find_leader, has_remote_voters, start_and_open,
+};
 use super::support::settings::{apply_change, describe_change, describe_restarts, has_change};
 use crate::files::hash_file;
 use crate::platform::{Release, SealStage, ServerChange};
@@ -89,8 +91,13 @@ impl Action for SetVersion {
             return Ok(None);
         }
         let snapshot = find_snapshot(ctx).await?.path;
+        let why = if find_leader(ctx).await?.is_some() {
+            "the new version has led"
+        } else {
+            "no member leads, and the new version may have changed the data"
+        };
         Ok(Some(format!(
-            "the new version has led, so OpenBao {old} needs the snapshot {}",
+            "{why}, so OpenBao {old} needs the snapshot {}",
             snapshot.display()
         )))
     }
@@ -162,8 +169,14 @@ impl Action for SaveReturnPoint {
         Ok(Observation::Pending)
     }
 
-    async fn apply(&self, ctx: &Context, _: Armed) -> Result<Outcome> {
-        let (path, token) = (ctx.file(RETURN_POINT), Keys::find_old(ctx).await?.token);
+    async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
+        let (path, keys) = (ctx.file(RETURN_POINT), Keys::find_old(ctx).await?);
+        if find_leader(ctx).await?.is_none() {
+            for member in ctx.platform.members() {
+                start_and_open(ctx, &member, &keys, &armed).await?;
+            }
+        }
+        let token = keys.token;
         let (entries, _) =
             save_verified_snapshot(ctx, &await_spokesman(ctx).await?, &token, &path).await?;
         // Asked afterwards: the leader may change at any time.

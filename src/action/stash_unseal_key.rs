@@ -54,6 +54,11 @@ impl Action for StashUnsealKey {
                  opens the data"
             }
             (Some(_), _) => return Ok(Observation::Pending),
+            // As a change of the seal leaves it. The operator has given the keys.
+            (None, None) if ctx.state.count_intents("stash-unseal-key") == 0 => {
+                let why = "the unseal Secret has no key";
+                return Ok(Observation::NotApplicable(why.to_owned()));
+            }
             (None, None) => "the unseal Secret is empty, and there is no stashed copy",
         };
         Ok(Observation::Conflict(conflict.to_owned()))

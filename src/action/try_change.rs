@@ -3,12 +3,8 @@
 use serde_json::Value;
 
 use super::prelude::*;
-use super::support::rolling::open_server;
-use super::support::run_files::STORE_SNAPSHOT;
-use super::support::trial::{
-    TrialData, await_scratch_leader, check_cluster_id, convert_copy, undo_trial,
-};
-use crate::files::remove_file;
+use super::support::change_trial::{open_on_scratch, remove_scratch};
+use super::support::trial::undo_trial;
 use crate::platform::{SealStage, TransitAccess};
 use crate::storage::EntryFilter;
 
@@ -22,31 +18,9 @@ async fn open_copy(ctx: &Context, armed: &Armed) -> Result<(String, Vec<String>)
         sha256,
         ..
     } = ctx.fact()?;
-    let (snapshot, copy) = (Snapshot { path, sha256 }, ctx.file(STORE_SNAPSHOT));
-    let data = TrialData::Snapshot {
-        snapshot,
-        raft_tls: None,
-    };
-    convert_copy(ctx, data, EntryFilter::Inert, copy.clone()).await?;
+    let copy = (Snapshot { path, sha256 }, EntryFilter::Inert);
     let change = ctx.request()?.change_at(SealStage::Forward);
-    ctx.meter
-        .waiting("the scratch node to get its image and start");
-    let node = ctx
-        .settings()?
-        .start_scratch_with(&copy, &change, armed)
-        .await?;
-    let node = node.as_ref();
-    open_server(
-        ctx,
-        node,
-        &Keys::find_old(ctx).await?,
-        change.is_migrating(),
-        armed,
-    )
-    .await?;
-    await_scratch_leader(ctx, node).await?;
-    check_cluster_id(node, &ctx.fact()?).await?;
-    let status = node.seal_status().await?;
+    let status = open_on_scratch(ctx, copy, &change, armed).await?;
     let found = format!("OpenBao {} with the `{}` seal", status.version, status.kind);
     let (version, seal) = (change.version, change.seal.map(|it| it.0));
     ensure!(
@@ -135,8 +109,7 @@ impl Action for TryChange {
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
         let opened = open_copy(ctx, &armed).await;
-        ctx.platform.discard_scratch(&armed).await?;
-        remove_file(&ctx.file(STORE_SNAPSHOT))?;
+        remove_scratch(ctx, &armed).await?;
         let (summary, warnings) = match opened {
             Err(error) if !error.is_transient() && !matches!(error, Error::WrongKey { .. }) => {
                 bail!(

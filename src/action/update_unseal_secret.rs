@@ -1,6 +1,9 @@
 //! Makes the unseal Secret fit new keys or a new seal.
 
+use std::path::PathBuf;
+
 use super::prelude::*;
+use super::support::key_files::write_checked;
 use super::support::rotation::find_new_shares;
 
 /// See [`super::ActionSpec::UpdateUnsealSecret`].
@@ -8,11 +11,39 @@ pub struct UpdateUnsealSecret;
 
 async fn read_secret(ctx: &Context) -> Result<Keys> {
     let secret = ctx.platform.secret(SecretName::Unseal).await?;
-    let shares = secret.as_ref().map(read_shares).unwrap_or_default();
-    Ok(Keys {
-        shares,
-        token: SecretString::default(),
+    Ok(Keys::of_shares(read_shares(&secret.unwrap_or_default())))
+}
+
+/// Returns the file for the shares that a rotation takes out of the Secret: older snapshots need them.
+///
+/// The directory of encrypted shares may be in Git, so no plain share goes beside it.
+fn retired_file(ctx: &Context) -> Option<PathBuf> {
+    let Some(Request::Keys(request)) = &ctx.request else {
+        return None;
+    };
+    let name = format!("retired-keys-{}.json", ctx.run);
+    Some(if request.holders.is_empty() {
+        request.out.with_file_name(name)
+    } else {
+        ctx.file(&name)
     })
+}
+
+/// Saves the Secret's shares, unless a keys file has them or the Secret keeps them.
+async fn save_last_copy(ctx: &Context, wanted: &Keys) -> Result<()> {
+    let (mut found, mut kept) = (read_secret(ctx).await?, Keys::find_kept(ctx));
+    kept.shares.extend(wanted.shares.iter().cloned());
+    if kept.includes(&found) {
+        return Ok(());
+    }
+    let why = "the unseal Secret has shares that no keys file has: save them, and give that file with --keys-file";
+    let file = retired_file(ctx).ok_or_else(|| Error::refused(why))?;
+    // An earlier attempt may have found other ones.
+    let earlier = Keys::from_file(&file).ok().filter(|it| !found.includes(it));
+    found
+        .shares
+        .extend(earlier.into_iter().flat_map(|it| it.shares));
+    write_checked(&file, &found.to_json())
 }
 
 async fn write_shares(ctx: &Context, keys: &Keys, armed: &Armed) -> Result<()> {
@@ -33,10 +64,7 @@ async fn find_wanted(
     ctx: &Context,
     former: &[String],
 ) -> Result<std::result::Result<Keys, String>> {
-    let mut none = Keys {
-        shares: Vec::new(),
-        token: SecretString::default(),
-    };
+    let none = Keys::of_shares(Vec::new());
     let threshold = ctx.fact::<Source>()?.threshold as usize;
     Ok(match ctx.request()? {
         _ if former.is_empty() => Err("no unseal Secret has a share".to_owned()),
@@ -55,21 +83,13 @@ async fn find_wanted(
             Ok(new)
         }
         Request::Seal(seal, _) if !seal.stanza.is_empty() => {
-            none.shares.extend(
-                Keys::find_given(ctx)
-                    .into_iter()
-                    .flatten()
-                    .flat_map(|it| it.shares),
-            );
-            if none.select(former, ctx.run).shares.len() < former.len() {
+            if Keys::find_kept(ctx).select(former, ctx.run).shares.len() < former.len() {
                 return Ok(Err(
-                    "it keeps its share, because no flag has shown that you hold it".to_owned(),
+                    "it keeps its share, because no keys file has shown that you hold it"
+                        .to_owned(),
                 ));
             }
-            Ok(Keys {
-                shares: Vec::new(),
-                token: SecretString::default(),
-            })
+            Ok(none)
         }
         _ => Err("its shares stay the right ones".to_owned()),
     })
@@ -82,11 +102,13 @@ async fn find_former(ctx: &Context) -> Result<FormerShares> {
     })
 }
 
-fn evidence(wanted: &Keys) -> Evidence {
-    Evidence::new(format!(
-        "the unseal Secret has {} share(s)",
-        wanted.shares.len()
-    ))
+fn evidence(ctx: &Context, wanted: &Keys) -> Evidence {
+    let count = wanted.shares.len();
+    let evidence = Evidence::new(format!("the unseal Secret has {count} share(s)"));
+    match retired_file(ctx).filter(|it| it.is_file()) {
+        Some(file) => evidence.with(&RetiredShares(file)),
+        None => evidence,
+    }
 }
 
 #[async_trait]
@@ -105,7 +127,7 @@ impl Action for UpdateUnsealSecret {
         Ok(match find_wanted(ctx, &find_former(ctx).await?.0).await? {
             Err(why) => Observation::NotApplicable(why),
             Ok(wanted) if read_secret(ctx).await?.decode_shares() == wanted.decode_shares() => {
-                Observation::Done(evidence(&wanted))
+                Observation::Done(evidence(ctx, &wanted))
             }
             Ok(_) => Observation::Pending,
         })
@@ -119,8 +141,9 @@ impl Action for UpdateUnsealSecret {
         let wanted = find_wanted(ctx, &find_former(ctx).await?.0)
             .await?
             .map_err(Error::refused)?;
+        save_last_copy(ctx, &wanted).await?;
         write_shares(ctx, &wanted, &armed).await?;
-        Ok(evidence(&wanted).into())
+        Ok(evidence(ctx, &wanted).into())
     }
 
     fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {
@@ -133,12 +156,16 @@ impl Action for UpdateUnsealSecret {
     }
 
     async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
-        let former = ctx.fact::<FormerShares>()?.0;
-        let keys = Keys::find_old(ctx).await?.select(&former, ctx.run);
-        ensure!(
-            keys.shares.len() == former.len(),
-            "the given shares lack one that the unseal Secret had: give it too"
-        );
+        if !read_secret(ctx).await?.shares.is_empty() {
+            return Ok("the unseal Secret has shares, and keeps them".to_owned());
+        }
+        let (former, mut given) = (ctx.fact::<FormerShares>()?.0, Keys::find_old(ctx).await?);
+        let mut keys = given.clone().select(&former, ctx.run);
+        // The recovery keys may have been rotated since.
+        if keys.shares.len() < former.len() {
+            given.shares.truncate(former.len());
+            keys = given;
+        }
         write_shares(ctx, &keys, &armed).await?;
         Ok("the unseal Secret has its shares again".to_owned())
     }

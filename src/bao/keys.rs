@@ -93,6 +93,14 @@ impl Keys {
         if threshold < 2 || belong_together(&shares, threshold) {
             return None;
         }
+        // One wrong share spoils each threshold below the number of shares.
+        if let Some(own) = (threshold..shares.len()).find(|it| belong_together(&shares, *it)) {
+            return Some(format!(
+                "the {} unseal shares belong together, but not to this snapshot or server: their threshold is {own}, \
+                 and it needs {threshold}. Give the shares that were valid for it",
+                shares.len()
+            ));
+        }
         let is_stray = |index: &usize| {
             let others = [&shares[..*index], &shares[index + 1..]].concat();
             others.len() > threshold && belong_together(&others, threshold)
@@ -103,7 +111,7 @@ impl Keys {
                 numbers[index]
             ),
             None => format!(
-                "the {} unseal shares do not belong together: one is mistyped, or of another server. \
+                "the {} unseal shares do not belong together: one is mistyped, or they are of another server or rotation. \
                  With {} or more, baoctl can tell a single wrong one",
                 shares.len(),
                 threshold + 2

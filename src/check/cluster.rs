@@ -57,7 +57,7 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Opti
     check_voters(ctx, findings, node.as_ref(), &token, existing).await?;
     check_new_members(ctx, findings, new).await?;
 
-    let data = read_data(ctx, node.as_ref(), &token).await?;
+    let data = read_data(ctx, node.as_ref(), &token, findings).await?;
     super::space::check(ctx, new, data.bytes, findings).await?;
     // The cluster has its limit of entries already.
     let switch = RaftSwitch::new(wanted, None);
@@ -72,7 +72,8 @@ pub(super) async fn check_server(ctx: &Context, findings: &mut Findings) -> Resu
     };
     let storage = ctx.platform.release().await?.storage;
     let data = if storage == StorageKind::Raft {
-        read_data(ctx, node.as_ref(), &Keys::find_old(ctx).await?.token).await?
+        let token = Keys::find_old(ctx).await?.token;
+        read_data(ctx, node.as_ref(), &token, findings).await?
     } else {
         super::data::check(ctx, None, findings).await?
     };
@@ -116,13 +117,15 @@ async fn check_leader(
     Ok(configuration.map(|it| (node, status, it)))
 }
 
-/// Describes the data of a cluster, from a snapshot that it removes again.
+/// Describes the data of a cluster, and checks its keys, with a snapshot that it removes again.
 pub(super) async fn read_data(
     ctx: &Context,
     node: &dyn Node,
     token: &SecretString,
+    findings: &mut Findings,
 ) -> Result<Source> {
     let snapshot = read_snapshot(ctx, node, token).await?;
+    super::snapshot_keys::check_cluster_keys(ctx, &snapshot, findings).await?;
     Ok(snapshot.statistics.summarize())
 }
 

@@ -83,7 +83,9 @@ pub(super) async fn check(
     }
     if status.storage_type == StorageKind::Raft.name() {
         check_members(&node, &keys, &joining.node_id, findings).await?;
-        joining.max_entry_size = read_data(ctx, &node, &keys.token).await?.max_entry_size;
+        joining.max_entry_size = read_data(ctx, &node, &keys.token, findings)
+            .await?
+            .max_entry_size;
     } else {
         let why = format!("{at} is on {} storage", status.storage_type);
         findings.warn(

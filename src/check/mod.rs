@@ -17,6 +17,7 @@ mod seal;
 mod server;
 mod snapshot;
 mod snapshot_file;
+mod snapshot_keys;
 mod space;
 mod stopped_server;
 
@@ -29,6 +30,8 @@ pub use other_release::{find_source_reconcilers, split_source_reconcilers};
 pub use repository::{compare_unseal_key, wanted_release};
 pub(crate) use repository::{list_key_writers, wanted_update};
 pub use snapshot::find_existing_data;
+pub(crate) use snapshot_file::SnapshotFile;
+pub(crate) use snapshot_keys::{KEYS_SNAPSHOT, RETIRED_KEY, SealedSums};
 
 use crate::context::{
     CheckGroup, CheckedCluster, Context, Error, Fact, JoiningServer, Result, Snapshot, Source,

@@ -117,7 +117,7 @@ pub(super) async fn check(
         shares: status.n,
         threshold,
         cluster_id: status.cluster_id.clone().unwrap_or_default(),
-        ..read_data(ctx, node, token).await?
+        ..read_data(ctx, node, token, findings).await?
     };
     let seal = match release.find_stanza("seal") {
         _ if !status.recovery_seal => SHAMIR,
@@ -213,18 +213,13 @@ async fn check_shares(
         findings.pass(id, found);
         check_unseal_secret(ctx, keys, findings).await?;
     }
-    let is_shown = Keys::find_given(ctx)
-        .iter()
-        .flatten()
-        .any(|it| !it.shares.is_empty());
-    if given > 0
-        && !is_shown
-        && matches!(&ctx.request, Some(Request::Seal(seal, _)) if !seal.stanza.is_empty())
+    if matches!(&ctx.request, Some(Request::Seal(seal, _)) if !seal.stanza.is_empty())
+        && !Keys::find_kept(ctx).match_shares_of_secret(ctx).await?
     {
         findings.warn(
             "keys-unseal-secret",
-            "the unseal Secret keeps its share, because no flag has shown that you hold it",
-            "save the share elsewhere, and give it with --keys-file or --ask-keys",
+            "the unseal Secret keeps its share, because no keys file has shown that you hold it",
+            "save the share to a file, and give that with --keys-file",
         );
     }
     Ok(needed)

@@ -11,10 +11,11 @@ use super::Findings;
 use super::engines::check_target_engines;
 use super::origin::{OLD_SEAL, Version};
 use super::server::{AUDIT_HINT, NO_TOKEN, check_shares, check_unseal_secret};
-use super::snapshot_file::{REQUIRED, SEALED_SUMS, SnapshotFile};
+use super::snapshot_file::{REQUIRED, SnapshotFile};
+use super::snapshot_keys::{OpenSnapshot, SealedSums};
 use crate::bao::{AuditDevice, SealStatus};
 use crate::context::sealed_data::{
-    AUTH_TABLES, CLUSTER, Identity, MOUNT_TABLES, SALT, SEAL, SealConfig, decode_table, salt_token,
+    AUTH_TABLES, CLUSTER, Identity, MOUNT_TABLES, SALT, SealConfig, decode_table, salt_token,
 };
 use crate::context::{
     CONVERTED_DIRECTORY, Configuration, Context, Result, Snapshot, SnapshotSource, Source,
@@ -23,7 +24,7 @@ use crate::context::{
 use crate::model::StorageKind;
 use crate::platform::{Platform, RaftSwitch, Release, find_auto_seal};
 use crate::storage::AUDIT_TABLES;
-use crate::storage::barrier::{self, Barrier, BarrierError, KEYRING, UNSEAL_KEYS};
+use crate::storage::barrier::{Barrier, BarrierError, UNSEAL_KEYS};
 
 /// Runs the checks of a run that restores a snapshot.
 pub(super) async fn check(
@@ -186,7 +187,7 @@ pub(super) async fn check_seal(
             "no server can be unsealed with it: use another snapshot",
         );
     }
-    let seal: Option<SealConfig> = serde_json::from_slice(snapshot.entry(SEAL)).ok();
+    let seal = snapshot.seal();
     let (id, of_release) = ("snapshot-seal", find_auto_seal(ctx.platform.as_ref()).await);
     match (&seal, of_release) {
         (Some(seal), None) if seal.is_shamir() => {
@@ -226,50 +227,69 @@ async fn check_keys(
         return Ok(None);
     };
     check_unseal_secret(ctx, &keys, findings).await?;
-    let (shares, threshold) = (keys.decode_shares(), seal.secret_threshold as usize);
-    if shares.len() < threshold {
+    if keys.count_distinct_shares() < seal.secret_threshold as usize {
         return Ok(None);
     }
-    let (unseal_keys, keyring) = (snapshot.entry(UNSEAL_KEYS), snapshot.entry(KEYRING));
-    let barrier = match Barrier::open(&shares, threshold, unseal_keys, keyring) {
-        Ok(barrier) => {
-            findings.pass("snapshot-keys", "the unseal shares open its keyring");
-            Some(barrier)
-        }
+    let opened = match snapshot.open(&keys) {
+        Ok(opened) => opened,
         Err(error) => {
             findings.fail(
                 "snapshot-keys",
                 error.to_string(),
                 "find the shares that were valid when the snapshot was saved: older snapshots keep the shares from before a rekey",
             );
-            None
+            return Ok(None);
         }
     };
+    if opened.has_retired_key {
+        findings.warn(
+            "snapshot-keys",
+            "the unseal shares open its keyring, but its `core/shamir-kek` has the key of retired shares",
+            "a restore leaves that entry out. If its cluster still runs, repair that with `baoctl rotate-keys`",
+        );
+    } else {
+        findings.pass("snapshot-keys", "the unseal shares open its keyring");
+    }
     let is_rehearsed_store = snapshot.is_of_store && ctx.platform.target().platform == "local";
     if snapshot.path == ctx.file(CONVERTED_DIRECTORY) || is_rehearsed_store {
         // No server has sealed it. The trial restore decrypts each entry, which proves as much.
-        return Ok(barrier.map(|barrier| (barrier, keys.token)));
+        return Ok(Some((opened.barrier, keys.token)));
     }
-    let sealed = barrier::decrypt_sealed(&shares, threshold, &snapshot.sealed_sums, SEALED_SUMS);
-    let problem = match sealed {
-        _ if snapshot.sealed_sums.is_empty() => Some(format!("the snapshot has no {SEALED_SUMS}")),
-        Ok(sums) if snapshot.has_sums(&sums) => None,
-        Ok(_) => Some(format!("{SEALED_SUMS} does not match the checksums")),
-        Err(error) => Some(error.to_string()),
-    };
-    if let Some(why) = problem {
-        findings.fail(
-            "snapshot-sealed-sums",
-            why,
-            "its entries may have been changed: use a snapshot as `bao operator raft snapshot save` wrote it",
-        );
-        return Ok(None);
-    }
-    findings.pass(
-        "snapshot-sealed-sums",
-        "unchanged since a server saved and sealed it",
-    );
+    let barrier = check_sealed_sums(findings, snapshot, opened).await?;
     Ok(barrier.map(|barrier| (barrier, keys.token)))
+}
+
+/// Returns the data keys unless the snapshot was changed after a server saved it.
+async fn check_sealed_sums(
+    findings: &mut Findings,
+    snapshot: &SnapshotFile,
+    opened: OpenSnapshot,
+) -> Result<Option<Barrier>> {
+    let (id, path) = ("snapshot-sealed-sums", snapshot.path.clone());
+    let why = match opened.sums.clone() {
+        SealedSums::Match | SealedSums::OfRetiredKey => {
+            findings.pass(id, "unchanged since a server saved and sealed it");
+            return Ok(Some(opened.barrier));
+        }
+        SealedSums::Wrong(why) => why,
+        SealedSums::OfUnknownKey => {
+            let read = move || opened.find_altered_entry(&path).map(|it| (it, opened));
+            match blocking(read).await? {
+                (Some(key), _) => format!("the entry {key} does not decrypt"),
+                (None, opened) => {
+                    findings.warn(
+                        id,
+                        "other shares have sealed its checksums, as a standby does after a rotation; each entry decrypts",
+                        "baoctl cannot tell whether entries were removed: restore it only if you trust where it was kept",
+                    );
+                    return Ok(Some(opened.barrier));
+                }
+            }
+        }
+    };
+    let hint = "its entries may have been changed: use a snapshot as `bao operator raft snapshot save` wrote it";
+    findings.fail(id, why, hint);
+    Ok(None)
 }
 
 /// Checks that the restored cluster will know the token.

@@ -8,7 +8,7 @@ use crate::context::Result;
 use crate::context::sealed_data::{AUTH_TABLES, CLUSTER, MOUNT_TABLES, SALT, SEAL, TOKENS};
 use crate::files::hash_file;
 use crate::model::{Meter, Unit};
-use crate::storage::barrier::{KEYRING, UNSEAL_KEYS};
+use crate::storage::barrier::{KEYRING, SHAMIR_KEY, UNSEAL_KEYS};
 use crate::storage::snapshot::Meta;
 use crate::storage::{AUDIT_TABLES, SnapshotReader};
 
@@ -24,23 +24,24 @@ fn is_mount_table(key: &str) -> bool {
 }
 
 /// An intact snapshot.
-pub(super) struct SnapshotFile {
-    pub(super) path: PathBuf,
-    pub(super) sha256: String,
+pub(crate) struct SnapshotFile {
+    pub(crate) path: PathBuf,
+    pub(crate) sha256: String,
     pub(super) index: u64,
     /// True if baoctl made it of the store of a stopped server.
     pub(super) is_of_store: bool,
     sums: Vec<u8>,
     pub(super) sealed_sums: Vec<u8>,
     pub(super) statistics: EntryStatistics,
-    /// The values of [`REQUIRED`], [`AUDIT_TABLES`], [`MOUNT_TABLES`], [`AUTH_TABLES`] and [`SALT`], as far as they exist.
+    /// The values of [`REQUIRED`], [`AUDIT_TABLES`], [`MOUNT_TABLES`], [`AUTH_TABLES`], [`SALT`] and
+    /// [`SHAMIR_KEY`], as far as they exist.
     pub(super) entries: BTreeMap<String, Vec<u8>>,
     /// A mount table of a child namespace in the layout of file storage.
     pub(super) unsplit_table: Option<String>,
 }
 
 impl SnapshotFile {
-    pub(super) fn read(path: &Path, meter: &dyn Meter) -> Result<Self> {
+    pub(crate) fn read(path: &Path, meter: &dyn Meter) -> Result<Self> {
         // Hashed first, so that a later change of the file is noticed.
         let sha256 = hash_file(path)?;
         let mut snapshot = SnapshotReader::open(path)?;
@@ -53,7 +54,7 @@ impl SnapshotFile {
             if REQUIRED.contains(&key)
                 || AUDIT_TABLES.contains(&key)
                 || is_mount_table(key)
-                || key == SALT
+                || [SALT, SHAMIR_KEY].contains(&key)
             {
                 entries.insert(key.to_owned(), value.to_vec());
             }

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::{
     Achievement, AutoSeal, AwaitedPromotion, CheckedCluster, Error, FormerShares, NewShares,
-    Result, ReturnPoint, RolledMembers, Timings, TriedChange,
+    Result, RetiredShares, ReturnPoint, RolledMembers, Timings, TriedChange, VerifiedKeys,
 };
 use crate::bao::{AuditDevice, Mount};
 use crate::journal::State;
@@ -107,6 +107,8 @@ facts! {
     ReturnPoint: "return-point" from "save-return-point",
     NewShares: "new-shares" from "make-keys",
     FormerShares: "former-shares" from "update-unseal-secret",
+    RetiredShares: "retired-shares" from "update-unseal-secret",
+    VerifiedKeys: "verified-keys" from "verify-keys",
     Achievement: "achievement" from "roll-members` or `activate-keys",
 }
 

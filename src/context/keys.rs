@@ -137,17 +137,18 @@ impl Keys {
     /// Its hook unseals restarted servers after the run, with a key that the run would not have
     /// tested.
     pub async fn match_unseal_secret(&self, ctx: &Context) -> Result<bool> {
+        Ok(self.match_shares_of_secret(ctx).await? || ctx.auto_seal().is_some())
+    }
+
+    /// The same, also where the Secret has recovery keys.
+    pub(crate) async fn match_shares_of_secret(&self, ctx: &Context) -> Result<bool> {
         let secret = ctx.platform.secret(SecretName::Unseal).await?;
-        Ok(ctx.auto_seal().is_some()
-            || secret.is_none_or(|secret| self.includes_shares_of(&secret)))
+        Ok(secret.is_none_or(|secret| self.includes_shares_of(&secret)))
     }
 
     /// True if these keys include every share of a Secret.
     pub fn includes_shares_of(&self, secret: &SecretData) -> bool {
-        let given: Vec<_> = self.shares.iter().map(decode_share).collect();
-        let stored = read_shares(secret);
-        let mut stored = stored.iter().map(decode_share);
-        stored.all(|share| given.contains(&share))
+        self.includes(&Self::of_shares(read_shares(secret)))
     }
 
     /// Returns a fingerprint for the journal, which reveals nothing about the keys.

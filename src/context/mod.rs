@@ -27,7 +27,8 @@ pub use keys::{Keys, ROOT_TOKEN, UNSEAL_KEY, decode_share, read_shares};
 pub use member_health::{MemberHealth, observe_member_health};
 pub use origin::{CheckGroup, DataOrigin};
 pub(crate) use request::{
-    Achievement, CheckedCluster, FormerShares, NewShares, ReturnPoint, RolledMembers, TriedChange,
+    Achievement, CheckedCluster, FormerShares, NewShares, RetiredShares, ReturnPoint,
+    RolledMembers, TriedChange, VerifiedKeys,
 };
 #[doc(hidden)]
 pub use request::{KeyRequest, Request};

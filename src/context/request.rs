@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use secrecy::SecretString;
 use serde::{Deserialize, Serialize};
 
-use super::{Context, Error, Keys, ROOT_TOKEN, Result, Snapshot, read_shares};
+use super::{Context, Error, Keys, ROOT_TOKEN, Result, Snapshot, decode_share, read_shares};
 use crate::model::quote;
 use crate::platform::{NewSeal, SealStage, SecretName, ServerChange, ServerSettings};
 
@@ -113,6 +113,18 @@ pub(crate) struct NewShares {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct FormerShares(pub(crate) Vec<String>);
 
+/// The file with the shares that the run has taken out of the unseal Secret.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct RetiredShares(pub(crate) PathBuf);
+
+/// What the snapshots of the members have shown at the end of a run.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct VerifiedKeys {
+    pub(crate) summary: String,
+    /// What the run could not repair, a sentence each.
+    pub(crate) tasks: Vec<String>,
+}
+
 /// What a run has reached, in place of the entries that it moved.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Achievement(pub(crate) String);
@@ -132,23 +144,57 @@ impl Context {
     }
 }
 
+fn first_keys_file(ctx: &Context) -> Option<&Path> {
+    ctx.state.header()?.inputs.get("keys-file").map(Path::new)
+}
+
 impl Keys {
     /// Lists the keys of this process, then those of the file that the run began with.
     fn list_given(ctx: &Context) -> Result<Vec<Self>> {
-        let first = ctx.state.header().and_then(|it| it.inputs.get("keys-file"));
-        let first = first.map(Path::new).filter(|it| it.is_file());
+        let first = first_keys_file(ctx).filter(|it| it.is_file());
         let first = first.map(Self::from_file).filter(Result::is_ok);
         Self::find_given(ctx).into_iter().chain(first).collect()
+    }
+
+    /// Returns the shares that outlast the unseal Secret: those in the operator's keys files.
+    ///
+    /// A command, a pipe or a person may have taken theirs from the Secret a moment ago. So may a file:
+    /// that of local servers is the Secret, and the kubelet mounts one below `..data`.
+    pub(crate) fn find_kept(ctx: &Context) -> Self {
+        let secrets = ctx.platform.run_dir().with_file_name("secrets");
+        let secrets = secrets.canonicalize().unwrap_or(secrets);
+        let is_own = |file: &PathBuf| {
+            let is_mounted = file
+                .iter()
+                .any(|it| it.as_encoded_bytes().starts_with(b".."));
+            !file.starts_with(&secrets) && !is_mounted
+        };
+        let files = [ctx.keys_file.as_deref(), first_keys_file(ctx)].into_iter();
+        let files = files.filter_map(|it| it?.canonicalize().ok().filter(is_own));
+        let keys = files.filter_map(|it| Self::from_file(&it).ok());
+        Self::of_shares(keys.flat_map(|it| it.shares).collect())
+    }
+
+    /// Returns these shares without a token.
+    pub(crate) fn of_shares(shares: Vec<SecretString>) -> Self {
+        let token = SecretString::default();
+        Self { shares, token }
+    }
+
+    /// True if each of the other shares is among these, in whichever encoding.
+    pub(crate) fn includes(&self, other: &Self) -> bool {
+        let own: Vec<_> = self.shares.iter().map(decode_share).collect();
+        other
+            .shares
+            .iter()
+            .all(|it| own.contains(&decode_share(it)))
     }
 
     /// Lists each set of shares that the run can find. During a rotation, any may be the valid one.
     pub(crate) async fn list_all(ctx: &Context) -> Result<Vec<Self>> {
         let secret = ctx.platform.secret(SecretName::Unseal).await?;
         let mut all = Self::list_given(ctx)?;
-        all.push(Self {
-            shares: read_shares(&secret.unwrap_or_default()),
-            token: SecretString::default(),
-        });
+        all.push(Self::of_shares(read_shares(&secret.unwrap_or_default())));
         all.retain(|it| !it.shares.is_empty());
         all.dedup_by_key(|it| it.fingerprint(ctx.run));
         Ok(all)

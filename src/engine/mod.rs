@@ -14,6 +14,7 @@ mod replicate;
 mod rollback;
 mod run;
 mod undo;
+mod verify_keys;
 
 pub use crate::context::fact;
 pub use crate::operation::{had_no_clients, has_joined, has_other_cluster};

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use super::confirm::describe_approval;
 use super::execution_plan::StepAction;
 use super::{Engine, Error, Result, RunOutcome};
-use crate::action::{last_writes, lost_writes, new_cluster};
+use crate::action::{last_writes, lost_writes, new_cluster, rollback_trial};
 use crate::context::{self, Context, DATA_ACTIONS, Timings, fact};
 use crate::event::{ApprovedBy, Confirmation, Level, Question};
 use crate::journal::{self, LostWrites, Mark, Record};
@@ -74,6 +74,7 @@ impl Engine {
         if let Some(export) = export {
             last_writes::save_last_writes(&self.observing_context(), &export).await;
         }
+        self.verify_keys_after_rollback().await?;
         self.record(Record::RolledBack)?;
         Ok(RunOutcome::RolledBack)
     }
@@ -99,7 +100,7 @@ impl Engine {
             },
         };
         let ctx = self.observing_context();
-        if lost_writes::needs_seal_test(&ctx).await {
+        if rollback_trial::is_needed(&ctx, loss.is_some()).await {
             self.test_seal(&ctx, by).await?;
         }
         if let Some(export) = loss.as_ref().and_then(|loss| loss.export.as_deref()) {
@@ -137,7 +138,7 @@ impl Engine {
         Ok(())
     }
 
-    /// Refuses to stop the cluster if the source would not start. A finished run stays finished.
+    /// Refuses to stop the cluster if what the rollback starts would not open the data. A finished run stays finished.
     async fn test_seal(&self, ctx: &Context, by: ApprovedBy) -> Result<()> {
         const WHAT: &str = "test the seal on a scratch node";
         let has_ended = self.state().ended_at().is_some();
@@ -151,7 +152,7 @@ impl Engine {
             return Ok(());
         };
         self.note(Level::Info, format!("before anything stops: {WHAT}"));
-        let tested = lost_writes::test_seal_of_source(ctx, &armed).await;
+        let tested = rollback_trial::run(ctx, &armed).await;
         if has_ended {
             self.record(Record::Finished)?;
         }

@@ -91,6 +91,9 @@ impl Engine {
                 StepOutcome::RewindTo(earlier) => earlier,
             };
         }
+        if next == self.plan.steps.len() {
+            Box::pin(self.verify_keys()).await?;
+        }
         if self.journal.is_none() {
             return Ok(RunOutcome::Planned);
         }

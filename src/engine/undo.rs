@@ -7,7 +7,7 @@ use super::replicate::IntentKind;
 use super::{Engine, Error, Result};
 use crate::action::{UndoRole, new_cluster};
 use crate::event::Level;
-use crate::journal::Record;
+use crate::journal::{Record, VERIFY_KEYS};
 use crate::model::ActionStatus;
 use crate::operation::Service;
 
@@ -85,10 +85,15 @@ impl Engine {
     }
 
     /// Undoes one action, and returns the result for people.
-    async fn undo_action(&self, action: &StepAction) -> Result<String> {
+    pub(super) async fn undo_action(&self, action: &StepAction) -> Result<String> {
         let started = Instant::now();
         let ctx = self.context(action);
-        self.show_start(action, format!("undo: {}", action.inner.title(&ctx)));
+        let lead = if action.kind == VERIFY_KEYS {
+            ""
+        } else {
+            "undo: "
+        };
+        self.show_start(action, format!("{lead}{}", action.inner.title(&ctx)));
         let calls = action.inner.describe_undo(&ctx);
         let calls = calls.map_err(|source| action.failed(source))?;
         self.show_calls(action, calls.clone());

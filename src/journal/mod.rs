@@ -19,8 +19,8 @@ pub use copy::{JournalCopy, JournalCopyError, parse_copy, restore_from_copy};
 pub use error::{Error, Result};
 pub use file::{Journal, read, records};
 pub use lock::{Holder, is_locked, user_and_host};
-pub(crate) use record::RETURN_TO_SOURCE;
 pub use record::{
     ActionId, CLEANUP, FORMAT, Header, LAND, LostWrites, Mark, Record, RunbookText, millis,
 };
+pub(crate) use record::{RETURN_TO_SOURCE, VERIFY_KEYS};
 pub use state::{ActionKey, ActionResult, ActionState, Fact, OrderError, Phase, Span, State};

@@ -23,6 +23,9 @@ pub const LAND: &str = "land";
 /// The kind of its action, which is in no runbook.
 pub(crate) const RETURN_TO_SOURCE: &str = "return-to-source";
 
+/// The kind of the action that ends each operation. It is in no runbook either.
+pub(crate) const VERIFY_KEYS: &str = "verify-keys";
+
 /// The first record: the run and its target.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Header {

@@ -1,7 +1,7 @@
 //! `baoctl rotate-keys`: a cluster on Raft gets new unseal or recovery keys.
 
 use super::{Command, OldData, Operation, Profile, Progress, RunKind, Service, request};
-use crate::context::{Achievement, AutoSeal, CheckGroup, DataOrigin, fact};
+use crate::context::{Achievement, AutoSeal, CheckGroup, DataOrigin, RetiredShares, fact};
 use crate::journal::{Phase, State};
 
 pub(super) const COMMAND: Command = Command {
@@ -62,6 +62,10 @@ impl Operation for RotateKeys {
 
     fn list_leftovers(&self, state: &State) -> Vec<String> {
         let mut leftovers = request::list_leftovers(state);
+        leftovers.extend(fact::<RetiredShares>(state).map(|it| {
+            let file = it.0.display();
+            format!("the old shares, which were only in the unseal Secret: {file}")
+        }));
         leftovers.extend(self.lasting_task(state).map(str::to_owned));
         leftovers
     }

@@ -2,7 +2,7 @@
 
 use super::{Command, OldData, Operation, Profile, Progress, RunKind, Service, request};
 use crate::context::{
-    Achievement, CheckGroup, CheckedCluster, DataOrigin, Request, TriedChange, fact,
+    Achievement, CheckGroup, CheckedCluster, DataOrigin, Request, TriedChange, VerifiedKeys, fact,
 };
 use crate::journal::{Phase, State};
 
@@ -68,11 +68,18 @@ impl Operation for MigrateSeal {
             leftovers
                 .push("to do: unseal each member with the shares whenever it starts".to_owned());
         }
+        leftovers.extend(self.lasting_task(state).map(str::to_owned));
         let warnings = fact::<TriedChange>(state).into_iter().flat_map(|it| it.0);
         leftovers.into_iter().chain(warnings).collect()
     }
 
-    fn lasting_task(&self, _: &State) -> Option<&'static str> {
-        None
+    /// A run of 7e6908ac has neither repaired `core/shamir-kek` nor tested it.
+    fn lasting_task(&self, state: &State) -> Option<&'static str> {
+        let request = fact::<CheckedCluster>(state)?.request;
+        let is_to_shares = matches!(request, Request::Seal(seal, _) if seal.stanza.is_empty());
+        (is_to_shares && fact::<VerifiedKeys>(state).is_none()).then_some(
+            "to do: if the recovery keys were ever rotated, the leader works with the key of retired shares. After the \
+             cleanup `baoctl rotate-keys` finds out, and repairs it. Until then do not call `sys/rotate/root`",
+        )
     }
 }

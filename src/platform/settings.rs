@@ -92,6 +92,10 @@ pub trait ServerSettings: Send + Sync {
         meter: &dyn Meter,
         armed: &Armed,
     ) -> Result<()>;
+    /// Returns the seal from before the run. Its stanza may hold a credential.
+    async fn recall_seal(&self, _before: &str) -> Result<NewSeal> {
+        Ok(NewSeal::shamir())
+    }
     /// Starts the scratch server on the store of a snapshot, as a member would start after the change.
     async fn start_scratch_with(
         &self,

@@ -5,7 +5,7 @@ use std::path::Path;
 use crate::action::{OUTPUT_DIRECTORY, RETURN_POINT, cleanup::COPIES, last_writes::last_export};
 use crate::context::{
     BackupJobs, LostData, Source, StoppedCluster, SuspendedReconcilers, SyncedClients,
-    VerifiedBackups, fact,
+    VerifiedBackups, VerifiedKeys, fact,
 };
 use crate::event::RolledBack;
 use crate::journal::State;
@@ -71,6 +71,9 @@ pub(super) fn list_leftovers(state: &State, journal: &Path) -> Vec<String> {
         leftovers.push(aside.to_owned());
     } else if !state.is_rolling_back() {
         leftovers.extend(operation.lasting_task(state).map(str::to_owned));
+    }
+    if let Some(verified) = fact::<VerifiedKeys>(state).filter(|_| !state.is_rolling_back()) {
+        leftovers.splice(..0, verified.tasks);
     }
     let export = state.lost_writes().and_then(|it| it.export.as_deref());
     if let Some(last) = export.map(last_export).filter(|it| it.is_file()) {

@@ -7,7 +7,7 @@ use super::leftovers::list_leftovers;
 use super::report_beside;
 use crate::context::{
     Achievement, AutoSeal, Backup, EntryComparison, ExactCopy, KeysFingerprint, LaterChanges,
-    SealedCopy, Snapshot, SyncedClients,
+    SealedCopy, Snapshot, SyncedClients, VerifiedKeys,
 };
 use crate::engine::{ExecutionPlan, estimate_outage, fact};
 use crate::event::{StepSummary, Summary};
@@ -56,6 +56,9 @@ pub fn summarize(
     }
     if let Some(Achievement(text)) = fact(state) {
         facts.insert(crate::ui::blocks::RESULT.to_owned(), text);
+    }
+    if let Some(VerifiedKeys { summary, .. }) = fact(state) {
+        facts.insert("it opens".to_owned(), summary);
     }
     if let Some(ExactCopy { entries }) = fact(state) {
         let found = format!("{entries} entries identical to the source, byte for byte");

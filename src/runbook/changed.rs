@@ -3,7 +3,7 @@
 use similar::TextDiff;
 
 use super::model::Runbook;
-use crate::journal::State;
+use crate::journal::{State, VERIFY_KEYS};
 
 /// A unified diff of two runbooks; empty if they are equal.
 pub fn diff(old: &str, new: &str) -> String {
@@ -21,7 +21,7 @@ impl Runbook {
         let acted = state
             .actions()
             .iter()
-            .filter(|(_, it)| it.intents > 0 || it.result.is_some());
+            .filter(|(_, it)| it.kind != VERIFY_KEYS && (it.intents > 0 || it.result.is_some()));
         acted
             .filter_map(|((step, index), it)| {
                 let now = self.step(step).and_then(|its| its.actions.get(*index));

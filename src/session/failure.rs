@@ -7,7 +7,7 @@ use super::next_command::{
 };
 use super::serving::describe_changes;
 use super::{Inputs, RunCommand, RunSession, join_flags};
-use crate::action::{ROLLBACK_HINT, SHARES_HINT, STORE_KEYS};
+use crate::action::{ROLLBACK_HINT, STORE_KEYS};
 use crate::check;
 use crate::context;
 use crate::engine::{Engine, Error};
@@ -50,6 +50,15 @@ fn action_error(error: &Error) -> Option<&context::Error> {
         Error::Action { source, .. } => Some(source),
         _ => None,
     }
+}
+
+/// True for a message about keys that are missing or wrong: it names their file, or their flag.
+fn names_keys(why: &str) -> bool {
+    why.contains("the keys file ") || why.contains("--keys-file")
+}
+
+fn needs_other_keys(error: &context::Error) -> bool {
+    matches!(error, context::Error::Refused { why } if names_keys(why))
 }
 
 fn failed_checks(error: &Error) -> &[Finding] {
@@ -108,6 +117,12 @@ fn next_commands(
         (Error::RollingBack, _) => vec![on_run("rollback")],
         (Error::WouldLoseWrites { .. }, _) => [lose_writes(), vec![command("report")]].concat(),
         (Error::ExportFailed { .. }, _) => lose_writes(),
+        // The same keys would fail again.
+        (Error::CannotRollBack { source } | Error::Action { source, .. }, _)
+            if needs_other_keys(source) =>
+        {
+            vec![other_keys]
+        }
         (Error::CannotRollBack { .. } | Error::CleanedUp, _) => vec![command("report")],
         (Error::Conflict { kind, .. }, _) if kind == ABANDON_DATA => {
             let mut kept = inputs.clone();
@@ -120,7 +135,7 @@ fn next_commands(
             next.extend(migrate.map(|runbook| command(&start_command(&runbook, &kept))));
             next
         }
-        (Error::Conflict { why, .. }, _) if why.contains(SHARES_HINT) => vec![other_keys],
+        (Error::Conflict { why, .. }, _) if names_keys(why) => vec![other_keys],
         // The operator adds what is missing, then repeats the command.
         (Error::Conflict { kind, .. }, _) if NOT_CHECKED.contains(&kind.as_str()) => {
             state.map(|_| resume).into_iter().collect()
@@ -231,6 +246,11 @@ fn check_commands(session: &RunSession, inputs: &Inputs, error: &Error) -> Vec<S
             start_command(&runbook, inputs),
         ];
         return next.map(|words| target.command(&words)).into();
+    }
+    if failed.iter().any(|check| check.id == check::KEYS_SNAPSHOT) {
+        let cure = RunKind::RotateKeys.details();
+        let words = format!("{}{}", cure.name, cure.arguments);
+        return vec![target.command(&continue_command(&words, inputs))];
     }
     let has_snapshot = inputs.contains_key(FROM_SNAPSHOT);
     let has_keys = inputs.contains_key(KEYS_FILE) || inputs.contains_key(KEYS_ONCE);

@@ -30,6 +30,9 @@ pub const KEYRING: &str = "core/keyring";
 /// The root key, encrypted with the newest data key.
 pub const ROOT_KEY: &str = "core/root-key";
 
+/// The combined unseal shares, encrypted with a data key. A new leader takes its seal's key from it.
+pub(crate) const SHAMIR_KEY: &str = "core/shamir-kek";
+
 /// Length of an entry's header: four bytes of term, one of version.
 const HEADER: usize = 5;
 /// The version whose ciphertext is authenticated with the name of its entry.

@@ -217,7 +217,9 @@ impl CopyScenario {
                 assert!(acting < taken_at, "{call} after a takeover");
             }
             let is_undo = matches!(records[acting], Record::Undoing { .. });
-            if !is_undo && effects[&(action.step.clone(), action.index)] > Impact::Read {
+            let has_effect = action.kind == "verify-keys"
+                || effects[&(action.step.clone(), action.index)] > Impact::Read;
+            if !is_undo && has_effect {
                 let copied = stored.bytes.split_inclusive(|byte| *byte == b'\n').count();
                 assert!(copied > acting, "{call} without a record elsewhere");
             }

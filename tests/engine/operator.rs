@@ -89,7 +89,7 @@ fn dry_run_shows_every_call_and_makes_none() {
         assert!(
             told.iter()
                 .map(String::as_str)
-                .eq(actions.map(ActionSpec::kind))
+                .eq(actions.map(ActionSpec::kind).chain(["verify-keys"]))
         );
     }
 }

@@ -49,6 +49,20 @@ fn pack(members: Members, to: &Path) {
 
 /// Writes a valid snapshot that lacks one entry.
 fn write_without(from: &Path, to: &Path, key: &str) {
+    write_edited(from, to, key, |_| None);
+}
+
+/// Writes a valid snapshot in which one entry has another last byte, with the sealed checksums of the first.
+pub fn write_altered(from: &Path, to: &Path, key: &str) {
+    write_edited(from, to, key, |mut value| {
+        *value.last_mut()? ^= 1;
+        Some(value)
+    });
+    let sealed = members(from).into_iter().filter(|it| it.0 == SEALED);
+    pack(members(to).into_iter().chain(sealed).collect(), to);
+}
+
+fn write_edited(from: &Path, to: &Path, key: &str, edit: fn(Vec<u8>) -> Option<Vec<u8>>) {
     use baoctl::storage::data_dir::encode;
     use baoctl::storage::key::key_to_path;
     use baoctl::storage::{
@@ -56,10 +70,11 @@ fn write_without(from: &Path, to: &Path, key: &str) {
     };
     let data = tempfile::tempdir().unwrap();
     let write = |entry: &str, value: &[u8]| {
-        if entry != key {
+        let edit = if entry == key { edit } else { Some };
+        if let Some(value) = edit(value.to_vec()) {
             let path = data.path().join(key_to_path(entry).unwrap());
             fs::create_dir_all(path.parent().unwrap()).unwrap();
-            fs::write(path, encode(value)).unwrap();
+            fs::write(path, encode(&value)).unwrap();
         }
         Ok(())
     };

@@ -160,8 +160,8 @@ impl TestTarget {
 
     /// Returns the token in the unseal Secret.
     pub fn token(&self) -> String {
-        let keys = self.keys(SecretName::Unseal).unwrap();
-        keys.token.expose_secret().to_owned()
+        let secret = wait(self.platform().secret(SecretName::Unseal)).unwrap();
+        secret.unwrap()["root-token"].expose_secret().to_owned()
     }
 
     /// Writes a keys file with the unseal shares and this token, and returns its path.

@@ -1,14 +1,30 @@
 //! Stores new shares: in one private file, or each encrypted for its holder by `gpg` or `age`.
+//!
+//! A file is replaced or removed only if the run wrote its very content. A list in the run's directory
+//! has the digest of each content before the file has it.
 
+use std::fs::DirEntry;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use secrecy::ExposeSecret;
+use sha2::{Digest, Sha256};
 use zeroize::Zeroizing;
 
+use super::rotation::key_request;
 use crate::action::prelude::*;
 use crate::files::{self, file_error};
+
+/// The file in the run's directory with those digests, one on each line.
+pub const WRITTEN_KEYS: &str = "written-keys";
+
+/// The files of `--out`, and which of them are the run's own.
+pub struct KeyFiles {
+    request: KeyRequest,
+    list: PathBuf,
+    run: uuid::Uuid,
+}
 
 /// Encrypts a share with the public key in a file. Returns the text, and the extension of its file.
 fn encrypt(public_key: &Path, share: &str) -> Result<(Vec<u8>, &'static str)> {
@@ -80,49 +96,121 @@ pub fn try_storing(request: &KeyRequest) -> Result<()> {
         .try_for_each(|it| encrypt(it, "trial").map(drop))
 }
 
-/// Writes the shares, and reads each file back.
-pub fn store(request: &KeyRequest, shares: &[SecretString]) -> Result<()> {
-    let mut texts: Vec<(PathBuf, Zeroizing<Vec<u8>>)> = Vec::new();
-    if request.holders.is_empty() {
-        let (shares, token) = (shares.to_vec(), SecretString::default());
-        texts.push((request.out.clone(), Keys { shares, token }.to_json()));
-    } else {
-        files::create_private_directory(&request.out)?;
-        files::sync_parent(&request.out)?;
-    }
-    for (number, (holder, share)) in (1..).zip(request.holders.iter().zip(shares)) {
-        let (text, extension) = encrypt(holder, share.expose_secret())?;
-        let name = holder.file_stem().unwrap_or_default().to_string_lossy();
-        texts.push((
-            request
-                .out
-                .join(format!("share-{number}-{name}.{extension}")),
-            text.into(),
-        ));
-    }
-    for (file, text) in texts {
-        files::write_private(&file, &text)?;
-        let read = files::read_if_exists(&file)?.map(Zeroizing::new);
-        ensure!(
-            read == Some(text),
-            "{} differs from what was written to it",
-            file.display()
-        );
-    }
+/// Writes a private file, and reads it back.
+pub fn write_checked(file: &Path, text: &[u8]) -> Result<()> {
+    files::write_private(file, text)?;
+    let read = files::read_if_exists(file)?.map(Zeroizing::new);
+    ensure!(
+        read.is_some_and(|it| *it == text),
+        "{} differs from what was written to it",
+        file.display()
+    );
     Ok(())
 }
 
-/// Removes shares that never took effect, and nothing that others have put beside them.
-pub fn remove(request: &KeyRequest) -> Result<()> {
-    let Ok(entries) = std::fs::read_dir(&request.out) else {
-        return Ok(files::remove_file(&request.out)?);
-    };
-    for entry in entries
-        .flatten()
-        .filter(|it| it.file_name().to_string_lossy().starts_with("share-"))
-    {
-        files::remove_file(&entry.path())?;
+impl KeyFiles {
+    /// Returns the files of the run's request.
+    pub fn of(ctx: &Context) -> Result<Self> {
+        let it = Self {
+            request: key_request(ctx)?.clone(),
+            list: ctx.file(WRITTEN_KEYS),
+            run: ctx.run,
+        };
+        // A run that began without the list knows its plain shares by their fingerprints.
+        if let Some(made) = ctx.find::<NewShares>()
+            && let Ok(found) = Keys::from_file(&it.request.out)
+        {
+            let own = Keys::of_shares(found.select(&made.fingerprints, ctx.run).shares);
+            if own.shares.len() == made.fingerprints.len() {
+                it.add_own(&own.to_json())?;
+            }
+        }
+        Ok(it)
     }
-    let _ = std::fs::remove_dir(&request.out);
-    Ok(())
+
+    fn digest(&self, text: &[u8]) -> String {
+        let hash = Sha256::new().chain_update(self.run).chain_update(text);
+        hex::encode(hash.finalize()) + "\n"
+    }
+
+    fn read_list(&self) -> Result<String> {
+        let list = files::read_if_exists(&self.list)?.unwrap_or_default();
+        Ok(String::from_utf8_lossy(&list).into_owned())
+    }
+
+    fn add_own(&self, text: &[u8]) -> Result<()> {
+        let list = self.read_list()? + &self.digest(text);
+        Ok(files::write_private(&self.list, list.as_bytes())?)
+    }
+
+    /// Returns the files that hold or may hold shares: the run's own, and the others.
+    fn sort(&self) -> Result<(Vec<PathBuf>, Vec<PathBuf>)> {
+        let (out, list) = (&self.request.out, self.read_list()?);
+        let mut found = vec![out.clone()];
+        if let Ok(entries) = std::fs::read_dir(out)
+            && !self.request.holders.is_empty()
+        {
+            let is_share = |it: &DirEntry| it.file_name().as_encoded_bytes().starts_with(b"share-");
+            found = entries
+                .flatten()
+                .filter(is_share)
+                .map(|it| it.path())
+                .collect();
+            // A killed process leaves what it had not given its name yet.
+            found.retain(|it| it.extension().is_none_or(|it| it != "temp"));
+        }
+        found.retain(|it| it.symlink_metadata().is_ok());
+        Ok(found.into_iter().partition(|file| {
+            let text = file
+                .is_file()
+                .then(|| files::read_limited(file, files::MAX_TEXT_BYTES));
+            let text = text.and_then(std::result::Result::ok).map(Zeroizing::new);
+            text.is_some_and(|it| list.contains(&self.digest(&it)))
+        }))
+    }
+
+    /// Refuses a file that the run did not write.
+    pub fn check_are_own(&self) -> Result<()> {
+        match self.sort()?.1.first() {
+            None => Ok(()),
+            Some(other) => bail!(
+                "{} exists, and may hold keys that are not this run's: move it away, then resume",
+                other.display()
+            ),
+        }
+    }
+
+    /// Writes the shares, and reads each file back.
+    pub fn store(&self, shares: &[SecretString]) -> Result<()> {
+        self.check_are_own()?;
+        let KeyRequest { out, holders, .. } = &self.request;
+        let mut texts: Vec<(PathBuf, Zeroizing<Vec<u8>>)> = Vec::new();
+        if holders.is_empty() {
+            texts.push((out.clone(), Keys::of_shares(shares.to_vec()).to_json()));
+        } else {
+            files::create_private_directory(out)?;
+            files::sync_parent(out)?;
+        }
+        for (number, (holder, share)) in (1..).zip(holders.iter().zip(shares)) {
+            let (text, extension) = encrypt(holder, share.expose_secret())?;
+            let name = holder.file_stem().unwrap_or_default().to_string_lossy();
+            let file = out.join(format!("share-{number}-{name}.{extension}"));
+            texts.push((file, text.into()));
+        }
+        for (file, text) in texts {
+            self.add_own(&text)?;
+            write_checked(&file, &text)?;
+        }
+        Ok(())
+    }
+
+    /// Removes the run's own shares. Returns false if other files stay in their place.
+    pub fn remove(&self) -> Result<bool> {
+        let (own, others) = self.sort()?;
+        own.iter().try_for_each(|it| files::remove_file(it))?;
+        if !self.request.holders.is_empty() {
+            let _ = std::fs::remove_dir(&self.request.out);
+        }
+        Ok(others.is_empty())
+    }
 }

@@ -5,6 +5,7 @@ use secrecy::ExposeSecret;
 use super::auto_unseal::skip_without_shares;
 use super::cluster::active_member;
 use crate::action::prelude::*;
+use crate::model::ActionStatus;
 use crate::platform::SecretData;
 
 const NO_KEYS: &str = "the keys of the new cluster are gone: roll back (`baoctl rollback`) and \
@@ -132,6 +133,17 @@ pub async fn fields_to_return(ctx: &Context, stashed: &SecretData) -> Result<Sec
     Ok(fields)
 }
 
+/// True if the run found nothing to stash.
+fn had_no_key(ctx: &Context) -> bool {
+    let stashes = ctx
+        .state
+        .actions()
+        .values()
+        .filter(|it| it.kind == "stash-unseal-key");
+    let mut results = stashes.filter_map(|it| it.result.as_ref());
+    results.any(|it| it.status == ActionStatus::NotApplicable)
+}
+
 /// Observes whether the old key is in the unseal Secret again.
 pub async fn observe_returned_key(ctx: &Context) -> Result<Observation> {
     if let Some(skipped) = skip_without_shares(ctx) {
@@ -163,6 +175,9 @@ pub async fn observe_returned_key(ctx: &Context) -> Result<Observation> {
         ),
         (_, None) if live.is_none() => {
             Observation::NotApplicable("the release has no unseal Secret".to_owned())
+        }
+        (_, None) if had_no_key(ctx) => {
+            Observation::NotApplicable("the unseal Secret had no key".to_owned())
         }
         (_, None) => Observation::Conflict(
             "the stashed copy of the unseal Secret is gone: write the old key into the unseal \

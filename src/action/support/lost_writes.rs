@@ -75,7 +75,7 @@ fn name_seal(ctx: &Context, error: Error) -> Error {
 }
 
 /// True if a rollback stops a cluster that serves, for a source that starts only with its seal.
-pub(crate) async fn needs_seal_test(ctx: &Context) -> bool {
+pub(super) async fn needs_seal_test(ctx: &Context) -> bool {
     let has_source = !matches!(
         ctx.origin(),
         DataOrigin::Cluster | DataOrigin::StoppedServer | DataOrigin::Snapshot
@@ -84,7 +84,7 @@ pub(crate) async fn needs_seal_test(ctx: &Context) -> bool {
 }
 
 /// Refuses a rollback unless the seal still opens the old data.
-pub(crate) async fn test_seal_of_source(ctx: &Context, armed: &Armed) -> Result<()> {
+pub(super) async fn test_seal_of_source(ctx: &Context, armed: &Armed) -> Result<()> {
     let (path, sha256) = (
         SealedCopyFiles::of(ctx).snapshot,
         ensure_sealed_copy(ctx).await?.sha256,
@@ -172,7 +172,7 @@ pub async fn check_source_is_intact(ctx: &Context) -> Result<()> {
         DataOrigin::StoppedServer => (false, false),
         DataOrigin::Server | DataOrigin::OtherRelease => (true, false),
         DataOrigin::RaftRelease => (true, true),
-        DataOrigin::Cluster => return return_point::find_snapshot(ctx).await.map(drop),
+        DataOrigin::Cluster => return return_point::check_shares_open(ctx).await,
     };
     // A rescue returns to a server that did not run.
     if was_served {

@@ -2,6 +2,7 @@
 
 pub(super) mod abandoned_data;
 pub(super) mod auto_unseal;
+pub(super) mod change_trial;
 pub(super) mod cluster;
 pub(super) mod cluster_copy;
 pub(super) mod configuration;
@@ -16,10 +17,12 @@ pub(super) mod live_copy;
 pub mod lost_writes;
 pub(super) mod majority;
 pub(crate) mod new_cluster;
+pub(super) mod opening;
 pub(super) mod parity;
 pub(super) mod program;
 pub(super) mod release;
 pub(super) mod return_point;
+pub(crate) mod rollback_trial;
 pub(super) mod rolling;
 pub(super) mod rotation;
 pub(super) mod run_files;

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use super::cluster::rollback_label;
+use super::opening::{is_closed_to, read_file};
 use super::rolling::{await_spokesman, find_leader, has_remote_voters, read_voters};
 use super::run_files::WRITTEN_STORE;
 use crate::action::prelude::*;
@@ -73,6 +74,34 @@ pub async fn find_snapshot(ctx: &Context) -> Result<Snapshot> {
         snapshot.sha256
     );
     Ok(snapshot)
+}
+
+/// Refuses a rollback whose members would stay sealed on that snapshot.
+pub async fn check_shares_open(ctx: &Context) -> Result<()> {
+    let path = find_snapshot(ctx).await?.path;
+    let snapshot = read_file(ctx, path.clone()).await?;
+    ensure!(
+        !is_closed_to(&snapshot, &Keys::find_old(ctx).await?),
+        "the available shares do not open {}: they were changed since the upgrade, and the members would stay sealed. \
+         Nothing was stopped. Give the shares from before the upgrade with --keys-file",
+        path.display()
+    );
+    Ok(())
+}
+
+/// Returns to the step that saved that snapshot, if the old version has served since without this process.
+pub async fn renew_if_outdated(ctx: &Context) -> Result<Option<Outcome>> {
+    const SAVE: &str = "save-return-point";
+    let is_old = ctx.state.was_done_earlier(SAVE) || ctx.earlier_intents() > 0;
+    let saved = ctx.state.actions().iter().find(|it| it.1.kind == SAVE);
+    let Some(((step, _), _)) = saved.filter(|it| is_old && it.1.result.is_some()) else {
+        return Ok(None);
+    };
+    let has_served = read_leading_version(ctx).await? == ctx.fact::<Source>()?.version;
+    Ok(has_served.then(|| Outcome::Rewind {
+        to: step.clone(),
+        why: "the old version has served since its last snapshot: saving that again".to_owned(),
+    }))
 }
 
 /// Counts what the cluster has and that snapshot lacks.

@@ -4,11 +4,14 @@
 //! a member's state comes from `sys/leader`.
 
 use std::collections::BTreeMap;
+use std::sync::OnceLock;
 
 use serde_json::Value;
+use tokio::time::Instant;
 
 use super::auto_unseal::await_own_unseal;
-use super::cluster::give_shares;
+use super::cluster::{await_status, give_shares};
+use super::opening::check_shares_are_valid;
 use super::voters::await_applied_index;
 use crate::action::RollTo;
 use crate::action::prelude::*;
@@ -19,6 +22,15 @@ use crate::files::{read_if_exists, remove_file, write_private};
 pub const OUTDATED: &str = "outdated.json";
 const LIMIT: Duration = Duration::from_mins(1);
 const PAUSE: Duration = Duration::from_millis(100);
+/// Time without a leader after which the logs are read. It covers an election.
+const PATIENCE: Duration = Duration::from_secs(5);
+/// The server's words when it has won an election and cannot become active. Source: `vault/ha.go`.
+const FAILS_TO_LEAD: [&str; 4] = [
+    "post-unseal setup failed",
+    "cluster setup failed",
+    "seal migration error",
+    "error performing key upgrades",
+];
 
 /// What a member is doing, in the order in which the members are restarted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -61,8 +73,27 @@ pub async fn find_leader(ctx: &Context) -> Result<Option<String>> {
     Ok(None)
 }
 
+/// Returns the last line in which a member says why it cannot lead.
+async fn find_failure_to_lead(ctx: &Context) -> Option<String> {
+    for member in ctx.platform.members() {
+        let log = ctx
+            .platform
+            .log_tail(&member, 200)
+            .await
+            .unwrap_or_default();
+        let is_failure = |line: &&String| FAILS_TO_LEAD.iter().any(|it| line.contains(it));
+        if let Some(line) = log.iter().rfind(is_failure) {
+            return Some(format!("{member}: {}", line.trim()));
+        }
+    }
+    None
+}
+
 /// Waits for a leader. Returns it, or the only member if the leader is on another machine.
+///
+/// A member that fails to lead again during the wait ends it, with the line of its log.
 pub async fn await_spokesman(ctx: &Context) -> Result<String> {
+    let (began, first_failure) = (Instant::now(), OnceLock::new());
     let observe = async || {
         if let Some(leader) = find_leader(ctx).await? {
             return Ok(Readiness::Ready(leader));
@@ -71,7 +102,20 @@ pub async fn await_spokesman(ctx: &Context) -> Result<String> {
         if has_remote_voters(ctx) && !ctx.node(&first)?.leader().await?.leader_address.is_empty() {
             return Ok(Readiness::Ready(first));
         }
-        Ok(Readiness::NotYet("none leads".to_owned()))
+        if began.elapsed() < PATIENCE {
+            return Ok(Readiness::NotYet("none leads".to_owned()));
+        }
+        // Each read of a log is a call of the platform.
+        tokio::time::sleep(5 * PAUSE).await;
+        let failure = find_failure_to_lead(ctx).await;
+        let is_new = *first_failure.get_or_init(|| failure.clone()) != failure;
+        let hint = || ctx.platform.diagnosis_hint(&first);
+        let last = format!("none leads; {}", failure.unwrap_or_else(hint));
+        if !is_new {
+            return Ok(Readiness::NotYet(last));
+        }
+        let (what, after) = ("a leader".to_owned(), began.elapsed());
+        Err(Error::Stuck { what, last, after })
     };
     ctx.wait_for("a leader", LIMIT, PAUSE, observe).await
 }
@@ -102,6 +146,15 @@ fn is_between_leaders(error: &bao::Error) -> bool {
 
 /// Waits until every voter has a write that is made now; on a follower's machine, the leader's last one.
 pub async fn await_caught_up(ctx: &Context, armed: &Armed) -> Result<()> {
+    await_members_caught_up(ctx, &ctx.platform.members(), armed).await
+}
+
+/// Does the same for these members of the platform.
+pub async fn await_members_caught_up(
+    ctx: &Context,
+    members: &[String],
+    armed: &Armed,
+) -> Result<()> {
     let token = Keys::find_old(ctx).await?.token;
     let write = async || {
         let node = ctx.node(&await_spokesman(ctx).await?)?;
@@ -118,15 +171,15 @@ pub async fn await_caught_up(ctx: &Context, armed: &Armed) -> Result<()> {
         .wait_for("the cluster to take a write", LIMIT, PAUSE, write)
         .await?;
     let index = node.leader().await?.raft_applied_index;
-    for member in ctx.platform.members() {
-        await_applied_index(ctx, ctx.node(&member)?.as_ref(), index).await?;
+    for member in members {
+        await_applied_index(ctx, ctx.node(member)?.as_ref(), index).await?;
     }
     if !has_remote_voters(ctx) {
         return Ok(());
     }
     // The leader's view of the voters is up to 2 s old.
     let mut needed = None;
-    let deadline = tokio::time::Instant::now() + LIMIT;
+    let deadline = Instant::now() + LIMIT;
     loop {
         let voters = read_voters(ctx, node.as_ref()).await?;
         let last = |it: &Value| it["last_index"].as_u64().unwrap_or_default();
@@ -138,7 +191,7 @@ pub async fn await_caught_up(ctx: &Context, armed: &Armed) -> Result<()> {
             return Ok(());
         };
         ensure!(
-            tokio::time::Instant::now() < deadline,
+            Instant::now() < deadline,
             "the voter {} is not healthy, or lags behind: start and unseal it, then resume",
             late["id"]
         );
@@ -186,6 +239,19 @@ pub async fn open_server(
         observe,
     )
     .await
+}
+
+/// Starts a member that is down, lets one without data find its leader, and unseals it.
+pub async fn start_and_open(ctx: &Context, member: &str, keys: &Keys, armed: &Armed) -> Result<()> {
+    ctx.platform.start_server(member, armed).await?;
+    let (node, what) = (
+        ctx.node(member)?,
+        format!("{member} to have data, or to find its leader"),
+    );
+    if node.leader().await.is_err() {
+        await_status(ctx, node.as_ref(), &what, LIMIT, |it| it.initialized).await?;
+    }
+    open_server(ctx, node.as_ref(), keys, false, armed).await
 }
 
 /// One round of restarts after a change of the release.
@@ -278,6 +344,8 @@ impl<'a> Pass<'a> {
             ctx.fact::<CheckedCluster>()?.voters,
         );
         let mut has_stepped_down = false;
+        // The trial has tested the shares, but they may have changed since its process ended.
+        let mut are_tested = !ctx.state.was_done_earlier("try-change");
         loop {
             let members = self.observe().await?;
             // Clients need a majority, so those that do not serve come first.
@@ -299,6 +367,10 @@ impl<'a> Pass<'a> {
                 None => return Ok(restarted),
                 Some(_) if to == RollTo::NewLeader && has_new_leader => return Ok(restarted),
                 Some((Role::Leader, ..)) if to == RollTo::Followers => return Ok(restarted),
+                Some(_) if !are_tested => {
+                    check_shares_are_valid(ctx, &keys).await?;
+                    are_tested = true;
+                }
                 Some((Role::Leader, leader, _)) if voters > 1 => {
                     self.step_down(leader, &keys, armed).await?;
                     has_stepped_down = true;

@@ -6,9 +6,6 @@ use super::rolling::{await_spokesman, find_leader};
 use crate::action::prelude::*;
 use crate::bao::{Node, Rotation, RotationCall, rotation_path};
 
-/// Ends the message of a run that waits for the holders of new shares.
-pub const SHARES_HINT: &str = "Then resume with the decrypted shares: --ask-keys, or --keys-file";
-
 /// The leader, which alone knows of a rotation, and only in its memory.
 pub struct Rotator {
     node: Arc<dyn Node>,
@@ -24,15 +21,12 @@ pub fn key_request(ctx: &Context) -> Result<&KeyRequest> {
     }
 }
 
-/// Returns the new shares: those of their private file, or those that their holders have given.
+/// Returns the new shares: those of their private file, of their holders, or of the unseal Secret.
 pub async fn find_new_shares(ctx: &Context) -> Result<Keys> {
     let (request, made) = (key_request(ctx)?, ctx.fact::<NewShares>()?);
-    let mut keys = Keys::find_old(ctx).await?;
-    keys.shares.extend(
-        Keys::from_file(&request.out)
-            .into_iter()
-            .flat_map(|it| it.shares),
-    );
+    let mut sets = Keys::list_all(ctx).await?;
+    sets.extend(Keys::from_file(&request.out));
+    let keys = Keys::of_shares(sets.into_iter().flat_map(|it| it.shares).collect());
     let keys = keys.select(&made.fingerprints, ctx.run);
     let (out, needed, found) = (request.out.display(), request.threshold, keys.shares.len());
     if found >= needed as usize {
@@ -40,11 +34,12 @@ pub async fn find_new_shares(ctx: &Context) -> Result<Keys> {
     }
     ensure!(
         !request.holders.is_empty(),
-        "{out} no longer has the new shares: put it back, or give {needed} of them to `baoctl resume`"
+        "{out} no longer has the new shares: put it back, or give {needed} of them with --keys-file"
     );
     bail!(
         "the new shares are in {out}, and {needed} holders must show that they can read theirs ({found} did). Hand the \
-         files out; `gpg --decrypt` or `age --decrypt` prints a share. {SHARES_HINT}"
+         files out; `gpg --decrypt` or `age --decrypt` prints a share. Then resume with the decrypted shares: --ask-keys, or \
+         --keys-file"
     )
 }
 

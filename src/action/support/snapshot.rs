@@ -2,10 +2,12 @@
 
 use std::fs::File;
 
+use super::opening::has_retired_key;
 use super::run_files::SealedCopyFiles;
 use super::trial::raft_tls_of;
 use crate::action::prelude::*;
 use crate::files::{hash_file, remove_file};
+use crate::storage::barrier::SHAMIR_KEY;
 use crate::storage::barrier::offline::EntryEdits;
 use crate::storage::convert::edit_snapshot;
 use crate::storage::snapshot::RAFT_TLS;
@@ -23,6 +25,11 @@ pub async fn prepare_snapshot(ctx: &Context) -> Result<SealedCopy> {
         Some(_) => EntryEdits::new(),
         None => ctx.platform.protect_copy(&snapshot.path, &keys).await?,
     };
+    // A file that is gone or changed is refused below.
+    if matches!(has_retired_key(ctx, &snapshot.path, &keys).await, Ok(true)) {
+        // Without the entry a leader keeps the key that it was unsealed with.
+        edits.insert(SHAMIR_KEY.to_owned(), None);
+    }
     if raft_tls.is_none() {
         // The first leader makes a new one.
         edits.insert(RAFT_TLS.to_owned(), None);

@@ -11,6 +11,7 @@ use futures_util::{TryStreamExt, stream};
 
 use super::cluster::{await_status, unseal_node};
 use super::data_keys::data_key_fingerprints;
+use super::opening::has_retired_key;
 use super::run_files::{STORE_SNAPSHOT, open_run_file};
 use super::stopwatch::Stopwatch;
 use crate::action::prelude::*;
@@ -122,6 +123,15 @@ async fn open_on_scratch_node(
     let inert = ctx.file("trial-inert.snap");
     let seal_material = convert_copy(ctx, data, EntryFilter::Inert, inert.clone()).await?;
     let has_shares = ctx.auto_seal().is_none();
+    // A restore leaves the entry out. A server that is down cannot rotate: the end of the run names the cure.
+    if ctx.origin().is_served() && !ctx.has_action(STORE_KEYS) {
+        ensure!(
+            !has_retired_key(ctx, &inert, &old).await?,
+            "on Raft this data would have a fault: {}. Rotate the source's shares (`bao operator rotate-keys`, or \
+             `rekey` before 2.4), which repairs it, then start a new run",
+            crate::check::RETIRED_KEY[0]
+        );
+    }
     let node = if has_shares {
         restore_with_shares(ctx, &inert, &old, &mut timings, armed).await?
     } else {

@@ -171,6 +171,11 @@ impl State {
         self.ended_at
     }
 
+    /// True if the run had ended, and a later process has found nothing to do so far.
+    pub(crate) const fn has_ended_before(&self) -> bool {
+        self.previous_end.is_some()
+    }
+
     /// The phase of the run, as far as the journal knows.
     pub fn phase(&self) -> Phase {
         let mut opening = self.actions.values().filter(|it| it.serves_clients);

@@ -11,7 +11,7 @@ use std::fmt::Write;
 use serde_json::{Value, json};
 
 use self::hcl::{Block, Object, is_json, is_true};
-pub(crate) use self::new_seal::{SHAMIR, change_seals, list_seals};
+pub(crate) use self::new_seal::{SHAMIR, change_seals, has_raw_endpoint, list_seals};
 pub(crate) use self::seal::{have_same_seals, is_reference};
 use crate::bao::AuditDevice;
 use crate::model::StorageKind;

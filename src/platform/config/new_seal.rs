@@ -5,13 +5,16 @@ use std::fmt::Write;
 use serde_json::{Map, Value, json};
 
 use super::edits::TextEdits;
-use super::hcl::{Block, Object, is_json};
+use super::hcl::{Block, Object, is_json, is_true};
 use super::quote;
 use super::seal::{SEAL, has_credentials, is_active};
 use crate::platform::{Error, NewSeal, Result, SealStage, ServerChange, TransitAccess};
 
 /// The type of the seal that takes unseal shares.
 pub(crate) const SHAMIR: &str = "shamir";
+const RAW: &str = "raw_storage_endpoint";
+/// The line that opens `sys/raw` while the data migrates to shares: only that repairs `core/shamir-kek`.
+const RAW_LINE: &str = "raw_storage_endpoint = true # until baoctl has migrated the seal\n";
 
 impl NewSeal {
     /// Returns the seal that takes unseal shares.
@@ -22,6 +25,16 @@ impl NewSeal {
             secret: None,
             variables: Vec::new(),
         }
+    }
+
+    /// Returns the seal in force of a configuration. Its stanza may hold a credential.
+    pub(crate) fn in_force(text: &str) -> Result<Self> {
+        let kind = list_seals(text)?.into_iter().find(|it| it.1);
+        Ok(Self {
+            kind: kind.map_or_else(|| SHAMIR.to_owned(), |it| it.0),
+            stanza: write_stanzas(text, false)?,
+            ..Self::shamir()
+        })
     }
 
     /// Reads the only stanza of a text, in HCL or JSON. An error never quotes the text.
@@ -103,6 +116,48 @@ pub(crate) fn list_seals(text: &str) -> Result<Vec<(String, bool)>> {
 ///
 /// Edits outside the seals stay. Without any, a rollback leads to `before`, byte for byte.
 pub(crate) fn change_seals(now: &str, before: &str, change: &ServerChange) -> Result<String> {
+    let closed = close_raw(now, before)?;
+    let then = choose_seals(&closed, before, change)?;
+    let seals = list_seals(&then)?;
+    let leads_to_shares = change.is_migrating() && seals.iter().all(|it| !it.1);
+    // Servers that have these seals without it need not restart for it.
+    if !leads_to_shares || closed == now && list_seals(now)? == seals {
+        return Ok(then);
+    }
+    if is_json(&then) {
+        return edit_json(&then, |config| drop(config.insert(RAW.into(), true.into())));
+    }
+    Ok(then + RAW_LINE)
+}
+
+/// True if a configuration opens `sys/raw`, for a migration or for good.
+pub(crate) fn has_raw_endpoint(text: &str) -> Result<bool> {
+    Ok(text.contains(RAW_LINE) || Object::parse(text)?.text(RAW).is_some_and(is_true))
+}
+
+/// Returns a configuration that has `sys/raw` as it had `before`.
+fn close_raw(now: &str, before: &str) -> Result<String> {
+    if !is_json(now) {
+        return Ok(now.replace(RAW_LINE, ""));
+    }
+    if !has_raw_endpoint(now)? || has_raw_endpoint(before)? {
+        return Ok(now.to_owned());
+    }
+    let former = serde_json::from_str::<Value>(before).unwrap_or_default();
+    edit_json(now, |config| match former.get(RAW) {
+        Some(value) => drop(config.insert(RAW.into(), value.clone())),
+        None => drop(config.remove(RAW)),
+    })
+}
+
+fn edit_json(text: &str, edit: impl FnOnce(&mut Map<String, Value>)) -> Result<String> {
+    let mut config: Map<String, Value> = serde_json::from_str(text)
+        .map_err(|_| Error::Refused("cannot parse the server's configuration".to_owned()))?;
+    edit(&mut config);
+    Ok(format!("{:#}\n", Value::Object(config)))
+}
+
+fn choose_seals(now: &str, before: &str, change: &ServerChange) -> Result<String> {
     let is_unedited = replace_seals(now, "")? == replace_seals(before, "")?;
     let stanzas = match &change.seal {
         None if is_unedited => return Ok(before.to_owned()),
@@ -121,18 +176,17 @@ pub(crate) fn change_seals(now: &str, before: &str, change: &ServerChange) -> Re
 fn replace_seals(text: &str, stanzas: &str) -> Result<String> {
     let body = Object::parse(text)?;
     if is_json(text) {
-        let mut config: Map<String, Value> = serde_json::from_str(text)
-            .map_err(|_| Error::Refused("cannot parse the server's configuration".to_owned()))?;
-        config.retain(|name, _| !name.eq_ignore_ascii_case(SEAL[0]));
         let new = Object::parse(stanzas)?;
-        for seal in new.blocks(&SEAL) {
-            let options = seal
-                .object
-                .texts()
-                .map(|(name, value)| (name.to_owned(), json!(value)));
-            config.entry(SEAL[0]).or_insert(Value::Null)[seal.kind()] = options.collect();
-        }
-        return Ok(format!("{:#}\n", Value::Object(config)));
+        return edit_json(text, |config| {
+            config.retain(|name, _| !name.eq_ignore_ascii_case(SEAL[0]));
+            for seal in new.blocks(&SEAL) {
+                let options = seal
+                    .object
+                    .texts()
+                    .map(|(name, value)| (name.to_owned(), json!(value)));
+                config.entry(SEAL[0]).or_insert(Value::Null)[seal.kind()] = options.collect();
+            }
+        });
     }
     let mut edits = TextEdits::new(text);
     for seal in body.blocks(&SEAL) {
@@ -188,6 +242,33 @@ mod tests {
                 before
             );
         }
+    }
+
+    #[test]
+    fn raw_endpoint_is_open_only_while_the_data_migrates_to_shares() {
+        let to_shares = |stage| ServerChange {
+            seal: Some((NewSeal::shamir(), stage)),
+            version: None,
+        };
+        let closed = JSON.replacen('{', r#"{"raw_storage_endpoint": false, "#, 1);
+        for before in [HCL, JSON, &closed] {
+            let at = |now: &str, change| change_seals(now, before, &change).unwrap();
+            let is_open = |text: &str| has_raw_endpoint(text).unwrap();
+            let forward = at(before, to_shares(SealStage::Forward));
+            assert!(is_open(&forward), "{forward}");
+            assert_eq!(at(&forward, to_shares(SealStage::Forward)), forward);
+            assert!(!is_open(&at(&forward, to_shares(SealStage::Done))));
+            assert!(!is_open(&at(&forward, to_shares(SealStage::Backward))));
+            assert!(!is_open(&at(before, change(SealStage::Forward))));
+            assert_eq!(at(&forward, ServerChange::default()), before);
+            // A run that has changed the seals without it continues.
+            let without = close_raw(&forward, before).unwrap();
+            assert_eq!(at(&without, to_shares(SealStage::Forward)), without);
+        }
+        let shares = "storage \"raft\" {}\n";
+        let done = change_seals(shares, shares, &change(SealStage::Done)).unwrap();
+        let back = change_seals(&done, shares, &change(SealStage::Backward)).unwrap();
+        assert!(has_raw_endpoint(&back).unwrap());
     }
 
     #[test]

@@ -19,7 +19,7 @@ use crate::model::{Finding, Meter};
 use crate::platform::config::{change_seals, list_seals, seal};
 use crate::platform::settings::{keep, name_of, recall};
 use crate::platform::{
-    Error, Platform, Result, ServerChange, ServerSettings, SwitchPlan, TransitAccess,
+    Error, NewSeal, Platform, Result, ServerChange, ServerSettings, SwitchPlan, TransitAccess,
 };
 
 /// The file that has the seal, or gets it.
@@ -126,6 +126,10 @@ impl ServerSettings for HostPlatform {
         let file = self.plan_seal(before, change)?;
         keep(self.run_dir(), &file.before)?;
         Ok(files::replace_content(&file.path, file.then.as_bytes())?)
+    }
+
+    async fn recall_seal(&self, before: &str) -> Result<NewSeal> {
+        NewSeal::in_force(&self.plan_seal(before, &ServerChange::default())?.before)
     }
 
     async fn start_scratch_with(

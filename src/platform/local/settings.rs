@@ -14,7 +14,8 @@ use crate::model::{Finding, Meter};
 use crate::platform::config::{change_seals, seal};
 use crate::platform::settings::{keep, name_of, recall};
 use crate::platform::{
-    Platform, Result, ScratchServer, ServerChange, ServerSettings, SwitchPlan, TransitAccess,
+    NewSeal, Platform, Result, ScratchServer, ServerChange, ServerSettings, SwitchPlan,
+    TransitAccess,
 };
 
 impl LocalPlatform {
@@ -71,6 +72,10 @@ impl ServerSettings for LocalPlatform {
         let mut topology = self.topology();
         topology.seal = then;
         topology.save(self.work_dir())
+    }
+
+    async fn recall_seal(&self, before: &str) -> Result<NewSeal> {
+        NewSeal::in_force(&self.plan_seal(before, &ServerChange::default())?[0])
     }
 
     async fn start_scratch_with(

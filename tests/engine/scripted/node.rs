@@ -395,7 +395,11 @@ impl Node for ScriptedNode {
             .query("GET snapshot", |world| world.snapshot(&self.name, token))
             .await?;
         self.handle.faults.point("before a snapshot is saved");
-        data_dir::pack(&entries, to);
+        // Only a real keyring, which begins with its term, has a key that seals the checksums.
+        match entries.get("core/keyring").and_then(|it| it.first()) {
+            Some(0) => super::native::pack(&entries, to),
+            _ => data_dir::pack(&entries, to),
+        }
         self.handle.faults.point("after a snapshot is saved");
         Ok(to.metadata().map_or(0, |meta| meta.len()))
     }

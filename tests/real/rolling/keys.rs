@@ -14,7 +14,7 @@ use crate::seals::Seal;
 use crate::target::soon;
 
 /// Restarts a member, and returns true if these shares unseal it.
-fn unseals(target: &TestTarget, member: &str, keys: &Keys) -> bool {
+pub(super) fn unseals(target: &TestTarget, member: &str, keys: &Keys) -> bool {
     restart(target, member).unwrap();
     for share in &keys.shares {
         target.send(
@@ -37,7 +37,7 @@ fn assert_numbers(target: &TestTarget, restarted: &str, numbers: (u32, u32)) {
     }
 }
 
-fn read_keys(file: &Path) -> Keys {
+pub(super) fn read_keys(file: &Path) -> Keys {
     Keys::parse(&fs::read_to_string(file).unwrap()).unwrap()
 }
 

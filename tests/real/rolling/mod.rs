@@ -2,6 +2,7 @@
 
 mod keys;
 mod seal;
+mod sequences;
 mod upgrade;
 
 use std::sync::atomic::{AtomicBool, Ordering};

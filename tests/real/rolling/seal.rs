@@ -62,7 +62,7 @@ fn single_voter_goes_from_static_to_transit_and_back_to_shares_and_its_secret_ke
     let output = run(&target, &["migrate-seal", "--seal", &of_file.file()]);
     output
         .expect_code(0)
-        .expect_words(&["no flag has shown that you hold it"]);
+        .expect_words(&["no keys file has shown that you hold it"]);
     of_file.assert_hidden(&target, &output.out);
     assert!(has_share_in_secret(&target));
     assert_each(&target, |it| it.kind == "static");

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::change::{CONFIG, IMAGE_TAG, find_config, is_on};
-use crate::platform::config::{ServerConfig, change_seals, list_seals};
+use crate::platform::config::{ServerConfig, change_seals, has_raw_endpoint, list_seals};
 use crate::platform::kubernetes::pods::probe::{image_of_version, tag_of_version};
 use crate::platform::{Error, Result, ServerChange};
 
@@ -86,7 +86,7 @@ impl PodSettings {
     }
 
     /// Describes each part for people, by its name. No credential is among them.
-    fn describe(&self) -> Result<[(&'static str, String); 7]> {
+    fn describe(&self) -> Result<[(&'static str, String); 8]> {
         let server = json!(self.server);
         let probe = |name: &str| match (&server[name], server[name]["httpGet"]["path"].as_str()) {
             (Value::Null, _) => "none".to_owned(),
@@ -116,6 +116,10 @@ impl PodSettings {
         Ok([
             ("image", self.server.image.clone().unwrap_or_default()),
             ("seal", join(seals.collect())),
+            (
+                "raw_storage_endpoint",
+                has_raw_endpoint(&self.config)?.to_string(),
+            ),
             ("variables from Secrets", join(variables)),
             (
                 "unseal hook",

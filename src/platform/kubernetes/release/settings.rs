@@ -32,7 +32,7 @@ use crate::platform::kubernetes::pods::probe::{server_of, tag_of_version, templa
 use crate::platform::kubernetes::pods::scratch;
 use crate::platform::settings::{keep, name_of, recall};
 use crate::platform::{
-    AutomationControl, Error, Platform, Result, ServerChange, ServerSettings, SwitchPlan,
+    AutomationControl, Error, NewSeal, Platform, Result, ServerChange, ServerSettings, SwitchPlan,
     TransitAccess,
 };
 
@@ -145,6 +145,11 @@ impl ServerSettings for KubernetesPlatform {
         }
         let missing = || async { self.read_settings().await?.1.list_changes(&plan.then) };
         await_change(meter, "the change of the release", "resume", missing).await
+    }
+
+    async fn recall_seal(&self, before: &str) -> Result<NewSeal> {
+        let plan = self.plan_change(before, &ServerChange::default()).await?;
+        NewSeal::in_force(&plan.before.config)
     }
 
     async fn start_scratch_with(

@@ -8,8 +8,8 @@ use baoctl::bao::Node;
 use baoctl::journal::Armed;
 use baoctl::model::{Finding, Meter};
 use baoctl::platform::{
-    Error, Result, ScratchServer, SealStage, ServerChange, ServerSettings, Servers, SwitchPlan,
-    TransitAccess,
+    Error, NewSeal, Result, ScratchServer, SealStage, ServerChange, ServerSettings, Servers,
+    SwitchPlan, TransitAccess,
 };
 use serde_json::{Value, json};
 
@@ -106,6 +106,16 @@ impl ServerSettings for ScriptedPlatform {
         .await
     }
 
+    async fn recall_seal(&self, _: &str) -> Result<NewSeal> {
+        self.read(|world| NewSeal {
+            kind: world.serving().before.seal.clone(),
+            stanza: world.serving().before.list_stanzas().concat(),
+            secret: None,
+            variables: Vec::new(),
+        })
+        .await
+    }
+
     async fn start_scratch_with(
         &self,
         snapshot: &Path,
@@ -123,7 +133,7 @@ impl ServerSettings for ScriptedPlatform {
             world.members.insert(SCRATCH.to_owned(), member);
             let settings = Settings {
                 has_hook: false,
-                ..world.serving().before.change(change)
+                ..world.serving().settings.change(change)
             };
             world.start_with(SCRATCH, settings).map_err(Error::Refused)
         })

@@ -1,0 +1,144 @@
+//! Opens a snapshot with unseal shares, and finds the keys in it that are not theirs.
+//!
+//! A server on Raft has the key of its seal in three places: the stored root key is encrypted with
+//! it, `core/shamir-kek` holds it, and each process has it in memory, where it seals the checksums of
+//! snapshots. A migration to shares leaves the entry as it was, and a rotation the memory of standbys.
+//! Sources: `migrateSeal` in `vault/core.go`, and `reloadShamirKey` in `vault/ha.go`.
+
+use super::Findings;
+use super::snapshot_file::{SEALED_SUMS, SnapshotFile};
+use crate::context::sealed_data::{SEAL, SealConfig};
+use crate::context::{ADD_MEMBERS, Context, JOIN_CLUSTER, Keys, Result};
+use crate::storage::SnapshotReader;
+use crate::storage::barrier::{
+    Barrier, BarrierError, KEYRING, SHAMIR_KEY, UNSEAL_KEYS, decrypt_sealed,
+};
+use crate::storage::shamir::{Secret, combine_shares};
+
+/// The check of a cluster's own snapshot.
+pub(crate) const KEYS_SNAPSHOT: &str = "keys-snapshot";
+/// The state of a cluster whose `core/shamir-kek` is outdated, and its cure.
+pub(crate) const RETIRED_KEY: [&str; 2] = [
+    "`core/shamir-kek` has the key of retired shares, and each new leader works with it: new members cannot \
+     join, and after a rotation of the root key only the retired shares unseal",
+    "`baoctl rotate-keys` with today's shares repairs it. Until then keep the retired shares, and do not call \
+     `sys/rotate/root`",
+];
+
+/// A snapshot whose keyring the shares have opened.
+pub(crate) struct OpenSnapshot {
+    pub(super) barrier: Barrier,
+    /// The combined shares.
+    pub(crate) key: Secret,
+    /// True if `core/shamir-kek` has another key.
+    pub(crate) has_retired_key: bool,
+    pub(crate) sums: SealedSums,
+}
+
+/// What the sealed checksums of a snapshot show.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum SealedSums {
+    /// They match, and the shares have sealed them.
+    Match,
+    /// They match, and the retired key in the snapshot has sealed them.
+    OfRetiredKey,
+    /// A key that the snapshot does not have has sealed them.
+    OfUnknownKey,
+    /// They are missing or different, as this text says.
+    Wrong(String),
+}
+
+impl SnapshotFile {
+    /// Returns the seal of the data; `None` if its entry cannot be read.
+    pub(crate) fn seal(&self) -> Option<SealConfig> {
+        serde_json::from_slice(self.entry(SEAL)).ok()
+    }
+
+    /// Returns the entry that the seal opens.
+    pub(crate) fn stored_keys(&self) -> &[u8] {
+        self.entry(UNSEAL_KEYS)
+    }
+
+    /// Opens the keyring with as many different shares as the snapshot's own seal needs.
+    pub(crate) fn open(&self, keys: &Keys) -> std::result::Result<OpenSnapshot, BarrierError> {
+        let seal = self.seal().filter(SealConfig::is_shamir);
+        let seal = seal.ok_or_else(|| BarrierError::UnknownFormat(SEAL.into()))?;
+        let (mut shares, threshold) = (Vec::new(), seal.secret_threshold as usize);
+        for share in keys.decode_shares() {
+            if !shares.contains(&share) && shares.len() < threshold {
+                shares.push(share);
+            }
+        }
+        let barrier = Barrier::open(&shares, threshold, self.stored_keys(), self.entry(KEYRING))?;
+        let key = combine_shares(&shares).unwrap_or_default();
+        let stored = barrier.decrypt_entry(SHAMIR_KEY, self.entry(SHAMIR_KEY));
+        let retired = stored.ok().filter(|it| *it != key);
+        let unseal = |key: &Secret| {
+            decrypt_sealed(std::slice::from_ref(key), 1, &self.sealed_sums, SEALED_SUMS)
+        };
+        let sums = match (unseal(&key), retired.as_ref().map(unseal)) {
+            _ if self.sealed_sums.is_empty() => {
+                SealedSums::Wrong(format!("the snapshot has no {SEALED_SUMS}"))
+            }
+            (Ok(sums), _) | (_, Some(Ok(sums))) if !self.has_sums(&sums) => {
+                SealedSums::Wrong(format!("{SEALED_SUMS} does not match the checksums"))
+            }
+            (Ok(_), _) => SealedSums::Match,
+            (_, Some(Ok(_))) => SealedSums::OfRetiredKey,
+            (Err(BarrierError::WrongShares(_)), _) => SealedSums::OfUnknownKey,
+            (Err(error), _) => SealedSums::Wrong(error.to_string()),
+        };
+        Ok(OpenSnapshot {
+            barrier,
+            key,
+            has_retired_key: retired.is_some(),
+            sums,
+        })
+    }
+}
+
+impl OpenSnapshot {
+    /// Returns the first entry that does not decrypt under its own name.
+    pub(super) fn find_altered_entry(&self, file: &std::path::Path) -> Result<Option<String>> {
+        let mut altered = None;
+        SnapshotReader::open(file)?.for_each(|key, value| {
+            // The root key encrypts the keyring. A few entries are not encrypted, and have no term.
+            let opened = self.barrier.decrypt_entry(key, value);
+            if matches!(opened, Err(BarrierError::WrongShares(_))) && key != KEYRING {
+                altered.get_or_insert_with(|| key.to_owned());
+            }
+            Ok(())
+        })?;
+        Ok(altered)
+    }
+}
+
+/// Checks that a cluster with unseal shares works with the operator's, and with no others.
+pub(super) async fn check_cluster_keys(
+    ctx: &Context,
+    snapshot: &SnapshotFile,
+    findings: &mut Findings,
+) -> Result<()> {
+    let [why, cure] = RETIRED_KEY;
+    match snapshot.open(&Keys::find_old(ctx).await?) {
+        Ok(opened) if !opened.has_retired_key => {
+            findings.pass(KEYS_SNAPSHOT, "the shares open the cluster's snapshot");
+        }
+        Ok(_) if ctx.has_action("make-keys") || ctx.has_action("add-seal") => {
+            findings.warn(KEYS_SNAPSHOT, why, "this run ends that");
+        }
+        Ok(_) if ["set-version", ADD_MEMBERS, JOIN_CLUSTER].iter().any(|it| ctx.has_action(it)) => {
+            findings.fail(KEYS_SNAPSHOT, why, cure);
+        }
+        Ok(_) => findings.warn(KEYS_SNAPSHOT, why, cure),
+        Err(error @ BarrierError::WrongShares(_)) => findings.warn(
+            KEYS_SNAPSHOT,
+            format!("{error} of the cluster's snapshot"),
+            "give today's shares. If the seal returned to shares after new recovery keys, a rotation of the root key \
+             has put the shares from before in force again: give those to `baoctl rotate-keys`",
+        ),
+        // Only the seal opens it, which the trial shows.
+        Err(BarrierError::UnknownFormat(_)) => {}
+    }
+    Ok(())
+}

@@ -1,0 +1,55 @@
+//! The action that ends each operation, after the last step of its runbook.
+
+use super::execution_plan::StepAction;
+use super::{Engine, Result};
+use crate::action::VerifyKeys;
+use crate::event::Level;
+use crate::journal::{Record, VERIFY_KEYS};
+use crate::model::Impact;
+
+/// The step of that action. A step of the runbook may have the same id.
+const END: &str = "end";
+
+impl Engine {
+    fn closing_action(&self) -> StepAction {
+        let own = self.plan.actions().filter(|it| it.step == END);
+        StepAction {
+            step: END.to_owned(),
+            index: own.map(|it| it.index + 1).max().unwrap_or_default(),
+            kind: VERIFY_KEYS,
+            impact: Impact::Change,
+            inner: Box::new(VerifyKeys),
+        }
+    }
+
+    /// Shows that the operator's keys open each member's data, unless the run had ended before.
+    pub(super) async fn verify_keys(&self) -> Result<()> {
+        let (action, state) = (self.closing_action(), self.state());
+        let is_operation = self.plan.operation().profile().marker.is_some();
+        if !is_operation || action.is_done(&state) || state.has_ended_before() {
+            return Ok(());
+        }
+        self.stop_if_interrupted()?;
+        let ctx = self.context(&action);
+        self.show_start(&action, action.inner.title(&ctx));
+        match &self.journal {
+            None => self.preview_action(&action, &ctx, &mut false).await?,
+            Some(_) => self.run_action(&action, ctx).await?,
+        };
+        self.note(Level::Detail, "no step is left".to_owned());
+        Ok(())
+    }
+
+    /// Does the same after a rollback that has restarted the members of a cluster on Raft.
+    pub(super) async fn verify_keys_after_rollback(&self) -> Result<()> {
+        let (action, state) = (self.closing_action(), self.state());
+        let has_restarted = ["set-version", "add-seal"].map(|it| state.count_intents(it)) != [0, 0];
+        let is_done = state.action(END, action.index).is_some_and(|it| it.undone);
+        if has_restarted && !is_done {
+            let summary = self.undo_action(&action).await?;
+            let action = action.id();
+            self.record(Record::Undone { action, summary })?;
+        }
+        Ok(())
+    }
+}
