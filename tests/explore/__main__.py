@@ -63,6 +63,7 @@ def summarize(outcomes: list[Outcome]) -> str:
     counts = [
         f"{sum(1 for it in outcomes if it.steps or it.failure)} seeds",
         f"{sum(it.steps for it in outcomes)} checked steps",
+        f"{sum(it.refusals for it in outcomes)} of them refused",
         f"{sum(it.commands for it in outcomes)} commands of baoctl",
         f"{sum(it.changes for it in outcomes)} acknowledged changes",
         f"{len(failed)} violations" + (f" (seeds {', '.join(failed)})" if failed else ""),

@@ -8,6 +8,7 @@ from dataclasses import replace
 
 from script import Step
 from seals import Shares
+from traffic import fetch_snapshot
 from verdicts import Inconclusive, NotYet, pause, require, retry
 from world import Backup, World
 
@@ -45,12 +46,9 @@ def step_down(world: World, _: Step) -> None:
     pause(1)
 
 
-def rotate_root_key(world: World, _: Step) -> None:
-    retry(lambda: world.servers.call_leader("PUT", "sys/rotate/root"))
-
-
-def rotate_keyring(world: World, _: Step) -> None:
-    retry(lambda: world.servers.call_leader("PUT", "sys/rotate/keyring"))
+def rotate(world: World, path: str) -> None:
+    # No retry: what a rotation leaves when it fails halfway is not baoctl's fault.
+    world.servers.call(retry(world.servers.find_leader), "PUT", path)
 
 
 def replace_shares(world: World, step: Step) -> None:
@@ -74,18 +72,11 @@ def replace_shares(world: World, step: Step) -> None:
 
 def restart_standbys(world: World, leader: str) -> None:
     """Restarts each when it has the rotation. Until then it seals snapshots with the old key."""
-    servers = world.servers
-    index = retry(lambda: servers.call(leader, "GET", "sys/leader"))["raft_committed_index"]
-
-    def await_index(member: str) -> None:
-        if servers.call(member, "GET", "sys/leader").get("raft_applied_index", 0) < index:
-            raise NotYet(f"{member} lags behind")
-
+    with world.traffic.lock:
+        marker = world.traffic.write_marker()
     for member in (it for it in world.members if it != leader):
-        retry(lambda member=member: await_index(member))
-        # Raft counts an entry as applied before the store has it.
-        pause(2)
-        servers.stop(member)
+        fetch_snapshot(world.servers, member, marker)
+        world.servers.stop(member)
         open_members(world, [member])
 
 
@@ -113,8 +104,8 @@ def lose_cluster(world: World, step: Step) -> Backup:
 STEPS: dict[str, Callable[[World, Step], None]] = {
     "restart-all": restart_all,
     "step-down": step_down,
-    "rotate-root-key": rotate_root_key,
-    "rotate-keyring": rotate_keyring,
+    "rotate-root-key": lambda world, _: rotate(world, "sys/rotate/root"),
+    "rotate-keyring": lambda world, _: rotate(world, "sys/rotate/keyring"),
     "replace-shares": replace_shares,
     "move-keys-file": lambda world, _: world.holdings.move_file(),
     "wait": lambda _, step: pause(float(step.get("seconds", "3"))),

@@ -7,7 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from by_hand import lose_cluster
-from follow import Attempt
+from follow import REFUSED, Attempt
 from offline import Closed, read_snapshot
 from script import Step
 from seals import Shares
@@ -48,6 +48,7 @@ def conclude(world: World, attempt: Attempt, has_ended: bool) -> None:
     world.install(cluster.version)
     attempt.open_victim()
     if output.code != 0:
+        world.refusals += not has_ended and output.code == REFUSED
         return
     found = re.search(r"^[\d:]{8} (done|rolled back): (.*)", output.text, re.MULTILINE)
     if not has_ended or not found or (found[1] == "rolled back") != attempt.run.is_rolled_back:

@@ -7,7 +7,7 @@ from servers import OLD_VERSION
 from world import World
 
 SHAPES = [(1, 1), (3, 2), (3, 2), (5, 3), (2, 2)]
-# The actions at whose first line a fault may strike. One that a run lacks means no fault.
+# The actions at or after which a fault may strike. One that a run lacks means no fault.
 MOMENTS = {
     "migrate-raft": (
         "back-up stash-unseal-key seal-source write-migration-lock copy-sealed-data switch-to-raft"
@@ -18,7 +18,7 @@ MOMENTS = {
     "upgrade": "try-change set-version roll-members save-return-point save-return-point",
     "migrate-seal": "try-change add-seal roll-members roll-members settle-seal",
     "rotate-keys": "back-up try-change make-keys make-keys activate-keys update-unseal-secret",
-    "cleanup": "remove-",
+    "cleanup": "remove-source-data remove-aside remove-copies",
 }
 UNDO_MOMENTS = {
     "migrate-raft": "unseal replace-source switch-to-raft write-migration-lock seal-source",
@@ -53,9 +53,11 @@ def weigh_steps(world: World, last_change: str) -> dict[str, float]:
             weights["rollback"] = 4 if run.command in UNDO_MOMENTS else 0.5
     if cluster.storage == "file":
         return weights | {"migrate-raft": 30}
+    keys, seal = (14, 5) if last_change == "migrate-seal" else (4, 12)
     return weights | {
-        "rotate-keys": 14 if last_change == "migrate-seal" else 4,
-        "migrate-seal": 5 if last_change == "migrate-seal" else 12,
+        # Without recovery keys both are refused.
+        "rotate-keys": keys if cluster.shares.values else 1,
+        "migrate-seal": seal if cluster.shares.values else 1,
         "upgrade": 3 if cluster.version == OLD_VERSION else 0,
         "scale": 2 if cluster.voters == 1 else 0,
         "step-down": 2 if cluster.voters > 1 else 0,
@@ -93,7 +95,7 @@ def draw_fault(random: Random, world: World, name: str) -> dict[str, str]:
     if not moments or random.random() > 0.4:
         return {}
     whom = random.choice(["baoctl"] * 5 + ["baoctl-gently", "leader", "follower"])
-    fault = {"kill": whom, "at": random.choice(moments.split())}
+    fault = {"kill": whom, random.choice(["at", "after"]): random.choice(moments.split())}
     fault["delay"] = random.choice(["0", "0", "0.03", "0.1", "0.3", "1", "2"])
     if whom in ("leader", "follower"):
         fault["supervisor"] = random.choice(["quick", "quick", "slow"])

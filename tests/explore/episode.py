@@ -37,6 +37,7 @@ class Outcome:
     seed: int
     steps: int = 0
     commands: int = 0
+    refusals: int = 0
     changes: int = 0
     known: list[str] = field(default_factory=list)
     failure: str = ""
@@ -122,6 +123,7 @@ class Episode:
             client.end()
             self.outcome.changes = client.ledger.time
         self.outcome.commands = self.world.terminal.commands
+        self.outcome.refusals = self.world.refusals
         # baoctl reserves the ports of a work directory by a link to it.
         for link in self.directory.parent.glob("baoctl-ports-*"):
             if self.directory in link.resolve().parents:

@@ -12,18 +12,19 @@ SIGNALS = {"baoctl": signal.SIGKILL, "baoctl-gently": signal.SIGTERM}
 
 
 class Fault:
-    """The fault of a step: `kill=WHOM`, `delay` seconds after the first line of the action `at`."""
+    """The fault of a step: `kill=WHOM`, `delay` seconds after a line about an action."""
 
     def __init__(self, step: Step, servers: Servers, transcript: Transcript) -> None:
         self.step = step
         self.servers = servers
         self.transcript = transcript
+        self.trigger = f"/{step.get('after')} done" if step.get("after") else f"/{step.get('at')}"
         self.due: float | None = None
         self.has_struck = False
         self.victim: str | None = None
 
     def watch(self, process: subprocess.Popen[bytes], output: str) -> None:
-        if self.due is None and f"/{self.step.get('at')}" in output:
+        if self.due is None and self.trigger in output:
             self.due = time.monotonic() + float(self.step.get("delay", "0"))
         if self.has_struck or self.due is None or time.monotonic() < self.due:
             return

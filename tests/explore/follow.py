@@ -34,7 +34,7 @@ class Attempt:
         """Returns when no run is left unfinished."""
         output = self.type(words)
         cleanup = [it for it in output.list_next() if it[0] == "cleanup"]
-        if output.code == REFUSED and cleanup and words[0] != "cleanup":
+        if output.code == REFUSED and cleanup and words[0] not in ("cleanup", "rollback"):
             if self.world.terminal.type(cleanup[0]).code != 0:
                 raise Violation("next", "the cleanup that was offered fails")
             self.world.run = None
@@ -98,6 +98,8 @@ class Attempt:
         if self.keys_asked % 2 == 0 and self.out and self.out.exists():
             return self.out
         if self.keys_asked % 2 == 0 and self.run.before.shares != today:
+            if self.outputs[-1].code != REFUSED:
+                raise Violation("opens", "the rollback has started, and now needs retired shares")
             return holdings.copy_shares(self.run.before.shares)
         return holdings.file or holdings.copy_shares(today)
 

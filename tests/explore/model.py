@@ -6,8 +6,16 @@ from pathlib import Path
 from typing import Any
 
 from ledger import Contents
-from offline import RECOVERY_KEY, SEAL_KEY, Closed, Store, read_directory, read_snapshot
-from traffic import read_contents
+from offline import (
+    RECOVERY_KEY,
+    SEAL_KEY,
+    STORED_KEYS,
+    Closed,
+    Store,
+    read_directory,
+    read_snapshot,
+)
+from traffic import fetch_snapshot, read_contents
 from verdicts import NotYet, Violation, require
 from world import Backup, World
 
@@ -92,22 +100,12 @@ def check_holdings(world: World) -> Iterator[Violation]:
 
 
 def fetch_store(world: World, member: str, marker: str, number: int) -> tuple[Store, Path | None]:
-    """Returns a member's own data once that has the marker, and on Raft its snapshot's file."""
+    """Returns a member's own data, and on Raft the file of its snapshot."""
+    if world.cluster.storage == "file":
+        return read_directory(world.servers.node(member) / "data"), None
     file = world.directory / "explorer" / f"after-{number}-{member}.snap"
-
-    def fetch() -> tuple[Store, Path | None]:
-        try:
-            if world.cluster.storage == "file":
-                return read_directory(world.servers.node(member) / "data"), None
-            file.write_bytes(world.servers.fetch(member, "GET", "sys/storage/raft/snapshot"))
-            store = read_snapshot(file.read_bytes())
-        except (Closed, FileNotFoundError) as error:
-            raise NotYet(f"the data of {member}: {error}") from None
-        if not any(name.endswith(f"/{marker}") for name in store.entries):
-            raise NotYet(f"{member} lacks the last write")
-        return store, file
-
-    return require("replicates", fetch)
+    file.write_bytes(fetch_snapshot(world.servers, member, marker))
+    return read_snapshot(file.read_bytes()), file
 
 
 def describe_key(world: World, blob: bytes) -> str:
@@ -125,7 +123,7 @@ def open_store(world: World, member: str, store: Store) -> dict[str, bytes]:
     try:
         return store.open(world.cluster.unwrap)
     except Closed as error:
-        key = describe_key(world, store.entries.get("core/hsm/barrier-unseal-keys", b""))
+        key = describe_key(world, store.entries.get(STORED_KEYS, b""))
         why = f"{error} does not decrypt" if str(error) else f"its root key needs {key}"
         raise Violation("opens", f"today's keys do not open the data of {member}: {why}") from None
 

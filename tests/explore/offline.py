@@ -1,9 +1,11 @@
 """Reads snapshots and data directories without a server and without baoctl."""
 
 import base64
+import contextlib
 import hashlib
 import io
 import json
+import os
 import tarfile
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
@@ -109,8 +111,10 @@ def read_snapshot(data: bytes) -> Store:
 def read_directory(directory: Path) -> Store:
     """Reads the data directory of a server on file storage, which may run."""
     entries = {}
-    for file in directory.rglob("_*"):
-        if file.is_file() and file.suffix != ".temp":
-            name = file.with_name(file.name[1:]).relative_to(directory)
-            entries[str(name)] = base64.b64decode(json.loads(file.read_text())["Value"] or "")
+    for parent, _, files in os.walk(directory):
+        for file in (it for it in files if it.startswith("_") and not it.endswith(".temp")):
+            with contextlib.suppress(FileNotFoundError):
+                value = json.loads(Path(parent, file).read_text())["Value"] or ""
+                name = Path(parent, file[1:]).relative_to(directory)
+                entries[str(name)] = base64.b64decode(value)
     return Store(entries)

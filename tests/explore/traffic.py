@@ -7,7 +7,7 @@ import threading
 from typing import Any
 
 from ledger import Contents, Ledger
-from offline import read_fields
+from offline import Closed, read_fields, read_snapshot
 from servers import Servers
 from verdicts import NotYet, require
 
@@ -42,6 +42,22 @@ def read_contents(entries: dict[str, bytes]) -> Contents:
 def name_version(key: dict[str, str]) -> str:
     """Names a version of a transit key by its public half: its number recurs after a rollback."""
     return f"transit-key-{key['public_key'][:12]}"
+
+
+def fetch_snapshot(servers: Servers, member: str, marker: str) -> bytes:
+    """Returns a snapshot of the member's own store, once that has the marker."""
+
+    def fetch() -> bytes:
+        snapshot = servers.fetch(member, "GET", "sys/storage/raft/snapshot")
+        try:
+            names = read_snapshot(snapshot).entries
+        except Closed as error:
+            raise NotYet(f"the snapshot of {member}: {error}") from None
+        if not any(name.endswith(f"/{marker}") for name in names):
+            raise NotYet(f"{member} lacks the last write")
+        return snapshot
+
+    return require("replicates", fetch)
 
 
 class Client:

@@ -68,6 +68,7 @@ class World:
         # The last run, until its cleanup.
         self.run: Run | None = None
         self.loss: Loss | None = None
+        self.refusals = 0
         # By the number of the step after which they were saved.
         self.backups: dict[int, list[Backup]] = {}
         (directory / "explorer").mkdir()
