@@ -2,13 +2,14 @@
 
 use super::RollTo;
 use super::prelude::*;
-use super::support::opening::repair_shamir_key;
-use super::support::rolling::{Pass, has_remote_voters};
+use super::support::opening::read_member;
+use super::support::rolling::{Pass, await_spokesman, has_remote_voters};
 use super::support::settings::{
     apply_change, describe_change, describe_restarts, has_change, read_seal_of_data,
 };
 use crate::platform::config::SHAMIR;
 use crate::platform::{NewSeal, SealStage, ServerChange};
+use crate::storage::barrier::SHAMIR_KEY;
 
 /// See [`super::ActionSpec::AddSeal`] and [`super::ActionSpec::SettleSeal`].
 pub struct ChangeSeal {
@@ -68,6 +69,40 @@ async fn find_seal_of_data(ctx: &Context, armed: &Armed) -> Result<String> {
         }
     }
     Ok(ctx.fact::<CheckedCluster>()?.seal)
+}
+
+/// Writes today's key into `core/shamir-kek`, after a migration to shares that has left another there.
+///
+/// The members have `sys/raw` only with this `change`, whose pass has this `name`.
+async fn repair_shamir_key(
+    ctx: &Context,
+    (name, change): (&str, &ServerChange),
+    armed: &Armed,
+) -> Result<()> {
+    let keys = Keys::find_old(ctx).await?;
+    let snapshot = read_member(ctx, &await_spokesman(ctx).await?, &keys).await;
+    let opened = match snapshot {
+        // A standby whose leader is on another machine, which does the same.
+        Err(Error::Node(crate::bao::Error::Redirected { .. })) => None,
+        snapshot => snapshot?.open(&keys).ok(),
+    };
+    let Some(opened) = opened.filter(|it| it.has_retired_key) else {
+        return Ok(());
+    };
+    let pass = Pass::open(ctx, name, change).await?;
+    pass.run(RollTo::All, armed).await?;
+    let node = ctx.node(&await_spokesman(ctx).await?)?;
+    let written = node.write_raw(&keys.token, SHAMIR_KEY, &opened.key, armed);
+    match written.await {
+        Ok(()) => {
+            let done = format!("`{SHAMIR_KEY}` had the key of retired shares, and has today's now");
+            ctx.note(Level::Info, done);
+        }
+        // The members do not have `sys/raw`. The end of the run finds the entry, and names the cure.
+        Err(error) if error.status() == Some(404) => {}
+        Err(error) => return Err(error.into()),
+    }
+    Ok(())
 }
 
 #[async_trait]

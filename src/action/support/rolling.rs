@@ -367,8 +367,8 @@ impl<'a> Pass<'a> {
                 None => return Ok(restarted),
                 Some(_) if to == RollTo::NewLeader && has_new_leader => return Ok(restarted),
                 Some((Role::Leader, ..)) if to == RollTo::Followers => return Ok(restarted),
-                Some(_) if !are_tested => {
-                    check_shares_are_valid(ctx, &keys).await?;
+                Some(next) if !are_tested => {
+                    check_shares_are_valid(ctx, &leader.unwrap_or(next).1, &keys).await?;
                     are_tested = true;
                 }
                 Some((Role::Leader, leader, _)) if voters > 1 => {
