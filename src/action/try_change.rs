@@ -3,9 +3,13 @@
 use serde_json::Value;
 
 use super::prelude::*;
+use super::support::auto_unseal::await_own_unseal;
 use super::support::change_trial::{open_on_scratch, remove_scratch};
+use super::support::run_files::STORE_SNAPSHOT;
 use super::support::trial::undo_trial;
-use crate::platform::{SealStage, TransitAccess};
+use crate::bao::Node;
+use crate::files::remove_file;
+use crate::platform::{NewSeal, SealStage, TransitAccess};
 use crate::storage::EntryFilter;
 
 /// See [`super::ActionSpec::TryChange`].
@@ -20,7 +24,8 @@ async fn open_copy(ctx: &Context, armed: &Armed) -> Result<(String, Vec<String>)
     } = ctx.fact()?;
     let copy = (Snapshot { path, sha256 }, EntryFilter::Inert);
     let change = ctx.request()?.change_at(SealStage::Forward);
-    let status = open_on_scratch(ctx, copy, &change, armed).await?;
+    let node = open_on_scratch(ctx, copy, &change, armed).await?;
+    let status = node.seal_status().await?;
     let found = format!("OpenBao {} with the `{}` seal", status.version, status.kind);
     let (version, seal) = (change.version, change.seal.map(|it| it.0));
     ensure!(
@@ -28,14 +33,46 @@ async fn open_copy(ctx: &Context, armed: &Armed) -> Result<(String, Vec<String>)
             && seal.as_ref().is_none_or(|it| it.kind == status.kind),
         "the scratch node runs {found}, which is not what was asked for"
     );
-    let warning = match seal.and_then(|it| it.find_transit()) {
+    let warning = match seal.as_ref().and_then(NewSeal::find_transit) {
         Some(access) => check_transit(ctx, &access).await?,
         None => None,
     };
+    let settings = ctx.settings()?;
+    if seal.is_some_and(|it| !it.stanza.is_empty() && settings.may_make_key(&it)) {
+        Box::pin(open_again(ctx, node.as_ref(), armed)).await?;
+    }
     Ok((
         format!("{found} opens the copy"),
         warning.into_iter().collect(),
     ))
+}
+
+/// Lets a newly made scratch node open what this one has migrated: each may make a key of its own.
+async fn open_again(ctx: &Context, node: &dyn Node, armed: &Armed) -> Result<()> {
+    let shares = Keys::find_old(ctx)
+        .await?
+        .split_into(node.seal_status().await?.t);
+    let token = node
+        .generate_root(&shares.unwrap_or_default(), armed)
+        .await?;
+    let (copy, change) = (
+        ctx.file(STORE_SNAPSHOT),
+        ctx.request()?.change_at(SealStage::Done),
+    );
+    remove_file(&copy)?;
+    node.save_snapshot(&token, &copy, ctx.meter.as_ref())
+        .await?;
+    let second = ctx
+        .settings()?
+        .start_scratch_with(&copy, &change, armed)
+        .await?;
+    match await_own_unseal(ctx, second.as_ref()).await {
+        Err(error) if !error.is_transient() => bail!(
+            "a second, newly made server does not open what the first has sealed: each start makes a new key for \
+             the seal. Make the key once, keep it in a volume or a Secret, and let no start write it. Cause: {error}"
+        ),
+        opened => opened,
+    }
 }
 
 /// Refuses this cluster as its own transit server. Returns a warning about the token.

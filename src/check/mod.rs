@@ -7,6 +7,7 @@ mod cluster;
 mod data;
 mod engines;
 mod joining_server;
+mod next_start;
 mod origin;
 mod other_cluster;
 mod other_release;
@@ -125,7 +126,13 @@ pub async fn run_checks(ctx: &Context) -> Result<Checked> {
             CheckGroup::NewMembers => source = cluster::check(ctx, findings).await?,
             CheckGroup::Server => source = cluster::check_server(ctx, findings).await?,
             CheckGroup::Request => {
+                if next_start::has_unloaded_seal(ctx, findings).await? {
+                    continue;
+                }
                 let (found, cluster) = Box::pin(request::check(ctx, findings)).await?.unzip();
+                if found.is_some() {
+                    Box::pin(next_start::check(ctx, findings)).await?;
+                }
                 source = found;
                 ctx.add_facts(
                     cluster

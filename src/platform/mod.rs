@@ -10,6 +10,7 @@ pub mod kubernetes;
 pub mod local;
 mod migration;
 mod network;
+mod next_start;
 mod pebbledb;
 mod release;
 mod scratch;

@@ -10,7 +10,7 @@ use serde_json::Value;
 use sha2::{Digest, Sha256};
 
 use super::{Error, Result, SwitchPlan};
-use crate::bao::{HttpNode, Node, Transport};
+use crate::bao::{HttpNode, Keys, Node, Transport};
 use crate::files;
 use crate::journal::Armed;
 use crate::model::{Finding, Meter};
@@ -78,6 +78,24 @@ pub trait ServerSettings: Send + Sync {
     async fn name_settings(&self) -> Result<String>;
     /// Makes the checks of the platform. `writes_key` is true if the unseal Secret may change.
     async fn inspect_for(&self, change: &ServerChange, writes_key: bool) -> Result<Vec<Finding>>;
+    /// Checks what the next start needs and the trial leaves out. `out` is the place of new shares.
+    async fn inspect_next_start(
+        &self,
+        _: &ServerChange,
+        _: &dyn Node,
+        _: &Keys,
+        _out: Option<&Path>,
+    ) -> Result<Vec<Finding>> {
+        Ok(Vec::new())
+    }
+    /// Names the operator's configuration files with a seal in force, once for each seal.
+    async fn list_files_with_seal(&self) -> Result<Vec<String>> {
+        Ok(Vec::new())
+    }
+    /// True if each new scratch server may make the key of this seal anew.
+    fn may_make_key(&self, _: &NewSeal) -> bool {
+        false
+    }
     /// True if the operator makes the change.
     fn is_manual(&self) -> bool;
     /// Tries the change without making it.

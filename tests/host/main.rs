@@ -8,6 +8,7 @@ mod cluster;
 mod container;
 mod container_faults;
 mod machine;
+mod next_start;
 mod released;
 mod rolling;
 mod starts;

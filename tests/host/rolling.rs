@@ -7,7 +7,7 @@ use crate::unit::{CONFIGURATION, assert_serves};
 use crate::unit_faults::{baoctl, start_host};
 
 /// Replaces the program as a package does: a running server keeps its own.
-fn install(host: &Container, program: &str) {
+pub fn install(host: &Container, program: &str) {
     run(&["podman", "cp", program, &format!("{}:/usr/bin/new", host.0)]);
     host.shell("mv /usr/bin/new /usr/bin/bao");
 }
@@ -40,7 +40,7 @@ fn unit_with_an_unseal_script_gets_a_seal_new_keys_and_2_7_and_returns_from_it()
     clean_up();
     host.shell(&format!("cat >/root/seal.hcl <<'END'\n{STATIC}END"));
     let migrate = "migrate-seal --seal /root/seal.hcl";
-    baoctl(&host, migrate, 5, &["an `ExecStartPost` unseals openbao"]);
+    baoctl(&host, migrate, 5, &["unseal-openbao` unseals the server"]);
     remove_hook(&host);
     baoctl(&host, migrate, 1, &["no member was changed", "SEAL_KEY"]);
 

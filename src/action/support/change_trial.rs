@@ -1,21 +1,23 @@
 //! Opens a harmless copy of a snapshot on a scratch node that starts as a member would after a change.
 
+use std::sync::Arc;
+
 use super::rolling::open_server;
 use super::run_files::STORE_SNAPSHOT;
 use super::trial::{TrialData, await_scratch_leader, check_cluster_id, convert_copy};
 use crate::action::prelude::*;
-use crate::bao::SealStatus;
+use crate::bao::Node;
 use crate::files::remove_file;
 use crate::platform::ServerChange;
 use crate::storage::EntryFilter;
 
-/// Starts the scratch node, unseals it, and returns its status once it leads. The node keeps running.
+/// Starts the scratch node, unseals it, and returns it once it leads. The node keeps running.
 pub async fn open_on_scratch(
     ctx: &Context,
     (snapshot, filter): (Snapshot, EntryFilter),
     change: &ServerChange,
     armed: &Armed,
-) -> Result<SealStatus> {
+) -> Result<Arc<dyn Node>> {
     let (copy, raft_tls) = (ctx.file(STORE_SNAPSHOT), None);
     let data = TrialData::Snapshot { snapshot, raft_tls };
     convert_copy(ctx, data, filter, copy.clone()).await?;
@@ -26,7 +28,7 @@ pub async fn open_on_scratch(
     open_server(ctx, node.as_ref(), &keys, change.is_migrating(), armed).await?;
     await_scratch_leader(ctx, node.as_ref()).await?;
     check_cluster_id(node.as_ref(), &ctx.fact()?).await?;
-    Ok(node.seal_status().await?)
+    Ok(node)
 }
 
 /// Removes the scratch node and its copy.

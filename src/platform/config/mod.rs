@@ -331,7 +331,7 @@ fn storage_kind(storage: &Block<'_>) -> String {
 /// Reads an audit stanza: type and path are fields, or else its two labels.
 ///
 /// The server refuses one without them.
-fn parse_audit_stanza(block: &Block<'_>) -> Option<(String, AuditDevice)> {
+pub(in crate::platform) fn parse_audit_stanza(block: &Block<'_>) -> Option<(String, AuditDevice)> {
     let labels = match block.labels {
         [kind, path] => Some((kind.as_str(), path.as_str())),
         _ => None,

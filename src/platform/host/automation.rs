@@ -7,6 +7,7 @@ use super::companions::Companions;
 use super::configuration::Configuration;
 use super::container::Container;
 use super::installation::{Installation, Runner};
+use super::next_start::find_hooks;
 use super::supervisor::find_supervisors;
 use super::trial::{self, PLAIN_TRIAL};
 use super::unit::{Unit, find_property};
@@ -52,6 +53,7 @@ pub(super) fn inspect(installation: &Installation) -> Result<Vec<Finding>> {
             });
             findings.extend(check_volume(installation, container)?);
             findings.extend(check_supervisors(container)?);
+            found.extend(find_hooks(installation)?.into_iter().map(|it| it.name));
             let others = Container::find_all(None)?.into_iter();
             let others = others.filter(Container::may_unseal);
             found.extend(others.map(|it| format!("the container {}", it.name())));
@@ -93,12 +95,16 @@ pub(super) fn inspect_for(
     installation: &Installation,
     change: &ServerChange,
 ) -> Result<Vec<Finding>> {
-    let (name, mut findings) = (&installation.name, Vec::new());
+    let mut findings = Vec::new();
     let restarts = *change != ServerChange::default();
     for mut finding in inspect(installation)? {
         match (&*finding.id, finding.status) {
             ("host-unseal", CheckStatus::Warn) if !restarts => {
                 "give it the new shares right after the run: with the old ones, the next start may fail"
+                    .clone_into(&mut finding.hint);
+            }
+            ("host-unseal", CheckStatus::Warn) => {
+                "correct or remove whatever has retired shares: it can disturb the unseal after a restart"
                     .clone_into(&mut finding.hint);
             }
             ("host-unseal" | "host-volume", _) | ("host-service", CheckStatus::Warn) => continue,
@@ -107,34 +113,14 @@ pub(super) fn inspect_for(
         }
         findings.push(finding);
     }
-    match &installation.runner {
-        Runner::Container(_) if change.version.is_some() => findings.push(Finding::fail(
+    if matches!(installation.runner, Runner::Container(_)) && change.version.is_some() {
+        findings.push(Finding::fail(
             "host-image",
             "a container keeps its image, and baoctl does not create it again",
             "follow `baoctl docs upgrade` by hand: a snapshot first, then the followers, the leader last",
-        )),
-        Runner::Unit(unit) if change.seal.is_some() && unseals_after_start(unit)? => {
-            findings.push(Finding::fail(
-                "host-unseal",
-                format!("an `ExecStartPost` unseals {name}. That fails in a seal migration, and systemd then stops the server"),
-                format!(
-                    "remove that line with `systemctl edit --full {name}`, and do not restart: the run unseals the server"
-                ),
-            ));
-        }
-        _ => {}
+        ));
     }
     Ok(findings)
-}
-
-/// True if a command after the start, or a script that it names, speaks of the unseal.
-fn unseals_after_start(unit: &Unit) -> Result<bool> {
-    let shown = unit.show("ExecStartPost")?;
-    let mut scripts = shown
-        .split_whitespace()
-        .map(Path::new)
-        .filter(|it| it.is_absolute());
-    Ok(shown.to_ascii_lowercase().contains("unseal") || scripts.any(has_unseal_command))
 }
 
 /// Refuses a unit whose stop does not reach the server.

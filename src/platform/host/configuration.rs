@@ -103,6 +103,13 @@ impl Configuration {
         texts
     }
 
+    /// Returns all files and the variable as one.
+    pub fn merge_all(&self) -> Result<Object> {
+        let mut all = Object::parse(&self.text)?;
+        self.others.iter().for_each(|it| all.extend(it.clone()));
+        Ok(all)
+    }
+
     /// Returns the identity of a server on Raft.
     pub fn raft_member(&self, member: &str) -> Result<RaftMember> {
         let parsed = self.parsed.clone();

@@ -6,6 +6,7 @@ mod configuration;
 mod container;
 mod edit;
 mod installation;
+mod next_start;
 mod platform;
 mod process;
 mod program;

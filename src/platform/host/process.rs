@@ -95,6 +95,19 @@ impl RunningServer {
         end.is_some_and(|end| self.line[1..=end].iter().all(is_wrapper))
     }
 
+    /// Returns the supplementary groups and the root directory of the server below a process.
+    pub fn find_view(main: u32) -> Option<[String; 2]> {
+        let id = Self::find_all()
+            .iter()
+            .find(|it| it.line.contains(&main))?
+            .line[0];
+        let status = std::fs::read_to_string(format!("/proc/{id}/status")).ok()?;
+        let groups = status.lines().find_map(|it| it.strip_prefix("Groups:"))?;
+        // Root of a machine that is a container itself may not look into the process.
+        let root = Some(format!("/proc/{id}/root")).filter(|it| Path::new(it).is_dir());
+        Some([groups.trim().replace(' ', ","), root.unwrap_or("/".into())])
+    }
+
     /// Reads it, if it is this process or one below it.
     pub fn read_below(&self, main: u32) -> Option<ServerProcess> {
         let id = *self.line.first().filter(|_| self.line.contains(&main))?;

@@ -273,6 +273,13 @@ impl HostPlatform {
             store.display()
         );
         let [from, to] = [&repaired, &config.file].map(|it| quote(&it.to_string_lossy()));
+        // A server that still runs on Raft has locked its store. A restart may start another version.
+        let lock = std::fs::File::open(&store).map(|it| it.try_lock_shared());
+        if matches!(lock, Ok(Err(std::fs::TryLockError::WouldBlock))) {
+            let next =
+                format!("cp {from} {to}    # the server still runs on Raft: leave it running");
+            return Ok(Some((why, vec![next])));
+        }
         let restart = format!(
             "{} restart {}",
             self.installation.runner.manager(),

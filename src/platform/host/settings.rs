@@ -6,17 +6,18 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use serde_json::Value;
 
-use super::automation;
 use super::installation::Runner;
 use super::platform::HostPlatform;
 use super::process::read_variable;
 use super::program::blocking;
 use super::writable::check_replaceable;
-use crate::bao::Node;
+use super::{automation, next_start};
+use crate::bao::{Keys, Node};
 use crate::files;
 use crate::journal::Armed;
 use crate::model::{Finding, Meter};
 use crate::platform::config::{change_seals, list_seals, seal};
+use crate::platform::next_start::read_audit;
 use crate::platform::settings::{keep, name_of, recall};
 use crate::platform::{
     Error, NewSeal, Platform, Result, ServerChange, ServerSettings, SwitchPlan, TransitAccess,
@@ -78,6 +79,34 @@ impl ServerSettings for HostPlatform {
     async fn inspect_for(&self, change: &ServerChange, _: bool) -> Result<Vec<Finding>> {
         let (installation, change) = (self.installation.clone(), change.clone());
         blocking(move || automation::inspect_for(&installation, &change)).await
+    }
+
+    async fn inspect_next_start(
+        &self,
+        change: &ServerChange,
+        node: &dyn Node,
+        keys: &Keys,
+        out: Option<&Path>,
+    ) -> Result<Vec<Finding>> {
+        let (installation, change, keys) =
+            (self.installation.clone(), change.clone(), keys.clone());
+        let (audit, out) = (read_audit(node, &keys).await?, out.map(Path::to_owned));
+        blocking(move || next_start::inspect(&installation, &change, &keys, &audit, out.as_deref()))
+            .await
+    }
+
+    async fn list_files_with_seal(&self) -> Result<Vec<String>> {
+        let mut files = Vec::new();
+        for (file, text) in self.configuration()?.texts() {
+            let seals = list_seals(&text)?.into_iter().filter(|it| it.1);
+            files.extend(seals.map(|_| file.display().to_string()));
+        }
+        Ok(files)
+    }
+
+    /// The trial of a unit runs no start script.
+    fn may_make_key(&self, _: &NewSeal) -> bool {
+        matches!(self.installation.runner, Runner::Container(_))
     }
 
     fn is_manual(&self) -> bool {

@@ -44,11 +44,11 @@ pub(super) struct Unit {
     /// Its name, with `.service`.
     pub id: String,
     /// The words of its `ExecStart`, as systemd shows them: without quotes.
-    command: Vec<String>,
+    pub command: Vec<String>,
     /// Its `WorkingDirectory`.
     directory: PathBuf,
     /// Its main process when it was found; 0 if it had none.
-    main: u32,
+    pub main: u32,
 }
 
 impl Unit {

@@ -6,9 +6,26 @@ use std::process::Command;
 use super::Container;
 use crate::model::quote;
 use crate::platform::host::configuration::is_configuration;
-use crate::platform::host::program::output;
+use crate::platform::host::program::{output, run};
+
+/// Prints each argument that is a script.
+const READ_SCRIPTS: &str = r#"for it; do it=$(command -v "$it" || echo "$it")
+    [ "$(head -c 2 "$it")" != '#!' ] || grep -v '^ *#' "$it"; done; :"#;
 
 impl Container {
+    /// Returns its command with its script, which may be a part of the image, without comments.
+    pub fn read_start_code(&self) -> String {
+        let command = Vec::from_iter(self.command().map(String::as_str));
+        let read = ["exec", self.name(), "sh", "-c", READ_SCRIPTS, "sh"];
+        let scripts = command
+            .iter()
+            .copied()
+            .filter(|it| !it.contains(' '))
+            .take(3);
+        let read = Vec::from_iter(read.into_iter().chain(scripts));
+        command.join(" ") + "\n" + &run(self.engine, &read).unwrap_or_default()
+    }
+
     /// Names the configuration files at a path inside it, and the commands that make them files of
     /// this machine. `None` if there are none.
     pub fn describe_files_inside(&self, path: &Path) -> Option<String> {

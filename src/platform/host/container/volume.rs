@@ -4,6 +4,7 @@ use std::path::Path;
 
 use super::Container;
 use crate::platform::host::program::run;
+use crate::platform::host::writable::is_in_memory;
 
 /// The label with the files of a Compose project.
 const COMPOSE_FILES: &str = "com.docker.compose.project.config_files";
@@ -35,6 +36,18 @@ impl Container {
                 describe_mount(&mount.name, &mount.destination),
             )
         })
+    }
+
+    /// True if the next container gets this file: from a volume that lasts, or a secret of Podman.
+    pub fn outlasts(&self, file: &Path) -> bool {
+        let Some(mount) = self.find_mount(file) else {
+            let name = file.file_name().unwrap_or_default().to_string_lossy();
+            let words = self.found.config.more["CreateCommand"].to_string();
+            let mut secrets = words.split("--secret").skip(1);
+            return secrets.any(|it| it.contains(&*name));
+        };
+        let is_emptied = mount.kind == "volume" && is_in_memory(&mount.source);
+        !is_emptied && self.find_anonymous_volume(file).is_none()
     }
 
     /// Returns the text that the container was made from, as far as it is known.

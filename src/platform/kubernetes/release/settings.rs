@@ -18,9 +18,10 @@ use super::helm_rollback::parse_revision;
 use super::manual::await_change;
 use super::post_render::find_patches;
 use super::server_change::{PodSettings, change_values};
-use crate::bao::Node;
+use crate::bao::{Keys, Node};
 use crate::journal::Armed;
 use crate::model::{Finding, Meter};
+use crate::platform::config::hcl::Object;
 use crate::platform::config::{ServerConfig, seal};
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::apply::MANAGER;
@@ -30,6 +31,7 @@ use crate::platform::kubernetes::inspect::inspect_rolling;
 use crate::platform::kubernetes::pods::members::wanted_replicas;
 use crate::platform::kubernetes::pods::probe::{server_of, tag_of_version, template_image};
 use crate::platform::kubernetes::pods::scratch;
+use crate::platform::next_start::{FIND_UNWRITABLE, check_audit, list_written, read_audit};
 use crate::platform::settings::{keep, name_of, recall};
 use crate::platform::{
     AutomationControl, Error, NewSeal, Platform, Result, ServerChange, ServerSettings, SwitchPlan,
@@ -88,6 +90,38 @@ impl ServerSettings for KubernetesPlatform {
             now.has_hook(),
         ))
         .await)
+    }
+
+    async fn inspect_next_start(
+        &self,
+        _: &ServerChange,
+        node: &dyn Node,
+        keys: &Keys,
+        out: Option<&Path>,
+    ) -> Result<Vec<Finding>> {
+        if out.is_some() {
+            return Ok(Vec::new());
+        }
+        let (body, loaded) = (
+            Object::parse(&self.config_text().await?)?,
+            read_audit(node, keys).await?,
+        );
+        let files = list_written(&body, &loaded);
+        let files: Vec<&str> = files.iter().map(String::as_str).collect();
+        let shell = Shell::new(&self.cluster, node.name(), &self.layout.container);
+        let printed = if files.is_empty() {
+            Ok(Vec::new())
+        } else {
+            shell.run(FIND_UNWRITABLE, &files).await
+        };
+        let unwritable = printed.map(|it| String::from_utf8_lossy(&it).into_owned());
+        let load = "take the stanza out of the release until the run is over";
+        Ok(vec![check_audit(&body, &loaded, unwritable, load)])
+    }
+
+    /// An init container may write the file.
+    fn may_make_key(&self, seal: &NewSeal) -> bool {
+        seal.stanza.contains("file://")
     }
 
     fn is_manual(&self) -> bool {

@@ -1,0 +1,124 @@
+//! Finds the files of a seal that do not outlast a stop, the container or a reboot.
+
+use std::path::{Path, PathBuf};
+
+use zeroize::Zeroizing;
+
+use super::hooks::{find_all, read_named};
+use crate::model::Finding;
+use crate::platform::config::hcl::Object;
+use crate::platform::host::automation::read_short_file;
+use crate::platform::host::installation::{Installation, Runner};
+use crate::platform::host::unit::{Unit, find_property, systemctl};
+use crate::platform::host::writable::is_in_memory;
+use crate::platform::{Result, ServerChange};
+
+const ID: &str = "host-seal-file";
+const KEEP: &str = "make it once, and keep it where it lasts: on a disk, for a container in a named \
+                    volume or a mounted file. Keep a copy elsewhere: without it nothing opens the data";
+const VOLATILE: [&str; 3] = ["/run", "/tmp", "/var/run"];
+
+/// Lists what follows `scheme` in the options of the seals.
+fn list_references<'a>(body: &'a Object, scheme: &str) -> Vec<&'a str> {
+    let options = body.blocks(&["seal"]).flat_map(|it| it.object.texts());
+    options.filter_map(|it| it.1.strip_prefix(scheme)).collect()
+}
+
+/// True for a file of this machine that a reboot removes, or a link to one.
+fn is_volatile(file: &Path) -> bool {
+    let is_below = |it: &Path| VOLATILE.iter().any(|top| it.starts_with(top));
+    is_below(file) || is_in_memory(file) || file.canonicalize().is_ok_and(|it| is_below(&it))
+}
+
+/// Checks the files of the present seal and of the new one.
+pub(super) fn check(
+    server: &Installation,
+    now: &Object,
+    change: &ServerChange,
+) -> Result<Vec<Finding>> {
+    let mut all = Object::parse(change.seal.as_ref().map_or("", |it| &it.0.stanza))?;
+    let (new, mut findings) = (list_references(&all, "file://").len(), Vec::new());
+    all.extend(now.clone());
+    let files = list_references(&all, "file://").into_iter();
+    let mut files = Vec::from_iter(files.map(|it| server.process.resolve(it.as_ref())));
+    if let Runner::Unit(unit) = &server.runner {
+        add_sources(unit, &all, &mut files)?;
+    }
+    for (number, file) in files.iter().enumerate() {
+        // A run restarts a container, and does not replace it.
+        let (loss, is_fatal) = match &server.runner {
+            Runner::Unit(unit) => (
+                describe_loss(unit, file)?,
+                *change != ServerChange::default(),
+            ),
+            Runner::Container(it) if it.outlasts(file) => (None, false),
+            Runner::Container(_) => (
+                Some("is in no volume that outlasts the container"),
+                number < new,
+            ),
+        };
+        let needs = |file: &Path, what| format!("the seal needs {}, which {what}", file.display());
+        let located = server.locate(file).ok().filter(|it| is_volatile(it));
+        findings.extend(match loss {
+            Some(loss) if is_fatal => Some(Finding::fail(ID, needs(file, loss), KEEP)),
+            Some(loss) => Some(Finding::warn(ID, needs(file, loss), KEEP)),
+            None => located.map(|it| Finding::warn(ID, needs(&it, "a reboot removes"), KEEP)),
+        });
+    }
+    Ok(findings)
+}
+
+/// Adds the files from which systemd takes the seal's credentials and variables.
+fn add_sources(unit: &Unit, seals: &Object, files: &mut Vec<PathBuf>) -> Result<()> {
+    let text = Zeroizing::new(systemctl(&["cat", "--", &unit.id])?);
+    let loaded = find_all(r"(?m)^LoadCredential\w*=.*", &text);
+    for file in &mut *files {
+        let name = format!("={}:", file.file_name().unwrap_or_default().display());
+        if file.starts_with("/run/credentials") {
+            *file = loaded
+                .iter()
+                .find_map(|it| it.split_once(&name))
+                .unwrap_or_default()
+                .1
+                .into();
+        }
+    }
+    let mut names = list_references(seals, "env://");
+    // Such a seal finds its usual variables by itself.
+    if seals.blocks(&["seal"]).any(|it| it.kind() != "static") {
+        names.extend(["_TOKEN", "_KEY", "_SECRET"]);
+    }
+    let shown = unit.show("EnvironmentFiles,DropInPaths")?;
+    for (place, text) in read_named(&shown, read_short_file) {
+        let sets = names.iter().any(|it| text.contains(&format!("{it}=")));
+        files.extend(sets.then(|| place.into()));
+    }
+    Ok(())
+}
+
+/// Says how the unit's own stop or start loses a file. The trial runs no command of those.
+fn describe_loss(unit: &Unit, file: &Path) -> Result<Option<&'static str>> {
+    let shown = unit.show("RuntimeDirectory,RuntimeDirectoryPreserve,ExecStartPre,ExecStart")?;
+    let real = file.canonicalize().unwrap_or_else(|_| file.to_owned());
+    let mut directories = find_property(&shown, "RuntimeDirectory").split_whitespace();
+    let is_removed = !shown.contains("RuntimeDirectoryPreserve=yes")
+        && directories.any(|it| real.starts_with(Path::new("/run").join(it)));
+    let name = real
+        .file_name()
+        .unwrap_or(" none ".as_ref())
+        .to_string_lossy();
+    let mut writers = read_named(&shown, read_short_file);
+    // The configuration names the file too.
+    writers.retain(|it| it.1.contains(&*name) && !it.1.contains("file://"));
+    let has = |pattern| {
+        writers
+            .iter()
+            .any(|it| !find_all(pattern, &it.1).is_empty())
+    };
+    let is_repeated = is_volatile(file) || !has(r"(\[|test) +(! +)?-[sefr] ");
+    if is_repeated && has("/dev/u?random|openssl rand|uuidgen|pwgen") {
+        return Ok(Some("a start of the unit makes anew, from random bytes"));
+    }
+    let why = "each stop of the unit removes with its `RuntimeDirectory`";
+    Ok((is_removed && writers.is_empty()).then_some(why))
+}
