@@ -39,9 +39,21 @@ path "sys/storage/raft/autopilot/state" { capabilities = ["read"] }
 # the unseal shares.
 path "sys/storage/raft/snapshot" { capabilities = ["read"] }
 
-# `baoctl upgrade` and `baoctl migrate-seal` also need `update` with `sudo` on "sys/step-down".
-# `upgrade` reads "sys/plugins/catalog", to see which plugins are registered, and lists
-# "sys/namespaces".
+# `baoctl upgrade` and `baoctl migrate-seal` also need the next lines: remove their `# `. The leader
+# steps down, and `upgrade` reads which plugins are registered. To ask a mount needs no right.
+#
+# path "sys/step-down" { capabilities = ["update", "sudo"] }
+# path "sys/plugins/catalog" { capabilities = ["read"] }
+#
+# With child namespaces they read the seal and the mounts of each. For each deeper level, repeat the
+# last four lines with one more `+/` in front.
+#
+# path "sys/namespaces" { capabilities = ["list"] }
+# path "sys/namespaces/+/seal-status" { capabilities = ["read"] }
+# path "+/sys/namespaces" { capabilities = ["list"] }
+# path "+/sys/namespaces/+/seal-status" { capabilities = ["read"] }
+# path "+/sys/mounts" { capabilities = ["read"] }
+# path "+/sys/auth" { capabilities = ["read"] }
 
 # `baoctl rotate-keys` also needs `read`, `update` and `delete` on "sys/rotate/root/*", or with
 # auto-unseal on "sys/rotate/recovery/*".

@@ -218,6 +218,7 @@ impl Action for ChangeSeal {
             .await?
             .run(RollTo::All, &armed)
             .await?;
-        Ok(format!("each member runs with the `{old}` seal"))
+        let to_do = super::mounts::name_sealed_namespaces(ctx).await;
+        Ok(to_do.unwrap_or_else(|| format!("each member runs with the `{old}` seal")))
     }
 }

@@ -66,7 +66,7 @@ pub use spec::{
     ADD_MEMBERS, ActionSpec, DeclaredImpact, JOIN_CLUSTER, Key, Members, RollTo, STOP_SOURCE,
     STORE_KEYS,
 };
-pub(crate) use support::{credentials, last_writes, rollback_trial};
+pub(crate) use support::{credentials, last_writes, mounts, rollback_trial};
 pub use support::{live_copy::copy_live_data, lost_writes, program::OUTPUT_DIRECTORY};
 pub(crate) use support::{
     new_cluster, return_point::RETURN_POINT, source::ROLLBACK_HINT, undo_role::UndoRole,

@@ -2,6 +2,7 @@
 
 use super::RollTo;
 use super::prelude::*;
+use super::support::mounts::{START_PLUGIN, ask_mounts, name_sealed_namespaces};
 use super::support::return_point::{read_leading_version, renew_if_outdated};
 use super::support::rolling::Pass;
 use super::support::settings::has_change;
@@ -36,6 +37,63 @@ impl RollMembers {
             now
         })
     }
+
+    /// Asks the mounts on the upgraded members. Returns what remains to do, and a clause for the result.
+    ///
+    /// While only followers are upgraded, a lost mount stops the run: the rollback still loses nothing.
+    async fn check_mounts(
+        &self,
+        ctx: &Context,
+        version: &str,
+    ) -> Result<(RestartFindings, String)> {
+        let Some(answers) = ask_mounts(ctx, version).await? else {
+            return Ok(Default::default());
+        };
+        let before = ctx.find::<SilentMounts>().unwrap_or_default().0;
+        let (mut lost, mut old) = (Vec::new(), Vec::new());
+        for (route, members) in answers.silent {
+            let kind = if before.contains(&route) {
+                &mut old
+            } else {
+                &mut lost
+            };
+            kind.push(format!("{route} ({})", members.join(", ")));
+        }
+        let lost = name_all(
+            &format!("mounts that no longer answer on OpenBao {version}"),
+            &lost,
+        );
+        if let Some(lost) = lost.as_ref().filter(|_| self.to == RollTo::Followers) {
+            bail!(
+                "{lost}. A write to one can end those members. Roll back, which loses nothing while the old version \
+                 leads. Or repair it, restart those members and resume: {START_PLUGIN}"
+            );
+        }
+        let clause = match (&lost, answers.unasked.is_empty()) {
+            (Some(lost), _) => format!("; {lost}"),
+            (None, true) => format!("; {} mounts and auth methods answer", answers.count),
+            (None, false) => "; some mounts could not be asked".to_owned(),
+        };
+        let has_lost_mounts = lost.is_some();
+        let to_do = [
+            lost.map(|it| {
+                format!("to do: repair the {it}; {START_PLUGIN}. Or run `baoctl rollback`")
+            }),
+            name_all(
+                "to do: try the mounts that baoctl cannot ask",
+                &answers.unasked,
+            ),
+            name_all("mounts that did not answer before the upgrade either", &old),
+        ];
+        let to_do = to_do.into_iter().flatten().collect();
+        Ok((
+            RestartFindings {
+                to_do,
+                has_lost_mounts,
+            },
+            clause,
+        ))
+    }
 }
 
 #[async_trait]
@@ -49,7 +107,7 @@ impl Action for RollMembers {
         .to_owned()
     }
 
-    async fn describe(&self, _: &Context) -> Result<Vec<String>> {
+    async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
         let mut calls = calls![
             "each outdated follower: restart, unseal, wait until it has the leader's Raft index"
         ];
@@ -58,7 +116,23 @@ impl Action for RollMembers {
                 "an outdated leader: PUT sys/step-down; a single voter restarts instead".to_owned(),
             );
         }
+        if ctx.has_action("set-version") {
+            calls.push("each upgraded member: GET MOUNT?help=1 for each mount".to_owned());
+        }
         Ok(calls)
+    }
+
+    /// Finds the mounts that are silent already. Without an answer each silent one counts as lost.
+    async fn read_before(&self, ctx: &Context) -> Result<Evidence> {
+        let (old, evidence) = (ctx.fact::<Source>()?.version, Evidence::default());
+        let is_upgrade = matches!(ctx.request()?, Request::Version(new) if *new != old);
+        if is_upgrade
+            && ctx.find::<SilentMounts>().is_none()
+            && let Ok(Some(answers)) = ask_mounts(ctx, &old).await
+        {
+            return Ok(evidence.with(&SilentMounts(answers.silent.into_keys().collect())));
+        }
+        Ok(evidence)
     }
 
     /// The pass observes each member itself, and ends only when it finds none left.
@@ -101,6 +175,10 @@ impl Action for RollMembers {
         };
         let evidence =
             Evidence::new(summary).with(&RolledMembers(ctx.step.clone(), ctx.action_index));
+        let (mut found, mut clause) = match &change.version {
+            Some(version) => self.check_mounts(ctx, version).await?,
+            None => Default::default(),
+        };
         if self.to != RollTo::All {
             return Ok(evidence.into());
         }
@@ -114,8 +192,12 @@ impl Action for RollMembers {
                 format!("the point of no return is passed: OpenBao {version} leads, and {why}"),
             );
         }
-        Ok(evidence
-            .with(&Achievement(Self::describe_result(ctx)?))
-            .into())
+        if let Some(to_do) = name_sealed_namespaces(ctx).await {
+            found.to_do.push(to_do);
+            clause.push_str("; namespaces are sealed, or may be");
+            clause.extend(change.version.map(|_| ", and their mounts were not asked"));
+        }
+        let result = Achievement(Self::describe_result(ctx)? + &clause);
+        Ok(evidence.with(&found).with(&result).into())
     }
 }

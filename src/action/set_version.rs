@@ -149,7 +149,8 @@ impl Action for SetVersion {
         if ctx.state.is_in_outage() {
             ctx.mark(Mark::OutageEnded).await?;
         }
-        Ok(format!("each member runs OpenBao {old}"))
+        let to_do = super::mounts::name_sealed_namespaces(ctx).await;
+        Ok(to_do.unwrap_or_else(|| format!("each member runs OpenBao {old}")))
     }
 }
 

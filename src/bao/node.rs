@@ -18,7 +18,7 @@ use crate::model::Meter;
 
 /// One node, called directly and never through a Service. Changes need an [`Armed`].
 ///
-/// No call is retried: only the caller knows whether it may be repeated.
+/// A call is repeated only after a 429: else only the caller knows whether it may be.
 #[async_trait]
 pub trait Node: Send + Sync {
     /// The node's name, for example `openbao-0`.
@@ -157,6 +157,11 @@ pub trait Node: Send + Sync {
     async fn list(&self, token: &SecretString, path: &str) -> Result<Vec<String>>;
     /// `GET <path>` on the data API: returns the whole response, `None` for 404.
     async fn read(&self, token: &SecretString, path: &str) -> Result<Option<Value>>;
+    /// `GET <path>?help=1`: the plugin of the mount answers. It changes nothing, and needs no policy.
+    #[doc(hidden)]
+    async fn ask_mount(&self, _token: &SecretString, path: &str) -> Result<()> {
+        Err(lacks_call(self.name(), &format!("GET {path}")))
+    }
 }
 
 fn lacks_call(node: &str, call: &str) -> Error {

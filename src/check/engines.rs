@@ -6,12 +6,15 @@
 use std::collections::BTreeMap;
 
 use secrecy::SecretString;
+use serde_json::Value;
 
 use super::Findings;
 use super::data::TESTED_VERSION;
 use crate::bao::{Mount, Node};
-use crate::context::{Configuration, Result, read_namespaces, read_tables};
-use crate::model::StorageKind;
+use crate::context::{
+    Configuration, MountedPlugin, Namespaces, Result, UNSEAL_NAMESPACE, name_all,
+};
+use crate::model::{StorageKind, parse_version, quote};
 
 /// One of the two kinds of plugin that a mount table names.
 struct Kind {
@@ -86,19 +89,19 @@ impl Kind {
         };
         let missing = mounts.iter().filter(|(_, mount)| is_missing(mount));
         missing
-            .map(|(path, mount)| {
-                let kind = match mount.kind.as_str() {
-                    "openldap" => "ldap",
-                    kind => kind,
-                };
-                let plugin = if self.published.contains(&kind) {
-                    format!("openbao-plugin-{}-{kind}", self.file)
-                } else {
-                    "no plugin of OpenBao".to_owned()
-                };
-                format!("{} {namespace}{path} ({}: {plugin})", self.name, mount.kind)
-            })
+            .map(|(path, mount)| self.describe(namespace, path, &mount.kind))
             .collect()
+    }
+
+    /// Names a mount with the plugin to install.
+    fn describe(&self, namespace: &str, path: &str, kind: &str) -> String {
+        let name = if kind == "openldap" { "ldap" } else { kind };
+        let plugin = if self.published.contains(&name) {
+            format!("openbao-plugin-{}-{name}", self.file)
+        } else {
+            "no plugin of OpenBao".to_owned()
+        };
+        format!("{} {namespace}{path} ({kind}: {plugin})", self.name)
     }
 }
 
@@ -138,6 +141,49 @@ pub(super) fn check_target_engines(
     );
 }
 
+/// Describes a mount whose plugin OpenBao 2.7 does not find, with the cure if it is registered.
+///
+/// The server looks a plugin up by type, name and the mount's `plugin_version`.
+fn find_unregistered(mount: &MountedPlugin, catalog: &Value) -> Option<String> {
+    let kind = if mount.is_auth {
+        &AUTH_METHODS
+    } else {
+        &ENGINES
+    };
+    // The catalog says `secret`, and the command `secrets`.
+    let (class, command) = (kind.file.trim_end_matches('s'), kind.file);
+    let plugins = catalog["data"]["detailed"].as_array().into_iter().flatten();
+    let plugins = plugins
+        .filter(|it| it["builtin"] == false && it["type"] == class && it["name"] == *mount.kind);
+    let versions: Vec<&str> = plugins
+        .map(|it| it["version"].as_str().unwrap_or_default())
+        .collect();
+    if !kind.removed.contains(&&*mount.kind) || versions.contains(&&*mount.version) {
+        return None;
+    }
+    let (namespace, path) = (&mount.namespace, &mount.path);
+    let cure = match versions.into_iter().max_by_key(|it| parse_version(it)) {
+        None => String::new(),
+        Some("") => format!(
+            ", which needs its plugin registered with `-version={}`",
+            mount.version
+        ),
+        Some(version) => {
+            let within = if namespace.is_empty() {
+                String::new()
+            } else {
+                format!(" -namespace={}", quote(namespace))
+            };
+            let tune = format!(
+                "bao {command} tune{within} -plugin-version={version} {}",
+                quote(path)
+            );
+            format!(", whose plugin is registered with another version: run `{tune}`")
+        }
+    };
+    Some(kind.describe(namespace, path, &mount.kind) + &cure)
+}
+
 /// Refuses an upgrade that ends a mount of any namespace, unless its plugin is registered.
 ///
 /// Its clients would be refused by a cluster that looks healthy, and a write to it ends each upgraded standby.
@@ -145,55 +191,56 @@ pub(super) async fn check_upgraded_engines(
     node: &dyn Node,
     token: &SecretString,
     version: &str,
+    mut namespaces: Namespaces,
     findings: &mut Findings,
 ) -> Result<()> {
     let id = "server-engines";
-    let mut configuration = read_tables(node, token).await?;
-    match read_namespaces(node, token).await {
-        Ok(namespaces) => configuration.namespaces = namespaces,
-        Err(error) if error.status() == Some(403) => {
-            let hint = "the token must list `sys/namespaces`, and read the mounts of each: see `baoctl docs upgrade`";
-            findings.fail(
-                id,
-                format!("cannot read the mounts of child namespaces: {error}"),
-                hint,
-            );
-            return Ok(());
-        }
-        Err(error) => return Err(error),
+    let passed = format!("OpenBao {version} loses no engine and no auth method");
+    if StorageKind::File.is_served_by(version) {
+        findings.pass(id, passed);
+        return Ok(());
     }
-    let mut removed = find_removed(&configuration);
-    removed.retain(|_| !StorageKind::File.is_served_by(version));
-    if !removed.is_empty() {
-        // Without the right to read the catalog, no plugin counts as registered.
-        let catalog = node
-            .read(token, "sys/plugins/catalog")
-            .await
-            .ok()
-            .flatten()
-            .unwrap_or_default();
-        let plugins = catalog["data"]["detailed"].as_array().into_iter().flatten();
-        for plugin in plugins.filter(|it| it["builtin"] == false) {
-            let kind = if plugin["type"] == "auth" {
-                AUTH_METHODS.name
-            } else {
-                ENGINES.name
-            };
-            let name = format!(" ({}: ", plugin["name"].as_str().unwrap_or_default());
-            removed.retain(|it| !(it.starts_with(kind) && it.contains(&name)));
+    let mounts = namespaces.read_mounts(node, token).await?;
+    // Without the right to read the catalog, no plugin counts as registered.
+    let catalog = node.read(token, "sys/plugins/catalog").await;
+    let hint = match &catalog {
+        Ok(_) => {
+            "install each plugin on every member and register it (github.com/openbao/openbao-plugins), or disable the mount"
         }
+        Err(_) => {
+            "baoctl cannot read `sys/plugins/catalog`, so no plugin counts as registered: see `baoctl docs policy`"
+        }
+    };
+    let catalog = catalog.ok().flatten().unwrap_or_default();
+    let removed: Vec<String> = mounts
+        .iter()
+        .filter_map(|it| find_unregistered(it, &catalog))
+        .collect();
+    let problems = [
+        (
+            name_all(&format!("not built into OpenBao {version}"), &removed),
+            hint,
+        ),
+        (
+            name_all(
+                "cannot read the mounts of sealed namespaces",
+                &namespaces.sealed,
+            ),
+            UNSEAL_NAMESPACE,
+        ),
+        (
+            name_all(
+                "cannot read the mounts of child namespaces",
+                &namespaces.unread,
+            ),
+            "unlock a locked one. The token needs the lines for namespaces of `baoctl docs policy`",
+        ),
+    ];
+    if problems.iter().all(|it| it.0.is_none()) {
+        findings.pass(id, passed);
     }
-    if removed.is_empty() {
-        findings.pass(
-            id,
-            format!("OpenBao {version} loses no engine and no auth method"),
-        );
-    } else {
-        findings.fail(
-            id,
-            format!("not built into OpenBao {version}: {}", removed.join(", ")),
-            "install each plugin on every member and register it (github.com/openbao/openbao-plugins), or disable the mount",
-        );
+    for (found, hint) in problems.into_iter().filter_map(|it| Some((it.0?, it.1))) {
+        findings.fail(id, found, hint);
     }
     Ok(())
 }
@@ -220,6 +267,46 @@ pub(super) fn check_engines(findings: &mut Findings, version: &str, configuratio
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn plugin_counts_only_with_the_type_name_and_version_of_the_mount() {
+        let find = |kind: &str, version: &str, registered: &[[&str; 3]]| {
+            let rows = registered.iter().map(|[class, name, version]| {
+                serde_json::json!({"builtin": false, "type": class, "name": name, "version": version})
+            });
+            let mount = MountedPlugin {
+                namespace: "a/".to_owned(),
+                is_auth: false,
+                path: "dir/".to_owned(),
+                kind: kind.to_owned(),
+                version: version.to_owned(),
+            };
+            find_unregistered(
+                &mount,
+                &serde_json::json!({"data": {"detailed": rows.collect::<Value>()}}),
+            )
+        };
+        let [plain, old, new] = ["", "v0.9.0", "v0.10.0"].map(|it| ["secret", "ldap", it]);
+        assert_eq!(find("kv", "", &[]), None);
+        assert_eq!(find("ldap", "", &[old, plain]), None);
+        assert_eq!(find("ldap", "v0.9.0", &[old, new]), None);
+        let tune = "`bao secrets tune -namespace=a/ -plugin-version=v0.10.0 dir/`";
+        assert!(find("ldap", "", &[new, old]).unwrap().ends_with(tune));
+        assert!(
+            find("ldap", "v0.8.0", &[plain])
+                .unwrap()
+                .ends_with("`-version=v0.8.0`")
+        );
+        assert!(find("openldap", "", &[plain]).is_some());
+        assert!(
+            find(
+                "ldap",
+                "",
+                &[["auth", "ldap", ""], ["database", "ldap", ""]]
+            )
+            .is_some()
+        );
+    }
 
     #[test]
     fn mounts_without_plugin_are_named_with_the_one_to_install() {

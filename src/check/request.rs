@@ -1,22 +1,25 @@
 //! Checks of a cluster on Raft that gets another version, another seal or other keys.
 
+mod version;
+
 use secrecy::SecretString;
 use serde_json::Value;
 
 use super::Findings;
 use super::cluster::{find_leader, read_data};
-use super::engines::check_upgraded_engines;
 use super::seal::check_plugin_at;
 use super::server::{check_token, check_unseal_secret};
 use crate::bao::{Node, SealStatus, rotation_path};
 use crate::context::token::Needed;
 use crate::context::{
-    CheckedCluster, Context, KeyRequest, Keys, Request, Result, Source, observe_member_health,
+    CheckedCluster, Context, KeyRequest, Keys, Namespaces, Request, Result, Source,
+    UNSEAL_NAMESPACE, name_all, observe_member_health,
 };
 use crate::model::{StorageKind, parse_version};
 use crate::platform::config::SHAMIR;
 use crate::platform::{NewSeal, Release, SealStage};
 
+const UPGRADE_FIRST: &str = "upgrade to 2.4 or later first: `baoctl upgrade --to VERSION`";
 const TO_ROLL: [Needed; 1] = [("sys/step-down", &["update", "sudo"])];
 const TO_ROTATE: [[Needed; 3]; 2] = [
     [
@@ -39,6 +42,8 @@ struct Cluster<'a> {
     release: &'a Release,
     voters: usize,
     leads: bool,
+    /// The number of child namespaces in its data.
+    children: u64,
 }
 
 /// Runs the checks.
@@ -94,6 +99,7 @@ pub(super) async fn check(
     }
     let voters = check_voters(ctx, node, &keys.token, &release, findings).await?;
     let (token, release) = (&keys.token, &release);
+    let data = read_data(ctx, node, token, findings).await?;
     let cluster = Cluster {
         node,
         status,
@@ -101,10 +107,14 @@ pub(super) async fn check(
         release,
         voters,
         leads,
+        children: data.namespaces,
     };
     match request {
-        Request::Version(version) => check_version(ctx, &cluster, version, findings).await?,
-        Request::Seal(seal, _) => check_new_seal(&cluster, seal, findings),
+        Request::Version(version) => version::check(ctx, &cluster, version, findings).await?,
+        Request::Seal(seal, _) => {
+            check_new_seal(&cluster, seal, findings);
+            check_namespaces(&cluster, findings).await?;
+        }
         Request::Keys(keys) => check_new_keys(ctx, &cluster, keys, findings).await?,
     }
     let before = settings.name_settings().await?;
@@ -117,7 +127,7 @@ pub(super) async fn check(
         shares: status.n,
         threshold,
         cluster_id: status.cluster_id.clone().unwrap_or_default(),
-        ..read_data(ctx, node, token, findings).await?
+        ..data
     };
     let seal = match release.find_stanza("seal") {
         _ if !status.recovery_seal => SHAMIR,
@@ -266,94 +276,37 @@ async fn check_voters(
     Ok(voters)
 }
 
-/// True if a standby on `new` cannot forward to a leader on `old`. Source: openbao#3899.
-fn drops_writes(old: &[u64], new: &[u64]) -> bool {
-    old.starts_with(&[2, 5]) && matches!(new, [2, 6, 0..=2, ..])
-}
-
-async fn check_version(
-    ctx: &Context,
-    cluster: &Cluster<'_>,
-    wanted: &str,
-    findings: &mut Findings,
-) -> Result<()> {
-    let (id, installed) = ("server-version", &cluster.release.version);
-    let mut running = Vec::new();
-    for member in ctx.platform.members() {
-        running.push(parse_version(
-            &ctx.node(&member)?.seal_status().await?.version,
-        ));
+/// Warns of namespaces with a seal of their own. The consent repeats each warning.
+async fn check_namespaces(cluster: &Cluster<'_>, findings: &mut Findings) -> Result<Namespaces> {
+    let id = "server-namespaces";
+    let found = Namespaces::read(cluster.node, cluster.token, cluster.children).await?;
+    let mut warnings = found.describe_own_seals();
+    warnings.extend(name_all("namespaces that are sealed", &found.sealed));
+    if warnings.is_empty() {
+        findings.pass(id, "no namespace has a seal of its own");
     }
-    let (now, new) = (&cluster.status.version, parse_version(wanted));
-    let found = format!("OpenBao {now} runs, and {wanted} is wanted");
-    if running.iter().any(|it| *it > new) {
-        findings.fail(
-            id,
-            found,
-            "an older version may not open this data: restore a snapshot of that version instead",
-        );
-    } else if running.iter().all(|it| *it == new) {
-        findings.fail(id, found, "there is nothing to do");
-    } else if cluster.voters > 1 && running.iter().any(|it| drops_writes(it, &new)) {
-        let why = format!(
-            "standbys on {wanted} drop the writes that they forward to a leader on 2.5, and report success"
-        );
-        findings.fail(id, why, "choose a version from 2.6.3 or 2.7.0 on");
-    } else if !ctx.platform.has_controller() && installed != wanted {
-        let hint =
-            format!("install OpenBao {wanted} first. Do not restart the server: the run does that");
-        findings.fail(
-            id,
-            format!("OpenBao {installed} is installed, and {wanted} is wanted"),
-            hint,
-        );
-    } else {
-        findings.pass(id, found);
-    }
-    if cluster.leads && cluster.voters > running.len() {
-        check_others_are_upgraded(cluster, wanted, findings).await?;
-    }
-    check_plugin_at(
-        cluster.release,
-        cluster.release.find_stanza("seal").unwrap_or(SHAMIR),
-        wanted,
-        findings,
-    );
-    check_upgraded_engines(cluster.node, cluster.token, wanted, findings).await
-}
-
-/// Warns of a leader whose followers on other machines have the old version.
-async fn check_others_are_upgraded(
-    cluster: &Cluster<'_>,
-    wanted: &str,
-    findings: &mut Findings,
-) -> Result<()> {
-    let state = cluster
-        .node
-        .read(cluster.token, "sys/storage/raft/autopilot/state")
-        .await?
-        .unwrap_or_default();
-    let servers = state["data"]["servers"].as_object().into_iter().flatten();
-    let old = servers.filter(|(_, it)| it["status"] != "leader" && it["version"] != wanted);
-    let old: Vec<&str> = old.map(|(id, _)| id.as_str()).collect();
-    if !old.is_empty() {
-        let found = format!(
-            "this server leads, and {} must be upgraded before it",
-            old.join(", ")
-        );
+    for warning in warnings {
         findings.warn(
-            "raft-order",
-            found,
-            "`baoctl upgrade --host MACHINE,MACHINE,MACHINE` keeps that order",
+            id,
+            warning,
+            format!("{UNSEAL_NAMESPACE}. `baoctl docs policy` has the rights to see them"),
         );
     }
-    Ok(())
+    Ok(found)
+}
+
+/// True if `type` of `sys/seal-status` is the seal. Up to 2.3 it is that of the recovery keys.
+fn names_its_seal(version: &str) -> bool {
+    parse_version(version) >= vec![2, 4]
 }
 
 fn check_new_seal(cluster: &Cluster<'_>, seal: &NewSeal, findings: &mut Findings) {
     let (id, new, status) = ("server-new-seal", &seal.kind, cluster.status);
     let now = cluster.release.find_stanza("seal").unwrap_or(SHAMIR);
-    if status.recovery_seal && now == SHAMIR {
+    if !names_its_seal(&status.version) {
+        let why = format!("OpenBao {} does not say which seal it has", status.version);
+        findings.fail(id, why, UPGRADE_FIRST);
+    } else if status.recovery_seal && now == SHAMIR {
         let why = format!(
             "the `{}` seal is in no stanza that baoctl can disable",
             status.kind
@@ -401,7 +354,7 @@ async fn check_new_keys(
     let (id, status) = ("server-rotation", cluster.status);
     if parse_version(&status.version) < vec![2, 4] {
         let why = format!("OpenBao {} has no `sys/rotate/root/init`", status.version);
-        findings.fail(id, why, "upgrade to 2.4 or later first");
+        findings.fail(id, why, UPGRADE_FIRST);
         return Ok(());
     }
     if !cluster.leads {
@@ -472,9 +425,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn upgrade_from_2_5_avoids_versions_whose_standbys_drop_writes() {
-        let drops = |old, new| drops_writes(&parse_version(old), &parse_version(new));
-        assert!(drops("2.5.5", "2.6.0") && drops("2.5.1", "2.6.2"));
-        assert!(!drops("2.5.5", "2.6.3") && !drops("2.5.5", "2.7.2") && !drops("2.6.0", "2.6.2"));
+    fn seal_migration_needs_a_server_that_names_its_seal() {
+        assert!(!names_its_seal("2.3.2") && !names_its_seal("2.0.0"));
+        assert!(names_its_seal("2.4.0") && names_its_seal("2.10.1"));
     }
 }

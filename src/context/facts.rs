@@ -103,6 +103,8 @@ facts! {
     LaterChanges: "later-changes" from "compare-entries",
     CheckedCluster: "checked-cluster" from "preflight",
     TriedChange: "tried-change" from "try-change",
+    super::SilentMounts: "silent-mounts" from "roll-members",
+    super::RestartFindings: "restart-findings" from "roll-members",
     RolledMembers: "rolled-members" from "roll-members",
     ReturnPoint: "return-point" from "save-return-point",
     NewShares: "new-shares" from "make-keys",

@@ -9,6 +9,7 @@ mod facts;
 mod keys;
 mod member_health;
 pub mod migration_lock;
+mod namespaces;
 mod origin;
 mod request;
 mod run_context;
@@ -25,6 +26,9 @@ pub use estimate::{EstimateBuilder, SLEEP, Timings};
 pub use facts::*;
 pub use keys::{Keys, ROOT_TOKEN, UNSEAL_KEY, decode_share, read_shares};
 pub use member_health::{MemberHealth, observe_member_health};
+pub(crate) use namespaces::{
+    MountedPlugin, Namespaces, RestartFindings, SilentMounts, UNSEAL_NAMESPACE, name_all,
+};
 pub use origin::{CheckGroup, DataOrigin};
 pub(crate) use request::{
     Achievement, CheckedCluster, FormerShares, NewShares, RetiredShares, ReturnPoint,

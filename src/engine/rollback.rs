@@ -91,6 +91,8 @@ impl Engine {
             crate::action::credentials::warn_of_rollback(&self.observing_context(), loss.as_ref())
                 .await;
         question.consequences.extend(broken);
+        let seals = crate::action::mounts::describe_own_seals(&self.observing_context()).await;
+        question.consequences.extend(seals);
         let by = match options.overrun {
             Some(_) => ApprovedBy::Consent,
             None => match self.ask_operator(&question, None).await {

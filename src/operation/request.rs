@@ -2,7 +2,8 @@
 
 use super::Service;
 use crate::context::{
-    AutoSeal, CheckedCluster, FormerShares, Request, Source, SuspendedReconcilers, fact,
+    AutoSeal, CheckedCluster, FormerShares, Request, RestartFindings, Source, SuspendedReconcilers,
+    fact,
 };
 use crate::journal::State;
 use crate::model::parse_version;
@@ -17,7 +18,7 @@ pub(super) fn list_leftovers(state: &State) -> Vec<String> {
     let Some(cluster) = fact::<CheckedCluster>(state) else {
         return Vec::new();
     };
-    let mut leftovers = Vec::new();
+    let mut leftovers = fact::<RestartFindings>(state).unwrap_or_default().to_do;
     let has_reconcilers =
         fact::<SuspendedReconcilers>(state).is_some_and(|it| !it.reminders.is_empty());
     let is_on_host = super::progress::platform_of(state) == "host";

@@ -13,7 +13,7 @@ use super::run::lock_journal;
 use super::signals::count_signals;
 use super::{Exit, OrExit, Result, RunCommand, RunIo, RunSession};
 use crate::attach::{self, FlagAnswers, Host};
-use crate::context::Marker;
+use crate::context::{Marker, RestartFindings};
 use crate::engine::{self, Engine, Error, RunOutcome, SharedJournal};
 use crate::event::{AutoApprove, Banner, Event, Level, Observer, Operator};
 use crate::journal::{Journal, State};
@@ -147,6 +147,10 @@ impl RunSession {
                 };
                 let summarize = |state: &State| summarize(&engine.plan, state, path, facts);
                 self.read_state(|state| show(&Event::Summary(summarize(state))));
+                let found = self.read_state(engine::fact::<RestartFindings>);
+                if found.is_some_and(|it| it.has_lost_mounts) {
+                    return Ok(Exit::Failed);
+                }
             }
             RunOutcome::RolledBack => {
                 let members = self.observe_service(engine).await;

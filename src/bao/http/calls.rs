@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use async_trait::async_trait;
 use reqwest::Method;
@@ -12,6 +12,7 @@ use zeroize::Zeroizing;
 
 use super::body::{Autopilot, Names, Peers, Raw, RootAttempt, RootProgress};
 use super::client::HttpNode;
+use super::request::{Answer, OVER_QUOTA};
 use crate::bao::{
     AuditDevice, Health, Keys, Leader, Mount, Node, RaftConfiguration, Result, Rotation,
     RotationCall, SealStatus, TokenDetails, VoterState, rotation_path,
@@ -36,10 +37,16 @@ impl Node for HttpNode {
     }
 
     async fn health(&self) -> Result<Health> {
-        let answer = self.request(Method::GET, "sys/health").answer().await?;
+        let answer = match self.request(Method::GET, "sys/health").answer().await {
+            Err(error)
+                if error.status() == Some(429) && !error.to_string().contains(OVER_QUOTA) =>
+            {
+                return Ok(Health::Standby);
+            }
+            answer => answer?,
+        };
         Ok(match answer.status.as_u16() {
             200 => Health::Active,
-            429 => Health::Standby,
             501 => Health::Uninitialized,
             503 => Health::Sealed,
             other => Health::Other(other),
@@ -201,8 +208,10 @@ impl Node for HttpNode {
             .within(self.deadlines.idle)
             .token(token)?
             .json(&json!({ "paths": [CAPABILITIES], "padding": padding }))?;
-        let started = Instant::now();
-        request.send().await?;
+        let call = request.call.clone();
+        let (response, started) = request.start_within_quota().await?;
+        let answer = call.limit(Answer::read(call.clone(), response)).await??;
+        answer.accepted()?;
         Ok(started.elapsed())
     }
 
@@ -324,5 +333,10 @@ impl Node for HttpNode {
 
     async fn read(&self, token: &SecretString, path: &str) -> Result<Option<Value>> {
         self.read_with(token, path, &[]).await
+    }
+
+    async fn ask_mount(&self, token: &SecretString, path: &str) -> Result<()> {
+        let request = self.get(token, path)?.query(&[("help", "1")]);
+        request.send().await.map(drop)
     }
 }

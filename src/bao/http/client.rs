@@ -1,4 +1,4 @@
-//! The HTTP client of one node: each request has a deadline, and no redirects or retries.
+//! The HTTP client of one node: each request has a deadline, and follows no redirect.
 
 use std::path::PathBuf;
 use std::time::Duration;

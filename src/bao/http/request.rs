@@ -1,9 +1,9 @@
 //! Sends one request and reads its response.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use reqwest::header::{CONTENT_TYPE, HeaderValue};
+use reqwest::header::{CONTENT_TYPE, HeaderValue, RETRY_AFTER};
 use reqwest::{RequestBuilder, Response, StatusCode};
 use secrecy::{ExposeSecret, SecretString};
 use serde::Serialize;
@@ -14,6 +14,12 @@ use super::body::{self, Enveloped};
 use super::error::Call;
 use super::forward;
 use crate::bao::Result;
+
+/// The words of a server whose quota refuses a call. Source: `rateLimitQuotaWrapping` of OpenBao.
+pub(super) const OVER_QUOTA: &str = "rate limit quota exceeded";
+/// The longest time that one call waits for a quota, and the first pause without `Retry-After`.
+const QUOTA_LIMIT: Duration = Duration::from_mins(2);
+const QUOTA_PAUSE: Duration = Duration::from_millis(250);
 
 /// A request that is not sent yet.
 #[derive(Debug)]
@@ -74,11 +80,48 @@ impl Request {
         forward::judge(&self.call, response).await
     }
 
-    /// Sends the request and reads the response, which may have an error status.
+    /// Starts the request, and again after each 429. Returns the response and when it was asked for.
+    ///
+    /// A quota refuses a call before anything handles it, so each may be repeated. After the 429 of
+    /// a proxy only a read is. That of a standby to `sys/health` is an error without a wait.
+    pub async fn start_within_quota(self) -> Result<(Response, Instant)> {
+        let (mut waited, mut pause) = (Duration::ZERO, QUOTA_PAUSE);
+        let is_read = self.call.name.starts_with("GET ") && self.call.name != "GET sys/health";
+        loop {
+            let (call, started) = (self.call.clone(), Instant::now());
+            let Some(builder) = self.builder.try_clone() else {
+                return Ok((call.limit(self.start()).await??, started));
+            };
+            let response = self.call.limit(Self { call, builder }.start()).await??;
+            if response.status() != StatusCode::TOO_MANY_REQUESTS {
+                return Ok((response, started));
+            }
+            // The server rounds its seconds down.
+            let asked = response.headers().get(RETRY_AFTER);
+            let asked = asked.and_then(|it| it.to_str().ok()?.parse::<u32>().ok());
+            let wait = asked.map_or(pause, |it| Duration::from_secs(u64::from(it) + 1));
+            let answer = Answer::read(self.call.clone(), response);
+            let mut errors = body::errors(&self.call.limit(answer).await??.body);
+            if !is_read && !errors.iter().any(|it| it.contains(OVER_QUOTA)) {
+                return Err(self.call.status(429, errors));
+            }
+            waited += wait;
+            if waited > QUOTA_LIMIT {
+                let hint =
+                    "it lasts over two minutes: raise the quota (`bao list sys/quotas/rate-limit`)";
+                errors.push(hint.to_owned());
+                return Err(self.call.status(429, errors));
+            }
+            tokio::time::sleep(wait).await;
+            pause = (2 * pause).min(16 * QUOTA_PAUSE);
+        }
+    }
+
+    /// Sends the request and reads the response, which may have an error status other than 429.
     pub async fn answer(mut self) -> Result<Answer> {
         let call = self.call.clone();
         self.builder = self.builder.timeout(call.deadline);
-        Answer::read(call, self.start().await?).await
+        Answer::read(call, self.start_within_quota().await?.0).await
     }
 
     /// Sends the request and reads the response of a successful call.

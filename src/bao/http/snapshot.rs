@@ -38,7 +38,7 @@ impl HttpNode {
         let request = self.request(Method::GET, PATH).token(token)?;
         let request = request.within(self.deadlines.idle);
         let call = request.call.clone();
-        let response = call.limit(request.start()).await??;
+        let (response, _) = request.start_within_quota().await?;
         if !response.status().is_success() {
             let answer = call.limit(Answer::read(call.clone(), response)).await??;
             return answer.accepted().map(|_| 0);

@@ -20,6 +20,7 @@ use crate::model::SilentMeter;
 mod calls;
 mod failures;
 mod forwards;
+mod quotas;
 mod secrets;
 mod snapshots;
 

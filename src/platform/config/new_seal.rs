@@ -55,7 +55,7 @@ impl NewSeal {
         if has_credentials(&body) {
             return refuse(
                 "its seal has a credential as a value, which would reach the journal and Git. Write `env://NAME` or \
-                 `file://PATH` in its place: see `baoctl docs migrate-seal`",
+                 `file://PATH` in its place, or for a key or a certificate use the option that takes a path: see `baoctl docs migrate-seal`",
             );
         }
         Ok(Self {

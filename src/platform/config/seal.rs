@@ -16,18 +16,26 @@ pub(super) const SEAL: [&str; 1] = ["seal"];
 pub(in crate::platform) const INITIALIZE: &str = "initialize";
 /// The value that stands for a credential.
 const HIDDEN: &str = "\"(hidden)\"";
-/// Ends of the names of options with a credential. Source: the wrappers of go-kms-wrapping.
-const CREDENTIALS: [&str; 9] = [
-    "access_key",
-    "current_key",
-    "password",
-    "pin",
-    "previous_key",
-    "private_key",
-    "secret",
-    "secret_key",
-    "token",
-];
+/// Parts of the name of an option with a credential, also of one that no seal has yet.
+const SECRET_PARTS: &str = "bytes cred json key pass private pwd salt secret token";
+/// Last words of the names of options that only describe a credential or a key.
+const PUBLIC_ENDS: &str = "alg algorithm arn dir endpoint file filename id label length name path \
+                           prefix profile ring scopes size spec ttl type url version";
+/// Options with a path, a name or a certificate. Source: the wrappers of go-kms-wrapping.
+const PUBLIC_NAMES: &str = "ca_cert_bytes client_cert_bytes client_key credentials crypto_key";
+
+/// True if the name of an option, or the form of its value, is that of a credential.
+fn is_credential(name: &str, value: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    let has = |list: &str, word| list.split(' ').any(|it| it == word);
+    let is_public = has(PUBLIC_NAMES, name.trim_start_matches("tls_"))
+        || has(PUBLIC_ENDS, name.rsplit('_').next().unwrap_or_default()) && name != "secret_id"
+        || ["", "true", "false"].contains(&value);
+    let is_secret = name.ends_with("pin") || SECRET_PARTS.split(' ').any(|it| name.contains(it));
+    let has_password = reqwest::Url::parse(value).is_ok_and(|it| it.password().is_some());
+    value.contains("PRIVATE KEY")
+        || (is_secret && !is_public || has_password) && !is_reference(value)
+}
 
 /// True for a value that the server, Flux, a chart or a plugin of Argo CD fills in.
 pub(crate) fn is_reference(value: &str) -> bool {
@@ -101,11 +109,7 @@ pub(crate) fn remove_initialize(text: &str) -> Result<String> {
 /// Lists the places of those values in seals that are a credential itself.
 fn list_credentials(body: &Object) -> Vec<&Range<usize>> {
     let options = body.blocks(&SEAL).flat_map(|it| it.object.placed_texts());
-    let found = options.filter(|(name, value, _)| {
-        CREDENTIALS.iter().any(|end| name.ends_with(end))
-            && !value.is_empty()
-            && !is_reference(value)
-    });
+    let found = options.filter(|(name, value, _)| is_credential(name, value));
     found.map(|(_, _, place)| place).collect()
 }
 
@@ -252,6 +256,43 @@ initialize "last" {}
             );
         }
         assert!(hide_credentials(HCL).contains("env://KEY"));
+    }
+
+    #[test]
+    fn credential_is_known_by_its_name_or_its_form_also_in_a_new_option() {
+        let names = "access_key access_secret api_keys application_key_pair bearer_token cert_bytes \
+                     cert_password client_key_bytes client_secret credentials_json current_key key pin \
+                     previous_key secret_key session_token tls_client_key_bytes token \
+                     TOKEN apiKey passphrase secret_id pkcs12_bytes private_key_pem hsm_pin";
+        let by_name = names.split(' ').map(|it| format!("{it} = \"/canary\""));
+        let by_form = [
+            "tls_client_key = \"-----BEGIN EC PRIVATE KEY-----\\ncanary\"",
+            "identity = <<EOT\n-----BEGIN PRIVATE KEY-----\ncanary\nEOT",
+            "address = \"https://bao:canary@transit:8200\"",
+        ];
+        for option in by_name.chain(by_form.map(str::to_owned)) {
+            let text = format!("seal \"any\" {{\n  {option}\n}}\n");
+            assert!(has_credentials(&Object::parse(&text).unwrap()), "{option}");
+            let recorded = to_record(&text);
+            assert!(!recorded.contains("canary"), "{option}");
+            let live = format!("ui = true\n{text}");
+            assert_eq!(from_record(&recorded, &live).unwrap(), text);
+        }
+    }
+
+    #[test]
+    fn names_paths_certificates_and_references_are_no_credentials() {
+        let names = "ca_cert_bytes cert_path client_cert_bytes client_id client_key credentials \
+                     credentials_scopes credentials_type crypto_key current_key_id key_id key_id_prefix \
+                     key_label key_name key_path key_ring kms_key_id shared_creds_filename \
+                     shared_creds_profile tls_ca_cert_bytes tls_client_cert_bytes tls_client_key \
+                     token_label web_identity_token_file";
+        for name in names.split(' ') {
+            assert!(!is_credential(name, "some/thing"), "{name}");
+        }
+        assert!(!is_credential("auth_type_api_key", "true"));
+        assert!(!is_credential("credentials_json", "${GCP}"));
+        assert!(!is_credential("endpoint", "kmip.example:5696"));
     }
 
     #[test]

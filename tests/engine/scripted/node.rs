@@ -478,11 +478,23 @@ impl Node for ScriptedNode {
         .await
     }
 
+    async fn ask_mount(&self, token: &SecretString, _: &str) -> Result<()> {
+        self.table(token, |_| ()).await
+    }
+
     async fn read(&self, token: &SecretString, path: &str) -> Result<Option<Value>> {
         if let Some(call) = path.strip_prefix("sys/rotate/") {
             let (token, is_recovery) = (token.expose_secret(), call == "recovery/init");
             let read = |world: &mut World| world.read_rotation(&self.name, token, is_recovery);
             return self.query("GET sys/rotate", read).await.map(Some);
+        }
+        let table = match path {
+            "sys/mounts" => Some(self.mounts(token).await?),
+            "sys/auth" => Some(self.auth_methods(token).await?),
+            _ => None,
+        };
+        if let Some(table) = table {
+            return Ok(Some(json!({"data": table})));
         }
         let id = |row: &str| row.rsplit('/').next().unwrap().to_owned();
         let row = |kind: &str, row: &str| {

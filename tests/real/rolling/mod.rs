@@ -1,6 +1,7 @@
 //! A cluster on Raft gets another version, seal or keys, while a client writes.
 
 mod keys;
+mod mounts;
 mod seal;
 mod sequences;
 mod upgrade;
