@@ -1,5 +1,5 @@
 # Two commands do all the set-up: `make rehearse` and `make test`.
-.PHONY: explore encryption moto etcd postgresql conda kustomize helm install dist fuzz rehearse check test test-crashes test-servers lint deny bench generated picture bao e2e e2e-full cluster-up cluster-down clean
+.PHONY: explore myhostname encryption moto etcd postgresql conda kustomize helm install dist fuzz rehearse check test test-crashes test-servers lint deny bench generated picture bao e2e e2e-full cluster-up cluster-down clean
 
 BAO := .cache/bao/2.6.2/bao
 # Serves from `pebbledb`, which 2.6 does not have, and not from `file`.
@@ -55,6 +55,13 @@ STATIC := $(if $(filter Linux,$(shell uname -s)),-C target-feature=+crt-static)
 dist:
 	cargo rustc --profile $(PROFILE) --locked --bin baoctl -- $(STATIC)
 	packaging/package $(or $(CARGO_TARGET_DIR),target)/$(PROFILE:dev=debug)/baoctl dist
+
+## Debian's module for nsswitch.conf, beside which the static program is tested. This machine does not install it.
+myhostname: .cache/libnss-myhostname.deb
+.cache/libnss-myhostname.deb:
+	mkdir -p .cache/download/myhostname
+	cd .cache/download/myhostname && { apt-get download libnss-myhostname || { apt-get update && apt-get download libnss-myhostname; }; }
+	mv .cache/download/myhostname/*.deb $@
 
 ## The property tests of the parsers, with CASES inputs each from a new seed, which it prints.
 CASES ?= 20000

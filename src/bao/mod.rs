@@ -6,6 +6,7 @@ mod environment;
 mod error;
 mod http;
 mod keys;
+pub(crate) mod lookup;
 mod model;
 mod node;
 mod rotation;

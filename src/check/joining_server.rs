@@ -2,14 +2,13 @@
 
 use std::time::Duration;
 
-use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::cluster::read_data;
 use super::server::audit::{has_audit_stanzas, warn_of_api_devices};
 use super::server::check_shares;
 use super::{Findings, release};
-use crate::bao::{HttpNode, Node, SealStatus};
+use crate::bao::{HttpNode, Node, SealStatus, lookup};
 use crate::context::{ClusterAddress, Context, JoiningServer, Keys, Result, token};
 use crate::model::StorageKind;
 use crate::platform::{RaftSwitch, find_auto_seal};
@@ -217,7 +216,7 @@ async fn check_members(
     }
     let mut closed = Vec::new();
     for member in &members {
-        let connected = timeout(CONNECT, TcpStream::connect(&member.address)).await;
+        let connected = timeout(CONNECT, lookup::connect(&member.address)).await;
         if !matches!(connected, Ok(Ok(_))) {
             closed.push(member.address.as_str());
         }

@@ -443,7 +443,7 @@ impl TargetArgs {
         let state = std::env::var_os("XDG_STATE_HOME")
             .map(PathBuf::from)
             .filter(|path| path.is_absolute())
-            .or_else(|| std::env::home_dir().map(|home| home.join(".local/state")));
+            .or_else(|| crate::bao::lookup::find_home().map(|home| home.join(".local/state")));
         let state = state.ok_or("there is no home directory for the run's files");
         let state = state.or_exit(Exit::Usage, &["the same command with --work-dir DIR"])?;
         let parts = ["baoctl", context, namespace, &self.release_name()].map(path_part);

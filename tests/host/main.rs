@@ -9,6 +9,7 @@ mod container;
 mod container_faults;
 mod machine;
 mod next_start;
+mod package;
 mod released;
 mod rolling;
 mod starts;

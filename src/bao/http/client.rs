@@ -100,6 +100,7 @@ impl HttpNode {
                 .redirect(reqwest::redirect::Policy::none())
                 .retry(reqwest::retry::never())
                 .no_proxy()
+                .dns_resolver(crate::bao::lookup::Resolver)
                 .http1_only()
                 .connect_timeout(deadlines.connect)
                 .pool_max_idle_per_host(idle);

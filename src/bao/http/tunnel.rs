@@ -9,12 +9,12 @@ use std::sync::Arc;
 use reqwest::Url;
 use rustls::pki_types::ServerName;
 use tokio::io::copy_bidirectional;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpListener;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio_rustls::TlsConnector;
 
 use super::pinned::trust_only;
-use crate::bao::{Error, Result};
+use crate::bao::{Error, Result, lookup};
 
 /// A port of this machine that leads to the API of one server. It closes when it is dropped.
 #[derive(Debug)]
@@ -48,7 +48,7 @@ impl Tunnel {
                 let (connector, to, name) = (connector.clone(), to.clone(), name.clone());
                 connections.spawn(async move {
                     // The program at the near end sees a closed connection, and says so.
-                    let far = connector.connect(name, TcpStream::connect(to).await?).await;
+                    let far = connector.connect(name, lookup::connect(&to).await?).await;
                     copy_bidirectional(&mut near, &mut far?).await
                 });
             }

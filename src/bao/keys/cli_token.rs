@@ -6,7 +6,7 @@ use secrecy::{ExposeSecret, SecretString};
 use sha2::{Digest, Sha256};
 
 use super::{Keys, text};
-use crate::bao::read_variable;
+use crate::bao::{lookup, read_variable};
 use crate::files;
 
 /// A token that is given apart from the shares.
@@ -25,7 +25,7 @@ impl CliToken {
     pub(crate) fn find() -> Option<Self> {
         let in_file = || {
             let named = read_variable("TOKEN_PATH").map(|(_, path)| PathBuf::from(path));
-            let path = named.or_else(|| Some(std::env::home_dir()?.join(".vault-token")))?;
+            let path = named.or_else(|| Some(lookup::find_home()?.join(".vault-token")))?;
             let bytes = files::read_limited(&path, super::MAX_KEYS_BYTES).ok()?;
             Some((path.display().to_string(), text::decode(&bytes).to_string()))
         };

@@ -7,12 +7,13 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use k8s_openapi::{ClusterResourceScope, NamespaceResourceScope};
-use kube::config::{KubeConfigOptions, Kubeconfig};
+use kube::config::{KubeConfigOptions, Kubeconfig, KubeconfigError};
 use kube::{Api, Client, Config, Resource};
 use secrecy::ExposeSecret;
 
+use super::connection::build_client;
 use super::proxy::set_proxy;
-use crate::bao::install_crypto;
+use crate::bao::{install_crypto, lookup};
 use crate::journal::Armed;
 use crate::model::kubectl;
 use crate::platform::{Error, Result};
@@ -46,10 +47,13 @@ impl fmt::Debug for Cluster {
     }
 }
 
-fn read_kubeconfig(
-    path: Option<&Path>,
-) -> std::result::Result<Kubeconfig, kube::config::KubeconfigError> {
-    path.map_or_else(Kubeconfig::read, Kubeconfig::read_from)
+fn read_kubeconfig(path: Option<&Path>) -> std::result::Result<Kubeconfig, KubeconfigError> {
+    let read_default = || {
+        let home = lookup::find_home().ok_or(KubeconfigError::FindPath)?;
+        Kubeconfig::read_from(home.join(".kube/config"))
+    };
+    let read_listed = || Kubeconfig::from_env()?.map_or_else(read_default, Ok);
+    path.map_or_else(read_listed, Kubeconfig::read_from)
 }
 
 /// Lists the contexts of a kubeconfig; none if it cannot be read.
@@ -102,10 +106,9 @@ impl Cluster {
                     error_chain(&error)
                 ))
             })?;
-        config.default_retry = false;
         config.connect_timeout = Some(CONNECT);
         set_proxy(&mut config, proxy, |name| std::env::var(name).ok())?;
-        let client = Client::try_from(config)
+        let client = build_client(&config)
             .map_err(|error| api_error(&format!("connecting to context {context:?}"), &error))?;
         Ok(Self {
             expires,

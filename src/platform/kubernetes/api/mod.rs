@@ -3,6 +3,7 @@
 pub mod apply;
 pub mod certificate;
 pub mod client;
+mod connection;
 pub mod dynamic;
 pub mod exec;
 pub mod forward;

@@ -94,16 +94,15 @@ mod tests {
     async fn client_asks_the_proxy_for_the_api_server() {
         crate::bao::install_crypto();
         let proxy = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let address = proxy.local_addr().unwrap().to_string();
-        let mut config = configure("api.test", &address, "127.0.0.1").unwrap();
-        assert!(config.proxy_url.is_some());
-        config.default_retry = false;
-        let client = kube::Client::try_from(config).unwrap();
+        let address = format!("me:a%40b@localhost:{}", proxy.local_addr().unwrap().port());
+        let config = configure("api.test", &address, "127.0.0.1").unwrap();
+        let client = super::super::connection::build_client(&config).unwrap();
         let asked = async {
-            let stream = BufReader::new(proxy.accept().await.unwrap().0);
-            stream.lines().next_line().await.unwrap().unwrap()
+            let mut stream = BufReader::new(proxy.accept().await.unwrap().0);
+            String::from_utf8(stream.fill_buf().await.unwrap().to_vec()).unwrap()
         };
-        let (line, _) = tokio::join!(asked, client.apiserver_version());
-        assert_eq!(line, "CONNECT api.test:6443 HTTP/1.1");
+        let (request, _) = tokio::join!(asked, client.apiserver_version());
+        assert!(request.starts_with("CONNECT api.test:6443 HTTP/1.1"));
+        assert!(request.contains("Proxy-Authorization: Basic bWU6YUBi\r\n"));
     }
 }

@@ -1,0 +1,88 @@
+//! The static program of the packages, where `nsswitch.conf` lists a module of systemd.
+
+use std::fs;
+use std::path::Path;
+
+use crate::machine::{BAOCTL, Container, assert_ends, run};
+
+const ROOT: &str = env!("CARGO_MANIFEST_DIR");
+
+/// Links the program as `make dist` does, but from the library of the tests: that takes seconds.
+fn link_statically(program: &str) {
+    let built = Path::new(BAOCTL).with_file_name("deps");
+    let files = fs::read_dir(&built).unwrap().map(|it| it.unwrap().path());
+    let library = files
+        .filter(|it| it.extension().is_some_and(|it| it == "rlib"))
+        .filter(|it| it.to_str().unwrap().contains("/deps/libbaoctl-"))
+        .max_by_key(|it| it.metadata().unwrap().modified().unwrap());
+    run(&[
+        "rustc",
+        "--edition=2024",
+        "-Ctarget-feature=+crt-static",
+        "-Cstrip=symbols",
+        &format!("--extern=baoctl={}", library.unwrap().display()),
+        &format!("-Ldependency={}", built.display()),
+        &format!("{ROOT}/src/main.rs"),
+        &format!("-o{program}"),
+    ]);
+}
+
+/// Installs the package and the module. Only that module knows names below `localhost`.
+const INSTALL: &str = r#"set -e
+cd /root
+dpkg --install baoctl_*.deb
+ldd /usr/bin/baoctl | grep 'statically linked'
+dpkg --extract libnss-myhostname.deb module
+cp module/usr/lib/*/libnss_myhostname.so.2 /usr/lib
+printf 'passwd: myhostname files\nhosts: myhostname files\n' >/etc/nsswitch.conf
+mkdir .kube
+cat >.kube/config <<END
+clusters:
+  - {name: direct, cluster: {server: "https://api.localhost:8200"}}
+  - {name: http, cluster: {server: "https://api.localhost", proxy-url: "http://proxy.localhost:8200"}}
+  - {name: socks, cluster: {server: "https://api.localhost", proxy-url: "socks5://proxy.localhost:8200"}}
+contexts:
+  - {name: direct, context: {cluster: direct}}
+  - {name: http, context: {cluster: http}}
+  - {name: socks, context: {cluster: socks}}
+END"#;
+
+#[test]
+fn packaged_program_looks_up_names_where_nsswitch_lists_myhostname() {
+    let (built, dist) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let program = built.path().join("baoctl");
+    let (program, dist) = (program.to_str().unwrap(), dist.path().to_str().unwrap());
+    link_statically(program);
+    run(&[&format!("{ROOT}/packaging/package"), program, dist]);
+    run(&["make", "-C", ROOT, "myhostname"]);
+    let host = Container::host("names");
+    for from in [
+        format!("{dist}/."),
+        format!("{ROOT}/.cache/libnss-myhostname.deb"),
+    ] {
+        run(&["podman", "cp", &from, &format!("{}:/root", host.0)]);
+    }
+    host.shell(INSTALL);
+    // Without `HOME`, the kubeconfig is found by the user's entry.
+    let baoctl = |words: &str, code, text| {
+        let script = format!("env -u HOME /usr/bin/baoctl {words}");
+        println!(
+            "{}",
+            assert_ends(&host.command(&["sh", "-c", &script]), code, &[text])
+        );
+    };
+    // OpenBao is no API server and no proxy: each of these errors needs a connection to it.
+    baoctl(
+        "status -n bao --context direct",
+        1,
+        "invalid peer certificate",
+    );
+    baoctl("status -n bao --context http", 1, "tunnel");
+    baoctl("status -n bao --context socks", 1, "SOCKS");
+    baoctl(
+        "join https://bao.localhost:8200 --certificate /opt/openbao/tls/tls.crt \
+         --keys-file /root/keys.json --dry-run --verbose",
+        5,
+        "https://bao.localhost:8200 answers",
+    );
+}
