@@ -1,6 +1,9 @@
 //! The lock on a release and the journal copy, on a real cluster.
 #![allow(clippy::unwrap_used)]
 
+#[path = "released/mod.rs"]
+mod fixtures;
+
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
@@ -213,5 +216,51 @@ async fn journal_copy_of_several_secrets_is_read_back_unchanged() {
         .collect();
     assert_eq!(sizes.len(), 4);
     assert!(sizes.values().all(|size| *size <= 512 * 1024), "{sizes:?}");
+    delete_namespace(&cluster, &name).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn released_journal_copy_is_taken_over_and_continued() {
+    let (cluster, name) = cluster().await;
+    let recorded = tempfile::tempdir().unwrap();
+    let files = fixtures::read("7e6908ac/kubernetes.midway");
+    let mut files = tar::Archive::new(files.as_slice());
+    files.unpack(recorded.path()).unwrap();
+    let read = |file: &str| std::fs::read(recorded.path().join(file)).unwrap();
+    let mut objects: serde_json::Value = serde_json::from_slice(&read("objects.json")).unwrap();
+    for mut object in objects["items"].as_array_mut().unwrap().drain(..) {
+        let metadata = object["metadata"].as_object_mut().unwrap();
+        metadata.retain(|key, _| ["name", "labels", "annotations"].contains(&key.as_str()));
+        let create = PostParams::default();
+        if object["kind"] == "Lease" {
+            let lease = serde_json::from_value(object).unwrap();
+            cluster
+                .api::<Lease>()
+                .create(&create, &lease)
+                .await
+                .unwrap();
+        } else {
+            let secret = serde_json::from_value(object).unwrap();
+            cluster
+                .api::<Secret>()
+                .create(&create, &secret)
+                .await
+                .unwrap();
+        }
+    }
+
+    let copied = read_copy(&cluster, "openbao").await.unwrap().unwrap();
+    let journal = read("run/journal.jsonl");
+    assert!(journal.starts_with(&copied.bytes));
+    let path = recorded.path().join("copy.jsonl");
+    std::fs::write(&path, &copied.bytes).unwrap();
+    let report = baoctl::report::format_report(&path).unwrap();
+    assert!(report.contains("had not ended"), "{report}");
+
+    let lock = take_over(&cluster, "next").await;
+    let copy = open_copy(&cluster, &lock, copied.run.parse().unwrap(), Earlier::Keep);
+    let (copy, whole) = (copy.await.unwrap(), [&journal[..], b"next\n"].concat());
+    copy.push(0, &whole).await.unwrap();
+    assert!(copy.read_back().await.unwrap() == whole);
     delete_namespace(&cluster, &name).await;
 }

@@ -6,12 +6,15 @@ mod fixtures;
 use baoctl::files::hash_file;
 use baoctl::report::format_report;
 
-const RUNS: [&str; 16] = [
+const RUNS: [&str; 19] = [
     "565e4f8/migrate-raft",
     "565e4f8/migrate-raft-fast",
     "565e4f8/operator-migrate",
     "565e4f8/reseed",
     "565e4f8/restore-snapshot",
+    "7e6908ac/auto-unseal",
+    "7e6908ac/kubernetes",
+    "7e6908ac/migrate-raft-direct",
     "join-host",
     "migrate-host",
     "migrate-raft",
@@ -25,6 +28,14 @@ const RUNS: [&str; 16] = [
     "scale",
 ];
 
+/// Runs that copy no data, and so compare none.
+const ROLLING_RUNS: [&str; 4] = [
+    "7e6908ac/migrate-seal",
+    "7e6908ac/migrate-seal-back",
+    "7e6908ac/rotate-keys",
+    "7e6908ac/upgrade",
+];
+
 #[test]
 fn released_runs_are_never_recorded_again() {
     assert_eq!(
@@ -35,6 +46,10 @@ fn released_runs_are_never_recorded_again() {
     assert_eq!(
         hash_file(fixtures::EARLIER.as_ref()).unwrap(),
         "e8d5c4fc073f3d22412cfa5f8cfa028c749d2b377ad15ece4ad6467e25746dce"
+    );
+    assert_eq!(
+        hash_file(fixtures::ROLLING.as_ref()).unwrap(),
+        "3396977cd3ed31a5df5d9d5127dbcf1c537853c7ffdaa9b0d4e42363f9f93e6f"
     );
 }
 
@@ -50,7 +65,7 @@ fn golden_journal_with_the_earlier_names_reads_back() {
 
 #[test]
 fn each_released_journal_gives_its_report() {
-    for name in RUNS {
+    for name in RUNS.into_iter().chain(ROLLING_RUNS) {
         for (state, outcome) in [("midway", "had not ended"), ("finished", "**Done.**")] {
             let files = fixtures::read(&format!("{name}.{state}"));
             let mut files = tar::Archive::new(files.as_slice());
@@ -61,7 +76,8 @@ fn each_released_journal_gives_its_report() {
             journal.unwrap().unpack(&path).unwrap();
             let report = format_report(&path).unwrap();
             assert!(report.contains(outcome), "{name}: {report}");
-            let is_compared = state == "finished" && !name.ends_with("reseed");
+            let has_copy = !name.ends_with("reseed") && !ROLLING_RUNS.contains(&name);
+            let is_compared = state == "finished" && has_copy;
             assert_eq!(report.contains("| missing | 0 |"), is_compared, "{report}");
         }
     }

@@ -1,11 +1,13 @@
 //! Runs of a released version, continued by this one on their own servers.
 
 #[path = "../released/mod.rs"]
-mod fixtures;
+pub mod fixtures;
+mod rolling;
 
 use std::fs::{self, File};
 
 use baoctl::bao::Node;
+use baoctl::context::Keys;
 use baoctl::platform::SecretName;
 use baoctl::platform::prelude::*;
 use secrecy::ExposeSecret;
@@ -19,73 +21,116 @@ use crate::{pebbledb, work};
 const FIRST: &str = "openbao-0";
 
 /// A recorded run, whose Raft servers run again.
-struct ReleasedRun {
+pub struct ReleasedRun {
     name: &'static str,
-    target: TestTarget,
+    pub target: TestTarget,
     /// The ports are in the Raft stores, so one test at a time uses them.
     _ports: File,
 }
 
 impl ReleasedRun {
-    fn start(name: &'static str, state: &str) -> Self {
+    /// Unpacks a run, and starts no server.
+    fn unpack(name: &'static str, state: &str) -> Self {
         let ports =
             std::env::temp_dir().join(format!("baoctl-released-{}", name.replace('/', "-")));
         let ports = File::create(ports).unwrap();
         ports.lock().unwrap();
         let target = TestTarget::new();
         fixtures::unpack(name, state, &target.work());
-        let file = target.work().join("local.json");
-        let mut release: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
-        let bao = if name == "rescue-stopped" {
-            pebbledb::bao()
-        } else {
-            work::bao()
+        let run = Self {
+            name: fixtures::strip_archive(name),
+            target,
+            _ports: ports,
         };
-        release["bao"] = json!(bao);
-        fs::write(&file, release.to_string()).unwrap();
-        let (platform, mut unsealed) = (target.platform(), Vec::new());
-        let mut token = String::new();
-        for member in platform.members() {
-            if !wait(platform.volume(&member)).unwrap().raft_files {
-                continue;
-            }
-            wait(platform.restart_server(&member, &armed())).unwrap();
-            if wait(target.node(&member).seal_status())
-                .unwrap()
-                .initialized
-            {
-                let keys = target.keys(SecretName::Unseal);
-                let keys = keys.or_else(|| target.keys(SecretName::Temporary)).unwrap();
-                keys.token.expose_secret().clone_into(&mut token);
-                let key = json!({"key": keys.shares[0].expose_secret()});
-                assert_eq!(target.send("PUT", &member, "sys/unseal", "", &key), 200);
-                unsealed.push(member);
-            }
-        }
-        if !unsealed.is_empty() {
-            let path = "sys/storage/raft/autopilot/state";
+        let is_newer = run.name == "rescue-stopped" || (run.name, state) == ("upgrade", "finished");
+        let bao = if is_newer { pebbledb::bao } else { work::bao };
+        run.configure("bao", json!(bao()));
+        run
+    }
+
+    /// Unpacks a run, and starts and unseals each member that has Raft files.
+    pub fn start(name: &'static str, state: &str) -> Self {
+        let run = Self::unpack(name, state);
+        let platform = run.target.platform();
+        let mut members = platform.members();
+        members.retain(|it| wait(platform.volume(it)).unwrap().raft_files);
+        run.open(&members);
+        run
+    }
+
+    /// Restarts and unseals members, and waits until the cluster is healthy.
+    fn open(&self, members: &[String]) {
+        let opened = members.iter().filter(|it| self.restart(it));
+        if opened.count() > 0 {
+            let (target, token) = (&self.target, self.keys().token);
+            let (path, token) = ("sys/storage/raft/autopilot/state", token.expose_secret());
             soon("healthy cluster", || {
-                let (_, state) = target.ask("GET", &target.leader(), path, &token, &Value::Null);
+                let (_, state) = target.ask("GET", &target.leader(), path, token, &Value::Null);
                 state["data"]["healthy"] == true
             });
         }
-        Self {
-            name: name.trim_start_matches("565e4f8/"),
-            target,
-            _ports: ports,
-        }
     }
 
-    fn run(&self, args: &[&str]) -> CommandOutput {
+    /// Restarts a member, and unseals it with [`Self::keys`]. Returns false if it has no data.
+    fn restart(&self, member: &str) -> bool {
+        let target = &self.target;
+        wait(target.platform().restart_server(member, &armed())).unwrap();
+        let status = || wait(target.node(member).seal_status()).unwrap();
+        if !status().initialized {
+            return false;
+        }
+        if !status().recovery_seal {
+            for share in self.keys().shares {
+                let key = json!({"key": share.expose_secret()});
+                assert_eq!(target.send("PUT", member, "sys/unseal", "", &key), 200);
+            }
+        }
+        soon("unsealed member", || !status().sealed);
+        true
+    }
+
+    /// Returns the keys in force: those of a Secret, or else of `new.json` or `keys.json`.
+    pub fn keys(&self) -> Keys {
+        let in_secret = self.target.keys(SecretName::Unseal);
+        let in_secret = in_secret.or_else(|| self.target.keys(SecretName::Temporary));
+        in_secret.unwrap_or_else(|| {
+            let read = |name| Keys::parse(&fs::read_to_string(self.file(name)).ok()?).ok();
+            let first = read("keys.json").unwrap();
+            Keys {
+                shares: read("new.json").map_or(first.shares, |it| it.shares),
+                token: first.token,
+            }
+        })
+    }
+
+    /// Returns the path of a recorded file, such as `keys.json`.
+    pub fn file(&self, name: &str) -> String {
+        self.target.work().join(name).display().to_string()
+    }
+
+    /// Sets a field of `local.json` for the next starts, and returns its earlier value.
+    fn configure(&self, field: &str, value: Value) -> Value {
+        let file = self.file("local.json");
+        let mut release: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
+        let earlier = std::mem::replace(&mut release[field], value);
+        fs::write(&file, release.to_string()).unwrap();
+        earlier
+    }
+
+    /// Runs a command, and answers its questions.
+    pub fn run(&self, args: &[&str]) -> CommandOutput {
         self.target
             .run(&[args, &["--yes", "--confirm-outage=local"]].concat())
     }
 
+    /// Asserts the leader's storage, and the value of `shop/1`.
     #[track_caller]
-    fn assert_serves(&self, storage: &str, value: &str) {
-        let status = wait(self.target.node(FIRST).seal_status()).unwrap();
+    pub fn assert_serves(&self, storage: &str, value: &str) {
+        let (target, token) = (&self.target, self.keys().token);
+        let status = wait(target.node(FIRST).seal_status()).unwrap();
         assert_eq!(status.storage_type, storage);
-        let secret = call(&self.target, "GET", "shop/1", &Value::Null);
+        let (leader, token) = (target.leader(), token.expose_secret());
+        let (_, secret) = target.ask("GET", &leader, "shop/1", token, &Value::Null);
         assert_eq!(secret["data"]["value"], value);
     }
 
@@ -168,12 +213,14 @@ macro_rules! released {
 }
 
 released! {
+    auto_unseal: "7e6908ac/auto-unseal",
     earlier_migrate_raft: "565e4f8/migrate-raft",
     earlier_migrate_raft_fast: "565e4f8/migrate-raft-fast",
     earlier_operator_migrate: "565e4f8/operator-migrate",
     earlier_reseed: "565e4f8/reseed",
     earlier_restore_snapshot: "565e4f8/restore-snapshot",
     migrate_raft: "migrate-raft",
+    migrate_raft_direct: "7e6908ac/migrate-raft-direct",
     migrate_raft_fast: "migrate-raft-fast",
     operator_migrate: "operator-migrate",
     rescue_replaced: "rescue-replaced",
