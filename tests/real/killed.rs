@@ -56,15 +56,15 @@ fn resumed_rehearsal_reports_its_result_after_its_servers_were_removed() {
     assert_whole(&target.finish());
 }
 
-/// After a reboot before the comparison there is no result to report.
+/// The last action of the run starts and unseals what a reboot has stopped.
 #[test]
-fn rehearsal_fails_when_its_servers_stop_before_the_comparison() {
+fn rehearsal_starts_its_servers_if_they_stop_before_the_comparison() {
     let target = TestTarget::until("verify", &[]);
     wait(target.platform().kill_all()).unwrap();
-    target.run(&RESUME).expect_code(1).expect_words(&[
-        "openbao-0, openbao-1, openbao-2 went down",
-        "rehearse again",
-    ]);
+    target
+        .run(&RESUME)
+        .expect_code(0)
+        .expect_words(&["today's shares open a snapshot of", "values, all unchanged"]);
 }
 
 /// A reboot stops the servers together with the run.
