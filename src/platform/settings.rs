@@ -92,7 +92,7 @@ pub trait ServerSettings: Send + Sync {
     async fn list_files_with_seal(&self) -> Result<Vec<String>> {
         Ok(Vec::new())
     }
-    /// True if each new scratch server may make the key of this seal anew.
+    /// True if each new scratch server may make another key for this seal.
     fn may_make_key(&self, _: &NewSeal) -> bool {
         false
     }

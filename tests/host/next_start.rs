@@ -235,7 +235,10 @@ fn full_seal_key_that_a_stop_or_a_start_loses_is_refused_and_one_that_a_reboot_r
         "head -c 32 /dev/urandom",
     );
     let made = format!("ExecStartPre=+sh -c '[ -s /run/bao/key ] || {random} >/run/bao/key'");
-    for (settings, cause) in [("RuntimeDirectory=bao", "each stop"), (&made, "anew")] {
+    for (settings, cause) in [
+        ("RuntimeDirectory=bao", "each stop"),
+        (&made, "from random bytes"),
+    ] {
         assert_refused(&host, &set_service(settings), migrate, &[cause], ":");
     }
     host.shell(&format!("echo SEAL_KEY={CANARY} >/run/seal.env"));
@@ -309,7 +312,7 @@ fn make_key(file: &str) -> String {
 }
 
 #[test]
-fn container_gets_no_seal_whose_key_the_next_container_would_make_anew() {
+fn container_gets_no_seal_whose_key_the_next_container_would_replace() {
     let bao = Scripted::start("key-inside", &[]);
     let inside = ["/tmp/seal.key, which is in no volume that outlasts the container"];
     bao.migrate(
@@ -319,12 +322,7 @@ fn container_gets_no_seal_whose_key_the_next_container_would_make_anew() {
         &inside,
     );
     let each_start = "export SEAL_KEY=$(head -c 32 /dev/urandom | base64)";
-    bao.migrate(
-        each_start,
-        "env://SEAL_KEY",
-        1,
-        &["makes the seal's key anew"],
-    );
+    bao.migrate(each_start, "env://SEAL_KEY", 1, &["makes a new key"]);
 
     bao.server.shell(&make_key("/keys/seal.key"));
     bao.migrate(&make_key("/keys/seal.key"), "file:///keys/seal.key", 0, &[]);
@@ -370,9 +368,14 @@ fn full_container_is_refused_for_each_place_that_loses_a_key_and_for_stray_files
     }
     bao.server
         .shell("ln -s /tmp/seal.key /keys/link; head -c 32 /dev/urandom >/keys/seal.key");
-    let (anew, key) = (["makes the seal's key anew"], "file:///keys/seal.key");
-    bao.migrate(&make_key("/tmp/seal.key"), "file:///keys/link", 1, &anew);
-    bao.migrate("head -c 32 /dev/urandom >/keys/seal.key", key, 1, &anew);
+    let (replaced, key) = (["makes a new key"], "file:///keys/seal.key");
+    bao.migrate(
+        &make_key("/tmp/seal.key"),
+        "file:///keys/link",
+        1,
+        &replaced,
+    );
+    bao.migrate("head -c 32 /dev/urandom >/keys/seal.key", key, 1, &replaced);
 
     let Scripted { server, files, .. } = &bao;
     let stanza = r#"audit "file" "a" { options = { file_path = "/var/log/a.log" } }"#;

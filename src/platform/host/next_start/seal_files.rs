@@ -117,7 +117,7 @@ fn describe_loss(unit: &Unit, file: &Path) -> Result<Option<&'static str>> {
     };
     let is_repeated = is_volatile(file) || !has(r"(\[|test) +(! +)?-[sefr] ");
     if is_repeated && has("/dev/u?random|openssl rand|uuidgen|pwgen") {
-        return Ok(Some("a start of the unit makes anew, from random bytes"));
+        return Ok(Some("a start of the unit makes again, from random bytes"));
     }
     let why = "each stop of the unit removes with its `RuntimeDirectory`";
     Ok((is_removed && writers.is_empty()).then_some(why))
