@@ -7,10 +7,9 @@ use super::support::change_trial::test_start;
 use super::support::cluster::start_and_unseal;
 use super::support::keys::current_keys;
 use super::support::opening::{is_closed_to, read_member, save_member};
-use super::support::rolling::{await_spokesman, find_leader, has_remote_voters, start_and_open};
+use super::support::rolling::{await_spokesman, await_write, has_remote_voters, start_and_open};
 use super::support::rotation::find_new_shares;
 use super::support::trial::{TrialData, test_seal};
-use super::support::voters::{advance_index, await_applied_index};
 use crate::bao;
 use crate::check::{RETIRED_KEY, SealedSums, SnapshotFile};
 use crate::files::remove_file;
@@ -113,15 +112,9 @@ impl<'a> Verification<'a> {
             }
             self.replace_member(&member).await?;
         }
-        if let Some(leader) = find_leader(ctx).await? {
-            // A member that has applied nothing since its start gives no snapshot.
-            let node = ctx.node(&leader)?;
-            let index = advance_index(node.as_ref(), &self.keys.token, self.armed).await?;
-            for member in &members {
-                await_applied_index(ctx, ctx.node(member)?.as_ref(), index).await?;
-            }
-            members.sort_by_key(|it| *it != leader);
-        }
+        // A member that has applied nothing since its start gives no snapshot.
+        let (leader, _) = await_write(ctx, &members, &self.keys.token, self.armed).await?;
+        members.sort_by_key(|it| it != leader.name());
         Ok(members)
     }
 

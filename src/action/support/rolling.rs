@@ -4,7 +4,7 @@
 //! a member's state comes from `sys/leader`.
 
 use std::collections::BTreeMap;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 use serde_json::Value;
 use tokio::time::Instant;
@@ -13,8 +13,8 @@ use super::auto_unseal::await_own_unseal;
 use super::cluster::{await_status, give_shares};
 use super::opening::check_shares_are_valid;
 use super::voters::await_applied_index;
-use crate::action::RollTo;
 use crate::action::prelude::*;
+use crate::action::{JOIN_CLUSTER, RollTo};
 use crate::bao::{self, Node};
 use crate::files::{read_if_exists, remove_file, write_private};
 
@@ -59,8 +59,9 @@ async fn observe_role(ctx: &Context, member: &str) -> Result<Role> {
 
 /// True if the cluster has voters on other machines, which have runs of their own.
 pub fn has_remote_voters(ctx: &Context) -> bool {
-    ctx.find::<CheckedCluster>()
-        .is_some_and(|it| it.voters > ctx.platform.members().len())
+    let checked = ctx.find::<CheckedCluster>();
+    checked.is_some_and(|it| it.voters > ctx.platform.members().len())
+        || ctx.has_action(JOIN_CLUSTER)
 }
 
 /// Returns the member that leads, if one of this platform does.
@@ -144,6 +145,34 @@ fn is_between_leaders(error: &bao::Error) -> bool {
     matches!(error.status(), Some(500 | 503)) || matches!(error, bao::Error::Redirected { .. })
 }
 
+/// Waits until these members have applied a new write. Returns the spokesman and its Raft index.
+pub async fn await_write(
+    ctx: &Context,
+    members: &[String],
+    token: &SecretString,
+    armed: &Armed,
+) -> Result<(Arc<dyn Node>, u64)> {
+    let write = async || {
+        let node = ctx.node(&await_spokesman(ctx).await?)?;
+        // A standby on 2.6.2 does not forward this write, and answers 500.
+        if has_remote_voters(ctx) && !node.leader().await?.is_self {
+            return Ok(Readiness::Ready(node));
+        }
+        match node.write_probe(token, armed).await {
+            Err(error) if is_between_leaders(&error) => Ok(Readiness::NotYet(error.to_string())),
+            written => Ok(written.map(|()| Readiness::Ready(node))?),
+        }
+    };
+    let node = ctx
+        .wait_for("the cluster to take a write", LIMIT, PAUSE, write)
+        .await?;
+    let index = node.leader().await?.raft_applied_index;
+    for member in members {
+        await_applied_index(ctx, ctx.node(member)?.as_ref(), index).await?;
+    }
+    Ok((node, index))
+}
+
 /// Waits until every voter has a write that is made now; on a follower's machine, the leader's last one.
 pub async fn await_caught_up(ctx: &Context, armed: &Armed) -> Result<()> {
     await_members_caught_up(ctx, &ctx.platform.members(), armed).await
@@ -156,24 +185,7 @@ pub async fn await_members_caught_up(
     armed: &Armed,
 ) -> Result<()> {
     let token = Keys::find_old(ctx).await?.token;
-    let write = async || {
-        let node = ctx.node(&await_spokesman(ctx).await?)?;
-        // A standby on 2.6.2 does not forward this write, and answers 500.
-        if has_remote_voters(ctx) && !node.leader().await?.is_self {
-            return Ok(Readiness::Ready(node));
-        }
-        match node.write_probe(&token, armed).await {
-            Err(error) if is_between_leaders(&error) => Ok(Readiness::NotYet(error.to_string())),
-            written => Ok(written.map(|()| Readiness::Ready(node))?),
-        }
-    };
-    let node = ctx
-        .wait_for("the cluster to take a write", LIMIT, PAUSE, write)
-        .await?;
-    let index = node.leader().await?.raft_applied_index;
-    for member in members {
-        await_applied_index(ctx, ctx.node(member)?.as_ref(), index).await?;
-    }
+    let (node, index) = await_write(ctx, members, &token, armed).await?;
     if !has_remote_voters(ctx) {
         return Ok(());
     }

@@ -1,5 +1,7 @@
 //! Runs of `upgrade`, `migrate-seal` and `rotate-keys` that a released version began.
 
+use std::path::Path;
+
 use baoctl::bao::SealStatus;
 
 use super::*;
@@ -150,10 +152,19 @@ fn released_rotation_resumes_rolls_back_and_cleans_up() {
     assert!(fs::exists(run.file("new.json")).unwrap());
 }
 
+/// Writes a keys file with the shares of `new.json` and the token of `keys.json`; returns its path.
+fn add_token(recorded: &Path) -> String {
+    let read = |name| serde_json::from_slice::<Value>(&fs::read(recorded.join(name)).unwrap());
+    let (mut keys, file) = (read("new.json").unwrap(), recorded.join("today.json"));
+    keys["root_token"] = read("keys.json").unwrap()["root_token"].take();
+    fs::write(&file, keys.to_string()).unwrap();
+    file.display().to_string()
+}
+
 #[test]
-fn released_cluster_with_a_retired_key_is_told_the_cure_and_cured() {
+fn released_cluster_with_a_retired_key_is_recognised_and_cured() {
     let run = ReleasedRun::start("7e6908ac/stale-shamir-key", "finished");
-    let keys = ["--keys-file", &run.file("new.json")];
+    let keys = ["--keys-file", &add_token(&run.target.work())];
     run.run(&[&["scale", "--voters=3"], &keys[..]].concat())
         .expect_code(5)
         .expect_words(&["keys-snapshot", "rotate-keys"]);
@@ -179,8 +190,8 @@ fn released_snapshots_with_a_retired_key_are_restored() {
     ] {
         let target = TestTarget::new();
         fixtures::unpack(name, "finished", &target.path("recorded"));
-        let path = |name: &str| target.path("recorded").join(name).display().to_string();
-        let (snapshot, keys) = (path(snapshot), path("new.json"));
+        let snapshot = target.path("recorded").join(snapshot).display().to_string();
+        let keys = add_token(&target.path("recorded"));
         let from = ["--from-snapshot", &snapshot, "--keys-file", &keys];
         target
             .run(&[&["rehearse", "--voters=1"], &from[..]].concat())

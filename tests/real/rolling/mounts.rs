@@ -88,19 +88,14 @@ fn assert_to_do(summary: &Value, words: &[&str]) {
     );
 }
 
-/// Asserts that a question of a command with `--json` has these words.
+/// Asserts that a command with `--json` has warned of the namespace `own/`.
 #[track_caller]
-fn assert_asked(output: &CommandOutput, words: &[&str]) {
+fn assert_warned(output: &CommandOutput) {
     let events = output.events();
-    let mut asked = events
-        .iter()
-        .map(Value::to_string)
-        .filter(|it| it.contains("\"consequences\""));
-    assert!(
-        asked.any(|it| words.iter().all(|word| it.contains(word))),
-        "{words:?}: {}",
-        output.out
-    );
+    let check = events.iter().find(|it| it["id"] == "server-namespaces");
+    let (status, message) = (&check.unwrap()["status"], &check.unwrap()["message"]);
+    let is_named = message.as_str().unwrap().ends_with(": own/");
+    assert!(status == "warn" && is_named, "{check:?}");
 }
 
 #[test]
@@ -133,7 +128,7 @@ fn single_voter_names_the_namespaces_that_it_seals_and_the_mount_that_its_upgrad
         .expect_words(&["cannot tell which namespaces have a seal of their own"]);
     let keys = keys_with_policy(&target, |_| true);
     let output = run(&target, &["migrate-seal", &seal, &keys, "--json"]);
-    assert_asked(output.expect_code(0), &["a seal of their own", "own/"]);
+    assert_warned(output.expect_code(0));
     assert_to_do(&output.summary(), &["own/", "bao namespace unseal"]);
     run(&target, &["cleanup", "--grace=0s", &keys]).expect_code(0);
 
@@ -148,7 +143,7 @@ fn single_voter_names_the_namespaces_that_it_seals_and_the_mount_that_its_upgrad
     let version = json!({"plugin_version": "v0.1.0"});
     call(&target, "POST", "sales/sys/auth/staff/tune", &version);
     let output = run(&target, &upgrade);
-    assert_asked(output.expect_code(1), &["a seal of their own", "own/"]);
+    assert_warned(output.expect_code(1));
     let summary = output.summary();
     assert_to_do(
         &summary,
@@ -163,9 +158,12 @@ fn single_voter_names_the_namespaces_that_it_seals_and_the_mount_that_its_upgrad
 
     unseal();
     install(&target, "2.6.2");
-    let output = run(&target, &["rollback", "--lose-writes", &keys, "--json"]);
-    assert_asked(output.expect_code(0), &["a seal of their own", "own/"]);
-    output.expect_words(&["to do: sealed namespaces answer 503: own/"]);
+    let rollback = ["rollback", "--lose-writes", &keys];
+    let unanswered = target.run(&rollback);
+    unanswered.expect_words(&["a seal of their own", "own/"]);
+    run(&target, &rollback)
+        .expect_code(0)
+        .expect_words(&["to do: sealed namespaces answer 503: own/"]);
 
     // The old version has restarted with the broken plugin too, so the upgrade is not to blame.
     unseal();

@@ -249,6 +249,22 @@ fn upgrade_saves_its_return_point_again_after_a_stop_and_rolls_back_only_with_sh
 }
 
 #[test]
+fn upgrade_whose_keys_file_has_moved_and_whose_only_voter_has_died_ends_by_its_printed_commands() {
+    let target = cluster("1");
+    let (keys, moved) = (target.keys_file(&target.token()), path(&target, "moved"));
+    install(&target, "2.7.2");
+    let upgrade = ["upgrade", "--to=2.7.2", "--until=followers"];
+    run(&target, &[&upgrade[..], &["--keys-file", &keys]].concat()).expect_code(0);
+    fs::rename(&keys, &moved).unwrap();
+    kill(&target, "openbao-0");
+    run(&target, &["resume"]).expect_words(&["next: baoctl resume --keys-file FILE"]);
+    run(&target, &["resume", "--keys-file", &moved])
+        .expect_code(0)
+        .expect_words(&["A rollback restores the first snapshot"]);
+    assert_each(&target, |it| it.version == "2.7.2");
+}
+
+#[test]
 fn share_stays_in_the_secret_if_the_keys_came_from_there() {
     let (target, seal) = (cluster("1"), Seal::of_file());
     let secret = target.work().join("secrets/openbao-unseal.json");
