@@ -35,12 +35,12 @@ ldd /usr/bin/baoctl | grep 'statically linked'
 dpkg --extract libnss-myhostname.deb module
 cp module/usr/lib/*/libnss_myhostname.so.2 /usr/lib
 printf 'passwd: myhostname files\nhosts: myhostname files\n' >/etc/nsswitch.conf
-mkdir .kube
+mkdir .kube; trust="certificate-authority: /opt/openbao/tls/tls.crt"
 cat >.kube/config <<END
 clusters:
-  - {name: direct, cluster: {server: "https://api.localhost:8200"}}
-  - {name: http, cluster: {server: "https://api.localhost", proxy-url: "http://proxy.localhost:8200"}}
-  - {name: socks, cluster: {server: "https://api.localhost", proxy-url: "socks5://proxy.localhost:8200"}}
+  - {name: direct, cluster: {$trust, server: "https://api.localhost:8200"}}
+  - {name: http, cluster: {$trust, server: "https://api.localhost", proxy-url: "http://proxy.localhost:8200"}}
+  - {name: socks, cluster: {$trust, server: "https://api.localhost", proxy-url: "socks5://proxy.localhost:8200"}}
 contexts:
   - {name: direct, context: {cluster: direct}}
   - {name: http, context: {cluster: http}}
