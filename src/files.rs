@@ -2,6 +2,7 @@
 
 mod ownership;
 mod scratch;
+mod volatile;
 
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, BufWriter, Read, Write};
@@ -14,6 +15,7 @@ use tempfile::{NamedTempFile, TempPath};
 pub(crate) use ownership::{copy_access, prepare_content};
 pub use ownership::{copy_owner, replace_content};
 pub(crate) use scratch::{create_scratch, remove_scratch};
+pub(crate) use volatile::{is_in_memory, is_volatile};
 
 /// The result of a file operation.
 pub type Result<T> = std::result::Result<T, FileError>;

@@ -53,7 +53,12 @@ async fn find_seal_of_data(ctx: &Context, armed: &Armed) -> Result<String> {
                 .open_for_leader(armed)
                 .await;
             if let Err(error) = opened {
-                ctx.note(Level::Warn, format!("no member leads: {error}"));
+                let backup = ctx.file("backup.snap");
+                let hint = format!(
+                    "If the seal is lost, the earlier keys open {}",
+                    backup.display()
+                );
+                ctx.note(Level::Warn, format!("no member leads: {error}. {hint}"));
                 let has_migrated = ctx
                     .state
                     .actions()

@@ -2,6 +2,7 @@
 //!
 //! Exactly what is listed, and nothing of a running server.
 
+mod last_snapshot;
 mod source_data;
 
 pub use self::source_data::RemoveSourceData;
@@ -256,7 +257,11 @@ impl Action for RemoveDataCopies {
             let bytes = path.metadata().map_or(0, |meta| meta.len());
             format!("remove {}, {}", path.display(), HumanBytes(bytes))
         };
-        Ok(list_copies(ctx).into_iter().map(describe).collect())
+        let test =
+            "open a snapshot with today's shares or seal; if that fails, the run's snapshot stays";
+        let test = last_snapshot::needs_test(ctx).then(|| test.to_owned());
+        let removals = list_copies(ctx).into_iter().map(describe);
+        Ok(test.into_iter().chain(removals).collect())
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
@@ -264,7 +269,10 @@ impl Action for RemoveDataCopies {
         Ok(Observation::done_if(list_copies(ctx).is_empty(), summary))
     }
 
-    async fn apply(&self, ctx: &Context, _: Armed) -> Result<Outcome> {
+    async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
+        if last_snapshot::needs_test(ctx) {
+            last_snapshot::test_or_keep(ctx, &armed).await?;
+        }
         let copies = list_copies(ctx);
         for path in &copies {
             remove_file(path)?;

@@ -31,7 +31,7 @@ pub(crate) async fn resolve(host: String, port: u16) -> io::Result<vec::IntoIter
         };
         let parse = |line: &str| line.split_once(" STREAM")?.0.trim().parse::<IpAddr>().ok();
         let addresses = entries.lines().filter_map(parse);
-        match Vec::from_iter(addresses.map(|it| (it, port).into())) {
+        match addresses.map(|it| (it, port).into()).collect::<Vec<_>>() {
             none if none.is_empty() => Err(io::Error::other(format!("{host} has no address"))),
             found => Ok(found.into_iter()),
         }

@@ -15,6 +15,7 @@ use crate::context::{
     CheckedCluster, Context, KeyRequest, Keys, Namespaces, Request, Result, Source,
     UNSEAL_NAMESPACE, name_all, observe_member_health,
 };
+use crate::files::is_volatile;
 use crate::model::{StorageKind, parse_version};
 use crate::platform::config::SHAMIR;
 use crate::platform::{NewSeal, Release, SealStage};
@@ -391,6 +392,13 @@ async fn check_new_keys(
             id,
             format!("from {} of {} shares to {t} of {n}", status.t, status.n),
         );
+    }
+    if keys.out.parent().is_some_and(is_volatile) {
+        let why = format!(
+            "a reboot removes {}, the file of the new shares",
+            keys.out.display()
+        );
+        findings.warn("keys-out", why, "copy it to a place that lasts");
     }
     Ok(())
 }

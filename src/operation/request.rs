@@ -2,8 +2,8 @@
 
 use super::Service;
 use crate::context::{
-    AutoSeal, CheckedCluster, FormerShares, Request, RestartFindings, Source, SuspendedReconcilers,
-    fact,
+    AutoSeal, CheckedCluster, Checks, FormerShares, Request, RestartFindings, Source,
+    SuspendedReconcilers, fact,
 };
 use crate::journal::State;
 use crate::model::parse_version;
@@ -19,6 +19,16 @@ pub(super) fn list_leftovers(state: &State) -> Vec<String> {
         return Vec::new();
     };
     let mut leftovers = fact::<RestartFindings>(state).unwrap_or_default().to_do;
+    // A run with `--yes` shows these warnings only at its start.
+    let checks = fact::<Checks>(state).into_iter().flat_map(|it| it.0);
+    let losses = checks.filter(|it| ["keys-out", "host-seal-file"].contains(&&*it.id));
+    leftovers.extend(losses.map(|it| format!("to do: {}: {}", it.message, it.hint)));
+    if matches!(&cluster.request, Request::Seal(seal, _) if seal.kind == "static") {
+        let why = "without it nothing opens the data or its snapshots";
+        leftovers.push(format!(
+            "to do: keep a copy of the seal's key elsewhere: {why}"
+        ));
+    }
     let has_reconcilers =
         fact::<SuspendedReconcilers>(state).is_some_and(|it| !it.reminders.is_empty());
     let is_on_host = super::progress::platform_of(state) == "host";

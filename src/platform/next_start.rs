@@ -82,7 +82,7 @@ pub(super) fn list_written(body: &Object, loaded: &Value) -> Vec<String> {
 pub(super) fn check_audit(
     body: &Object,
     loaded: &Value,
-    unwritable: super::Result<String>,
+    unwritable: &super::Result<String>,
     load: &str,
 ) -> Finding {
     let stanzas = list_stanzas(body);
@@ -140,7 +140,7 @@ mod tests {
             "options": {"file_path": "/log/a"}}})
     }
 
-    fn check(text: &str, unwritable: crate::platform::Result<String>) -> Finding {
+    fn check(text: &str, unwritable: &crate::platform::Result<String>) -> Finding {
         check_audit(&Object::parse(text).unwrap(), &loaded(), unwritable, "load")
     }
 
@@ -161,7 +161,7 @@ mod tests {
             (new("{ file", "{ prefix = \"x\", file"), "never loaded"),
             (new("file_path", "filepath"), "never loaded"),
         ] {
-            let found = check(&text, Ok(String::new()));
+            let found = check(&text, &Ok(String::new()));
             assert_eq!(found.status, CheckStatus::Fail, "{text}");
             assert!(found.message.contains(why), "{text}: {}", found.message);
         }
@@ -171,10 +171,13 @@ mod tests {
     fn new_audit_file_passes_only_if_the_server_is_seen_to_be_able_to_write_it() {
         let new = FILE.replace("\"a\"", "\"b\"").replace("/log/a", "/log/b");
         let unknown = || Err(Error::Refused("no shell".into()));
-        assert_eq!(check(&new, Ok(String::new())).status, CheckStatus::Pass);
-        assert_eq!(check(&new, Ok("/log/b\n".into())).status, CheckStatus::Fail);
-        assert_eq!(check(&new, unknown()).status, CheckStatus::Fail);
-        assert_eq!(check(FILE, unknown()).status, CheckStatus::Warn);
+        assert_eq!(check(&new, &Ok(String::new())).status, CheckStatus::Pass);
+        assert_eq!(
+            check(&new, &Ok("/log/b\n".into())).status,
+            CheckStatus::Fail
+        );
+        assert_eq!(check(&new, &unknown()).status, CheckStatus::Fail);
+        assert_eq!(check(FILE, &unknown()).status, CheckStatus::Warn);
         let text = format!(
             "{new}\nlog_file = \"/log/\"\n{}",
             FILE.replace("/log/a", "stdout")

@@ -35,7 +35,10 @@ class Attempt:
         output = self.type(words)
         cleanup = [it for it in output.list_next() if it[0] == "cleanup"]
         if output.code == REFUSED and cleanup and words[0] not in ("cleanup", "rollback"):
-            if self.world.terminal.type(cleanup[0]).code != 0:
+            cleaned = self.world.terminal.type(cleanup[0])
+            if cleaned.code != 0 and (offers := cleaned.list_next()):
+                cleaned = self.world.terminal.type(self.fill_in(offers[0]))
+            if cleaned.code != 0:
                 raise Violation("next", "the cleanup that was offered fails")
             self.world.run = None
             output = self.type(words)
@@ -57,7 +60,11 @@ class Attempt:
             # What has just been refused is not typed again while there is an `or:`.
             is_futile = output.code == REFUSED and failed[-1:] == offers[:1]
             failed.append(offers[1] if is_futile and offers[1:] else offers[0])
+            had_struck = self.fault.has_struck
             output = self.type(self.fill_in(failed[-1]))
+            if self.fault.has_struck and not had_struck:
+                # The refusals before it have changed nothing.
+                failed.clear()
         self.move_other_keys()
 
     def type(self, words: list[str]) -> Output:

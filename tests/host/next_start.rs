@@ -159,6 +159,11 @@ fn full_unit_is_refused_for_each_audit_device_log_and_file_that_its_next_start_f
             "systemctl daemon-reload",
         ),
         (&other, "other arguments", &reset),
+        (
+            &set_service("[Unit]\nRequires=gone.service"),
+            "requires gone.service, which is missing",
+            &reset,
+        ),
     ] {
         assert_refused(&host, script, UPGRADE, &[cause], undo);
     }
@@ -241,20 +246,25 @@ fn full_seal_key_that_a_stop_or_a_start_loses_is_refused_and_one_that_a_reboot_r
     ] {
         assert_refused(&host, &set_service(settings), migrate, &[cause], ":");
     }
+    host.shell(&set_service(""));
+    host.shell("systemctl set-environment SEAL_KEY=$(head -c 32 /dev/urandom | base64)");
+    let named = ["SEAL_KEY from systemd's own environment"];
+    let by_variable = "migrate-seal --seal /root/seal.hcl --dry-run";
+    baoctl(&host, by_variable, 0, &named);
     host.shell(&format!("echo SEAL_KEY={CANARY} >/run/seal.env"));
     host.shell(&set_service("EnvironmentFile=/run/seal.env"));
     let named = ["/run/seal.env, which a reboot removes"];
-    baoctl(
-        &host,
-        "migrate-seal --seal /root/seal.hcl --dry-run",
-        0,
-        &named,
-    );
+    baoctl(&host, by_variable, 0, &named);
 
     host.shell(&set_service(
         "RuntimeDirectory=bao\nExecStartPre=+cp /root/key /run/bao/key",
     ));
-    baoctl(&host, migrate, 0, &["/run/bao/key, which a reboot removes"]);
+    baoctl(
+        &host,
+        migrate,
+        0,
+        &["to do: the seal needs /run/bao/key, which a reboot removes"],
+    );
     assert_serves(&host, "raft");
 }
 

@@ -303,6 +303,13 @@ pub(super) async fn give_shares(
                 .map(drop)
         };
         if let Err(error) = answer {
+            // Source: `getRecoveryKeyInternal` of OpenBao. The recovery keys were not compared yet.
+            ensure!(
+                !error.to_string().contains("decrypt encrypted stored keys"),
+                "the seal of {} does not open the data: its key has changed, or cannot be reached. Restart no member \
+                 that runs, and put the right key back: {error}",
+                node.name()
+            );
             if let Some(400) = error.status() {
                 return Err(Error::WrongKey {
                     member: node.name().to_owned(),

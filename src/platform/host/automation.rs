@@ -123,9 +123,20 @@ pub(super) fn inspect_for(
     Ok(findings)
 }
 
-/// Refuses a unit whose stop does not reach the server.
+/// Refuses a unit whose stop does not reach the server, or that systemd would not start.
 fn check_unit(installation: &Installation, unit: &Unit) -> Result<Finding> {
     let (name, shown) = (&installation.name, unit.show("KillMode")?);
+    if let Some(missing) = unit.find_missing_requirement()? {
+        return Ok(Finding::fail(
+            "host-service",
+            format!(
+                "{name} would not start again: it requires {missing}, which is missing or masked"
+            ),
+            format!(
+                "put that back, or remove the line with `systemctl edit --full {name}`. That needs no restart"
+            ),
+        ));
+    }
     let mode = find_property(&shown, "KillMode");
     Ok(
         if installation.process.is_child && ["process", "none"].contains(&mode) {

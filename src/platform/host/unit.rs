@@ -52,6 +52,26 @@ pub(super) struct Unit {
 }
 
 impl Unit {
+    /// Returns a unit that its start needs, directly or not, and that systemd cannot load.
+    pub fn find_missing_requirement(&self) -> Result<Option<String>> {
+        const NEEDS: [&str; 3] = ["Requires", "Requisite", "BindsTo"];
+        let (mut seen, mut ahead) = (BTreeSet::new(), BTreeSet::from([self.id.clone()]));
+        while !ahead.is_empty() {
+            let units = show_units(&format!("Id,LoadState,{}", NEEDS.join(",")), &ahead)?;
+            seen.append(&mut ahead);
+            for shown in &units {
+                if find_property(shown, "LoadState") != "loaded" {
+                    return Ok(Some(find_property(shown, "Id").to_owned()));
+                }
+                // systemd quotes a name with a backslash.
+                let names = NEEDS.map(|it| shlex::split(find_property(shown, it)));
+                ahead.extend(names.into_iter().flatten().flatten());
+            }
+            ahead.retain(|it| !seen.contains(it));
+        }
+        Ok(None)
+    }
+
     /// Finds all units that run a server, running or not.
     pub fn find_all() -> Result<Vec<Self>> {
         let args = [

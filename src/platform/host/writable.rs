@@ -30,11 +30,6 @@ pub(super) fn try_replace(file: &Path) -> Result<()> {
     prepared.map(drop).map_err(|error| refuse(file, error))
 }
 
-/// True for a file on a `tmpfs`.
-pub(super) fn is_in_memory(path: &Path) -> bool {
-    rustix::fs::statfs(path).is_ok_and(|it| it.f_type == 0x0102_1994)
-}
-
 fn refuse(file: &Path, why: impl Display) -> Error {
     Error::Refused(format!(
         "cannot replace {}: {why}. Make it writable, or copy it to a writable directory and name \

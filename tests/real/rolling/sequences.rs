@@ -345,7 +345,58 @@ fn seal_that_a_new_server_would_not_get_fails_the_end_of_the_run_and_blocks_the_
     run(&target, &["cleanup", "--grace=0s"]).expect_code(5);
     assert!(target.work().join("run/backup.snap").exists());
     fs::write(&key, &seal.credential).unwrap();
-    run(&target, &["resume"]).expect_code(0);
+    run(&target, &["resume"])
+        .expect_code(0)
+        .expect_words(&["to do: keep a copy of the seal's key"]);
+
+    // The key is lost between the run and its cleanup.
+    fs::remove_file(&key).unwrap();
+    run(&target, &["cleanup", "--grace=0s"])
+        .expect_code(1)
+        .expect_words(&["backup.snap stays", "Restart no member"]);
+    assert!(target.work().join("run/backup.snap").exists());
+    fs::write(&key, &seal.credential).unwrap();
+    clean_up(&target);
+    assert_eq!(list_snapshots(&target), [""; 0]);
+
+    // The recovery keys are right, and must not be blamed.
+    fs::write(&key, "another-key-of-thirty-two-bytes-").unwrap();
+    let output = run(&target, &["migrate-seal", "--seal=shamir"]);
+    output.expect_code(1).expect_words(&["its key has changed"]);
+    assert!(!output.err.contains("right shares"), "{}", output.err);
+}
+
+/// Lists the snapshots in the run's directory.
+fn list_snapshots(target: &TestTarget) -> Vec<String> {
+    let files = fs::read_dir(target.work().join("run")).unwrap().flatten();
+    let files = files.filter(|it| it.path().extension().is_some_and(|it| it == "snap"));
+    files.map(|it| it.path().display().to_string()).collect()
+}
+
+#[test]
+fn cleanup_keeps_the_snapshot_of_the_old_shares_if_the_new_ones_are_gone() {
+    let target = cluster("1");
+    let old = target.keys_file(&target.token());
+    let mut secret = wait(target.platform().secret(SecretName::Unseal));
+    let secret = secret.as_mut().unwrap().as_mut().unwrap();
+    secret.remove("unseal-key");
+    let platform = target.platform();
+    wait(platform.write_secret(SecretName::Unseal, secret, &armed())).unwrap();
+    let memory = tempfile::tempdir_in("/dev/shm").unwrap();
+    let out = memory.path().join("new.json").display().to_string();
+    rotate(&target, &out, &["--keys-file", &old])
+        .expect_code(0)
+        .expect_words(&[&format!("to do: a reboot removes {out}")]);
+
+    drop(memory);
+    run(&target, &["cleanup", "--grace=0s"])
+        .expect_code(0)
+        .expect_words(&["today's keys were not shown to open the data"]);
+    let [kept] = &list_snapshots(&target)[..] else {
+        panic!("{:?}", list_snapshots(&target));
+    };
+    assert!(kept.contains("/kept-"), "{kept}");
+    baoctl(&["snapshot", "list", kept, "--keys-file", &old]).expect_code(0);
 }
 
 #[test]

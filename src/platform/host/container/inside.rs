@@ -15,14 +15,14 @@ const READ_SCRIPTS: &str = r#"for it; do it=$(command -v "$it" || echo "$it")
 impl Container {
     /// Returns its command with its script, which may be a part of the image, without comments.
     pub fn read_start_code(&self) -> String {
-        let command = Vec::from_iter(self.command().map(String::as_str));
+        let command: Vec<&str> = self.command().map(String::as_str).collect();
         let read = ["exec", self.name(), "sh", "-c", READ_SCRIPTS, "sh"];
         let scripts = command
             .iter()
             .copied()
             .filter(|it| !it.contains(' '))
             .take(3);
-        let read = Vec::from_iter(read.into_iter().chain(scripts));
+        let read: Vec<&str> = read.into_iter().chain(scripts).collect();
         command.join(" ") + "\n" + &run(self.engine, &read).unwrap_or_default()
     }
 

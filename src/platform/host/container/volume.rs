@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use super::Container;
+use crate::files::is_in_memory;
 use crate::platform::host::program::run;
-use crate::platform::host::writable::is_in_memory;
 
 /// The label with the files of a Compose project.
 const COMPOSE_FILES: &str = "com.docker.compose.project.config_files";

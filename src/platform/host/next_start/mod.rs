@@ -54,7 +54,7 @@ pub(super) fn inspect(
          take the stanza out until the run is over"
     );
     let unwritable = run_as_server(server, FIND_UNWRITABLE, &written);
-    findings.push(check_audit(&body, audit, unwritable, &load));
+    findings.push(check_audit(&body, audit, &unwritable, &load));
     Ok(findings)
 }
 
@@ -86,7 +86,8 @@ fn check_unit(
     unit: &Unit,
     config: &Configuration,
 ) -> Result<Option<Finding>> {
-    let files = Vec::from_iter(config.texts().keys().map(|it| it.display().to_string()));
+    let files = config.texts().into_keys();
+    let files: Vec<String> = files.map(|it| it.display().to_string()).collect();
     let unreadable = run_as_server(server, FIND_UNREADABLE, &files).unwrap_or_default();
     let (id, next) = (
         &unit.id,

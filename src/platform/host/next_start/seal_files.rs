@@ -5,29 +5,22 @@ use std::path::{Path, PathBuf};
 use zeroize::Zeroizing;
 
 use super::hooks::{find_all, read_named};
+use crate::files::is_volatile;
 use crate::model::Finding;
 use crate::platform::config::hcl::Object;
 use crate::platform::host::automation::read_short_file;
 use crate::platform::host::installation::{Installation, Runner};
 use crate::platform::host::unit::{Unit, find_property, systemctl};
-use crate::platform::host::writable::is_in_memory;
 use crate::platform::{Result, ServerChange};
 
 const ID: &str = "host-seal-file";
 const KEEP: &str = "make it once, and keep it where it lasts: on a disk, for a container in a named \
                     volume or a mounted file. Keep a copy elsewhere: without it nothing opens the data";
-const VOLATILE: [&str; 3] = ["/run", "/tmp", "/var/run"];
 
 /// Lists what follows `scheme` in the options of the seals.
 fn list_references<'a>(body: &'a Object, scheme: &str) -> Vec<&'a str> {
     let options = body.blocks(&["seal"]).flat_map(|it| it.object.texts());
     options.filter_map(|it| it.1.strip_prefix(scheme)).collect()
-}
-
-/// True for a file of this machine that a reboot removes, or a link to one.
-fn is_volatile(file: &Path) -> bool {
-    let is_below = |it: &Path| VOLATILE.iter().any(|top| it.starts_with(top));
-    is_below(file) || is_in_memory(file) || file.canonicalize().is_ok_and(|it| is_below(&it))
 }
 
 /// Checks the files of the present seal and of the new one.
@@ -40,9 +33,12 @@ pub(super) fn check(
     let (new, mut findings) = (list_references(&all, "file://").len(), Vec::new());
     all.extend(now.clone());
     let files = list_references(&all, "file://").into_iter();
-    let mut files = Vec::from_iter(files.map(|it| server.process.resolve(it.as_ref())));
+    let mut files: Vec<PathBuf> = files
+        .map(|it| server.process.resolve(it.as_ref()))
+        .collect();
     if let Runner::Unit(unit) = &server.runner {
         add_sources(unit, &all, &mut files)?;
+        findings.extend(check_variables(unit, &all)?);
     }
     for (number, file) in files.iter().enumerate() {
         // A run restarts a container, and does not replace it.
@@ -83,17 +79,37 @@ fn add_sources(unit: &Unit, seals: &Object, files: &mut Vec<PathBuf>) -> Result<
                 .into();
         }
     }
-    let mut names = list_references(seals, "env://");
-    // Such a seal finds its usual variables by itself.
-    if seals.blocks(&["seal"]).any(|it| it.kind() != "static") {
-        names.extend(["_TOKEN", "_KEY", "_SECRET"]);
-    }
     let shown = unit.show("EnvironmentFiles,DropInPaths")?;
     for (place, text) in read_named(&shown, read_short_file) {
-        let sets = names.iter().any(|it| text.contains(&format!("{it}=")));
+        let mut names = find_all(r"\w+=", &text).into_iter();
+        let sets = names.any(|it| is_of_seal(seals, it.trim_end_matches('=')));
         files.extend(sets.then(|| place.into()));
     }
     Ok(())
+}
+
+/// Warns of a variable of the seal that only systemd's memory has.
+fn check_variables(unit: &Unit, seals: &Object) -> Result<Option<Finding>> {
+    let (shared, own) = (systemctl(&["show-environment"])?, unit.environment()?.1);
+    let shared = Zeroizing::new(shared);
+    let mut names = shared.lines().filter_map(|it| Some(it.split_once('=')?.0));
+    let is_lost = |name: &&str| is_of_seal(seals, name) && own.iter().all(|it| it != name);
+    Ok(names.find(is_lost).map(|name| {
+        let why =
+            format!("the seal has {name} from systemd's own environment, which a reboot resets");
+        Finding::warn(
+            ID,
+            why,
+            "put it into an `EnvironmentFile` of the unit, on a disk",
+        )
+    }))
+}
+
+/// True for a variable that a seal names. Other seals than `static` find their usual ones by themselves.
+fn is_of_seal(seals: &Object, name: &str) -> bool {
+    let is_usual = ["_TOKEN", "_KEY", "_SECRET"].map(|it| name.ends_with(it));
+    list_references(seals, "env://").contains(&name)
+        || is_usual.contains(&true) && seals.blocks(&["seal"]).any(|it| it.kind() != "static")
 }
 
 /// Says how the unit's own stop or start loses a file. The trial runs no command of those.

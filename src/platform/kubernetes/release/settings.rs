@@ -116,7 +116,7 @@ impl ServerSettings for KubernetesPlatform {
         };
         let unwritable = printed.map(|it| String::from_utf8_lossy(&it).into_owned());
         let load = "take the stanza out of the release until the run is over";
-        Ok(vec![check_audit(&body, &loaded, unwritable, load)])
+        Ok(vec![check_audit(&body, &loaded, &unwritable, load)])
     }
 
     /// An init container may write the file.
