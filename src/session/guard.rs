@@ -4,7 +4,7 @@ use std::fmt::Display;
 use std::fs::{File, TryLockError};
 use std::path::PathBuf;
 
-use super::next_command::start_command;
+use super::next_command::{continue_command, start_command};
 use super::runbook::load_recorded;
 use super::serving::blocks_new_run;
 use super::{CommandError, Exit, OpenTarget, Result, RunCommand, RunOptions};
@@ -107,7 +107,7 @@ pub(super) async fn check_last_run(
     options: &RunOptions,
 ) -> Result<()> {
     match operation::of(&runbook.runbook).profile().old_data {
-        OldData::Kept => check_needs_no_journal(target),
+        OldData::Kept => check_needs_no_journal(target, options),
         OldData::Replaced | OldData::Abandoned | OldData::Absent => {
             check_not_migrated(target, options.snapshot.as_ref()).await
         }
@@ -168,7 +168,7 @@ async fn check_not_migrated(target: &OpenTarget, snapshot: Option<&SnapshotSourc
 }
 
 /// Refuses a new run while the last run could be rolled back: it would replace its journal.
-fn check_needs_no_journal(target: &OpenTarget) -> Result<()> {
+fn check_needs_no_journal(target: &OpenTarget, options: &RunOptions) -> Result<()> {
     let can_return = |state: &State| has_finished(state) && !state.is_cleaning_up();
     let own = target.state().is_some_and(|state| can_return(&state));
     let from_cluster = if own { "" } else { " --from-cluster" };
@@ -177,7 +177,9 @@ fn check_needs_no_journal(target: &OpenTarget) -> Result<()> {
     }
     let why = "a new run would replace the journal of the last one, by which its changes can still be rolled back or \
                written to Git: clean up first";
-    let cleanup = format!("cleanup --grace 0s{from_cluster}");
+    // The keys that the last run has recorded may have moved since.
+    let keys = options.inputs(&super::Inputs::new());
+    let cleanup = continue_command(&format!("cleanup --grace 0s{from_cluster}"), &keys);
     let next = [&*format!("{cleanup} --dry-run"), &cleanup];
     Err(target.error(Exit::Preflight, why, &next))
 }

@@ -262,6 +262,13 @@ fn upgrade_whose_keys_file_has_moved_and_whose_only_voter_has_died_ends_by_its_p
         .expect_code(0)
         .expect_words(&["A rollback restores the first snapshot"]);
     assert_each(&target, |it| it.version == "2.7.2");
+    rotate(
+        &target,
+        &path(&target, "new.json"),
+        &["--keys-file", &moved],
+    )
+    .expect_code(5)
+    .expect_words(&[&format!("baoctl cleanup --grace 0s --keys-file {moved}")]);
 }
 
 #[test]
