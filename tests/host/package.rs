@@ -40,7 +40,7 @@ cat >.kube/config <<END
 clusters:
   - {name: direct, cluster: {$trust, server: "https://api.localhost:8200"}}
   - {name: http, cluster: {$trust, server: "https://api.localhost", proxy-url: "http://proxy.localhost:8200"}}
-  - {name: socks, cluster: {$trust, server: "https://api.localhost", proxy-url: "socks5://proxy.localhost:8200"}}
+  - {name: socks, cluster: {$trust, server: "https://api.localhost", proxy-url: "socks5://proxy.localhost:22"}}
 contexts:
   - {name: direct, context: {cluster: direct}}
   - {name: http, context: {cluster: http}}
@@ -71,7 +71,7 @@ fn packaged_program_looks_up_names_where_nsswitch_lists_myhostname() {
             assert_ends(&host.command(&["sh", "-c", &script]), code, &[text])
         );
     };
-    // OpenBao is no API server and no proxy: each of these errors needs a connection to it.
+    // OpenBao and sshd are no API server and no proxy: each of these errors needs a connection.
     baoctl(
         "status -n bao --context direct",
         1,
