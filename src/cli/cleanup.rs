@@ -11,6 +11,8 @@ use crate::session::{Exit, Result, RunCommand, RunOptions};
 /// of the old data directory that are unchanged since the old server was sealed, Raft files that were moved aside, and the
 /// run's own copies of data and keys. Your unseal keys stay, and so does the old data directory after a rollback. You can
 /// stop it at any time: the same command continues.
+///
+/// After `rotate-keys` or `migrate-seal`, the run's snapshot stays unless today's shares or seal open the data.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:

@@ -15,8 +15,8 @@ use crate::session::{CommandError, Exit, OpenTarget, OrExit, Result, RunKind};
 /// Give a cluster on Raft another seal: auto-unseal, or back to unseal shares
 ///
 /// A scratch node first migrates a harmless copy, with all that the members have to reach the seal. Then the members restart
-/// one at a time, and the unseal hook goes. The unseal shares become recovery keys. They leave the unseal Secret only if you
-/// give them with a flag, which shows that you hold them.
+/// one at a time, and the unseal hook goes. The unseal shares become recovery keys. They leave the unseal Secret only if the
+/// file of --keys-file has them, which shows that you hold them.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:

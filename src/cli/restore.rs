@@ -13,6 +13,7 @@ use crate::ui::{self, Progress};
 ///
 /// Use it after the loss of a cluster or of a server on file storage. It refuses members that have
 /// data. Try a snapshot first: `baoctl rehearse --from-snapshot FILE --keys-file KEYS`.
+/// It does not work on hosts.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
