@@ -4,6 +4,7 @@ use super::RollTo;
 use super::prelude::*;
 use super::support::opening::read_member;
 use super::support::rolling::{Pass, await_spokesman, has_remote_voters};
+use super::support::run_files::BACKUP_SNAPSHOT;
 use super::support::settings::{
     apply_change, describe_change, describe_restarts, has_change, read_seal_of_data,
 };
@@ -53,7 +54,7 @@ async fn find_seal_of_data(ctx: &Context, armed: &Armed) -> Result<String> {
                 .open_for_leader(armed)
                 .await;
             if let Err(error) = opened {
-                let backup = ctx.file("backup.snap");
+                let backup = ctx.file(BACKUP_SNAPSHOT);
                 let hint = format!(
                     "If the seal is lost, the earlier keys open {}",
                     backup.display()

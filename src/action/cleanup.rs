@@ -17,7 +17,7 @@ use super::support::entry_paths::SOURCE_PATHS;
 use super::support::key_files::WRITTEN_KEYS;
 use super::support::return_point::RETURN_POINT;
 use super::support::rolling::OUTDATED;
-use super::support::run_files::{JOB_SNAPSHOT, STORE_SNAPSHOT, WRITTEN_STORE};
+use super::support::run_files::{BACKUP_SNAPSHOT, JOB_SNAPSHOT, STORE_SNAPSHOT, WRITTEN_STORE};
 use super::support::voters::observe_voters;
 use crate::files::remove_file;
 
@@ -41,7 +41,7 @@ pub const COPIES: [&str; 11] = [
     "cluster-after.snap",
     CONVERTED_DIRECTORY,
     "backup.tar",
-    "backup.snap",
+    BACKUP_SNAPSHOT,
     "trial-inert.snap",
     "final.tar",
     "final.snap",

@@ -130,9 +130,6 @@ pub async fn run_checks(ctx: &Context) -> Result<Checked> {
                     continue;
                 }
                 let (found, cluster) = Box::pin(request::check(ctx, findings)).await?.unzip();
-                if found.is_some() {
-                    Box::pin(next_start::check(ctx, findings)).await?;
-                }
                 source = found;
                 ctx.add_facts(
                     cluster

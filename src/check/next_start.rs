@@ -1,7 +1,7 @@
 //! Checks what the next start of a server on Raft reads, and the running one has not.
 
 use super::Findings;
-use super::cluster::find_leader;
+use crate::bao::Node;
 use crate::context::{Context, Keys, Request, Result};
 use crate::platform::SealStage;
 
@@ -31,17 +31,19 @@ pub(super) async fn has_unloaded_seal(ctx: &Context, findings: &mut Findings) ->
 }
 
 /// Checks what the trial leaves out.
-pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<()> {
-    let (request, keys) = (ctx.request()?, Keys::find_old(ctx).await?);
-    let member = find_leader(ctx).await?.map_or_else(|| ctx.first(), Ok)?;
-    let (node, change) = (ctx.node(&member)?, request.change_at(SealStage::Done));
+pub(super) async fn check(
+    ctx: &Context,
+    node: &dyn Node,
+    keys: &Keys,
+    findings: &mut Findings,
+) -> Result<()> {
+    let request = ctx.request()?;
+    let change = request.change_at(SealStage::Done);
     let out = match request {
         Request::Keys(keys) => Some(keys.out.as_path()),
         Request::Version(_) | Request::Seal(..) => None,
     };
-    let inspected = ctx
-        .settings()?
-        .inspect_next_start(&change, node.as_ref(), &keys, out);
+    let inspected = ctx.settings()?.inspect_next_start(&change, node, keys, out);
     inspected.await?.into_iter().for_each(|it| findings.add(it));
     Ok(())
 }

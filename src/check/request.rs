@@ -122,6 +122,7 @@ pub(super) async fn check(
     if !matches!(request, Request::Keys(_)) {
         check_change(ctx, &before, findings).await?;
     }
+    Box::pin(super::next_start::check(ctx, node, &keys, findings)).await?;
     let source = Source {
         version: status.version.clone(),
         storage: StorageKind::Raft,

@@ -9,7 +9,8 @@ use serde_json::Value;
 
 use super::{
     Achievement, AutoSeal, AwaitedPromotion, CheckedCluster, Error, FormerShares, NewShares,
-    Result, RetiredShares, ReturnPoint, RolledMembers, Timings, TriedChange, VerifiedKeys,
+    RestartFindings, Result, RetiredShares, ReturnPoint, RolledMembers, SilentMounts, Timings,
+    TriedChange, VerifiedKeys,
 };
 use crate::bao::{AuditDevice, Mount};
 use crate::journal::State;
@@ -103,8 +104,8 @@ facts! {
     LaterChanges: "later-changes" from "compare-entries",
     CheckedCluster: "checked-cluster" from "preflight",
     TriedChange: "tried-change" from "try-change",
-    super::SilentMounts: "silent-mounts" from "roll-members",
-    super::RestartFindings: "restart-findings" from "roll-members",
+    SilentMounts: "silent-mounts" from "roll-members",
+    RestartFindings: "restart-findings" from "roll-members",
     RolledMembers: "rolled-members" from "roll-members",
     ReturnPoint: "return-point" from "save-return-point",
     NewShares: "new-shares" from "make-keys",

@@ -26,13 +26,11 @@ pub use estimate::{EstimateBuilder, SLEEP, Timings};
 pub use facts::*;
 pub use keys::{Keys, ROOT_TOKEN, UNSEAL_KEY, decode_share, read_shares};
 pub use member_health::{MemberHealth, observe_member_health};
-pub(crate) use namespaces::{
-    MountedPlugin, Namespaces, RestartFindings, SilentMounts, UNSEAL_NAMESPACE, name_all,
-};
+pub(crate) use namespaces::{MountedPlugin, Namespaces, UNSEAL_NAMESPACE, name_all};
 pub use origin::{CheckGroup, DataOrigin};
 pub(crate) use request::{
-    Achievement, CheckedCluster, FormerShares, NewShares, RetiredShares, ReturnPoint,
-    RolledMembers, TriedChange, VerifiedKeys,
+    Achievement, CheckedCluster, FormerShares, NewShares, RestartFindings, RetiredShares,
+    ReturnPoint, RolledMembers, SilentMounts, TriedChange, VerifiedKeys,
 };
 #[doc(hidden)]
 pub use request::{KeyRequest, Request};

@@ -3,7 +3,6 @@
 //! What a namespace does not show is listed, and ends nothing.
 
 use secrecy::SecretString;
-use serde::{Deserialize, Serialize};
 
 use super::Result;
 use crate::bao::{self, Node};
@@ -46,19 +45,6 @@ impl MountedPlugin {
         let table = if self.is_auth { "auth/" } else { "" };
         format!("{}{table}{}", self.namespace, self.path)
     }
-}
-
-/// The routes of the mounts that did not answer before an upgrade.
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct SilentMounts(pub(crate) Vec<String>);
-
-/// What does not serve after the last restart of a run.
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct RestartFindings {
-    /// The manual steps.
-    pub(crate) to_do: Vec<String>,
-    /// True if a mount no longer answers. The command then ends as failed.
-    pub(crate) has_lost_mounts: bool,
 }
 
 /// Returns an answer, or adds the server's refusal to `refused`.

@@ -96,6 +96,19 @@ pub(crate) struct TriedChange(pub(crate) Vec<String>);
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RolledMembers(pub(crate) String, pub(crate) usize);
 
+/// The routes of the mounts that did not answer before an upgrade.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct SilentMounts(pub(crate) Vec<String>);
+
+/// What does not serve after the last restart of a run.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct RestartFindings {
+    /// The manual steps.
+    pub(crate) to_do: Vec<String>,
+    /// True if a mount no longer answers. The command then ends as failed.
+    pub(crate) has_lost_mounts: bool,
+}
+
 /// The snapshot from right before the new version leads.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ReturnPoint(pub(crate) Snapshot);

@@ -5,13 +5,12 @@
 use crate::action::prelude::*;
 use crate::action::support::change_trial::test_start;
 use crate::action::support::opening::{is_closed_to, save_member};
-use crate::action::support::rolling::find_leader;
+use crate::action::support::rolling::find_leader_or_first;
 use crate::action::support::rotation::find_new_shares;
+use crate::action::support::run_files::BACKUP_SNAPSHOT;
 use crate::check::SnapshotFile;
 use crate::files::{file_error, sync_parent};
 use crate::platform::ServerChange;
-
-const BACKUP: &str = "backup.snap";
 
 /// True if the run has changed the keys that open the data, and its snapshot is still there.
 pub(super) fn needs_test(ctx: &Context) -> bool {
@@ -21,7 +20,7 @@ pub(super) fn needs_test(ctx: &Context) -> bool {
         Some(Request::Version(_)) | None => false,
     };
     let has_changed = ctx.find::<Achievement>().is_some() && !ctx.state.is_rolling_back();
-    changes_keys && has_changed && ctx.file(BACKUP).is_file()
+    changes_keys && has_changed && ctx.file(BACKUP_SNAPSHOT).is_file()
 }
 
 /// Saves a snapshot of the cluster. Refuses shares that do not open it.
@@ -33,7 +32,7 @@ async fn save_opened(ctx: &Context) -> Result<SnapshotFile> {
             .await
             .map_or(keys.shares, |it| it.shares);
     }
-    let member = find_leader(ctx).await?.map_or_else(|| ctx.first(), Ok)?;
+    let member = find_leader_or_first(ctx).await?;
     let file = save_member(ctx, &member, &keys).await?;
     ensure!(
         !is_closed_to(&file, &keys),
@@ -46,7 +45,7 @@ async fn save_opened(ctx: &Context) -> Result<SnapshotFile> {
 ///
 /// Shares may be with their holders, so only a seal that fails is an error.
 pub(super) async fn test_or_keep(ctx: &Context, armed: &Armed) -> Result<()> {
-    let backup = ctx.file(BACKUP);
+    let backup = ctx.file(BACKUP_SNAPSHOT);
     let why = match save_opened(ctx).await {
         Ok(file) if file.seal().is_none_or(|it| it.is_shamir()) => return Ok(()),
         Ok(SnapshotFile { path, sha256, .. }) => {

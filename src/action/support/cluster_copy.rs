@@ -5,7 +5,7 @@ use std::path::Path;
 
 use super::cluster::await_active_member;
 use super::rolling::{await_spokesman, has_remote_voters};
-use super::run_files::SealedCopyFiles;
+use super::run_files::{BACKUP_SNAPSHOT, SealedCopyFiles};
 use super::stopwatch::Stopwatch;
 use crate::action::prelude::*;
 use crate::files::{hash_file, remove_file};
@@ -34,7 +34,7 @@ pub async fn back_up_cluster(ctx: &Context) -> Result<Backup> {
         await_active_member(ctx).await?
     };
     let keys = Keys::find_old(ctx).await?;
-    let archive = ctx.file("backup.snap");
+    let archive = ctx.file(BACKUP_SNAPSHOT);
     let mut watch = Stopwatch::start();
     let (entries, bytes) = save_verified_snapshot(ctx, &leader, &keys.token, &archive).await?;
     let copy = watch.lap();

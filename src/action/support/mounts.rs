@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::rolling::find_leader;
+use super::rolling::find_leader_or_first;
 use crate::action::prelude::*;
 use crate::bao;
 
@@ -24,7 +24,7 @@ pub struct Answers {
 
 /// Reads the namespaces from the leader, or from this machine's member.
 async fn read_seals(ctx: &Context) -> Result<(Namespaces, String, SecretString)> {
-    let member = find_leader(ctx).await?.map_or_else(|| ctx.first(), Ok)?;
+    let member = find_leader_or_first(ctx).await?;
     let (token, children) = (
         Keys::find_old(ctx).await?.token,
         ctx.fact::<Source>()?.namespaces,

@@ -4,7 +4,7 @@ use super::change_trial::test_start;
 use super::lost_writes::{needs_seal_test, test_seal_of_source};
 use super::opening::save_member;
 use super::return_point::find_snapshot;
-use super::rolling::find_leader;
+use super::rolling::{find_leader, find_leader_or_first};
 use super::settings::read_seal_of_data;
 use crate::action::prelude::*;
 use crate::files::remove_file;
@@ -64,7 +64,7 @@ async fn try_old_seal(ctx: &Context, armed: &Armed) -> Result<()> {
         version: None,
         seal,
     };
-    let leader = find_leader(ctx).await?.unwrap_or(ctx.first()?);
+    let leader = find_leader_or_first(ctx).await?;
     let saved = save_member(ctx, &leader, &Keys::find_old(ctx).await?).await?;
     let (path, sha256) = (saved.path, saved.sha256);
     let tried = test_start(ctx, Snapshot { path, sha256 }, &change, armed).await;

@@ -74,6 +74,11 @@ pub async fn find_leader(ctx: &Context) -> Result<Option<String>> {
     Ok(None)
 }
 
+/// Returns the member that leads, or else the first one. It does not wait.
+pub async fn find_leader_or_first(ctx: &Context) -> Result<String> {
+    find_leader(ctx).await?.map_or_else(|| ctx.first(), Ok)
+}
+
 /// Returns the last line in which a member says why it cannot lead.
 async fn find_failure_to_lead(ctx: &Context) -> Option<String> {
     for member in ctx.platform.members() {

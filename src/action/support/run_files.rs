@@ -5,6 +5,8 @@ use std::path::{Path, PathBuf};
 
 use crate::action::prelude::*;
 
+/// The snapshot from before the first change of a run.
+pub const BACKUP_SNAPSHOT: &str = "backup.snap";
 /// The snapshot of a backup Job, while it is verified.
 pub const JOB_SNAPSHOT: &str = "job.snap";
 /// The snapshot of `trial-store`. A platform may write its store beside it, with `.db` added.

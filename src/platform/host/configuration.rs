@@ -105,9 +105,7 @@ impl Configuration {
 
     /// Returns all files and the variable as one.
     pub fn merge_all(&self) -> Result<Object> {
-        let mut all = Object::parse(&self.text)?;
-        self.others.iter().for_each(|it| all.extend(it.clone()));
-        Ok(all)
+        Ok(join(&Object::parse(&self.text)?, &self.others))
     }
 
     /// Returns the identity of a server on Raft.
@@ -232,11 +230,15 @@ pub(super) fn revision(text: &[u8]) -> String {
 }
 
 fn merge(storage: &Object, others: &[Object]) -> Result<ServerConfig> {
+    ServerConfig::of(&join(storage, others))
+}
+
+fn join(storage: &Object, others: &[Object]) -> Object {
     let mut all = storage.clone();
     for other in others {
         all.extend(other.clone());
     }
-    ServerConfig::of(&all)
+    all
 }
 
 fn parse(text: &str, origin: &str) -> Result<Object> {
