@@ -146,6 +146,9 @@ fn next_commands(
         (_, Exit::Preflight) => check_commands(session, &inputs, error),
         (_, Exit::Locked) => vec![command("status")],
         _ => match action_error(error) {
+            Some(context::Error::WrongKey { .. }) if is_rolling_back => vec![format!(
+                "{other_keys}    # with the shares of the data that returns, not newer ones"
+            )],
             Some(context::Error::WrongKey { .. }) => vec![
                 format!("{other_keys}    # with the right shares"),
                 format!("{resume}    # after you correct the keys where they are stored"),

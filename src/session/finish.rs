@@ -6,8 +6,9 @@ use std::sync::Arc;
 use jiff::Timestamp;
 
 use super::failure::describe_failure;
+use super::last_keys;
 use super::members::{MemberStatus, contradict_journal, describe_service, observe_service};
-use super::next_command::continue_command;
+use super::next_command::{OTHER_KEYS, continue_command};
 use super::rehearsal::finish_rehearsal;
 use super::run::lock_journal;
 use super::signals::count_signals;
@@ -75,6 +76,9 @@ impl RunSession {
             Err(error) => Ok(self.show_failure(&engine, &error).await),
         };
         if let Some(journal) = &self.journal {
+            if self.read_state(State::ended_at).is_some() {
+                last_keys::forget(&self.target.journal);
+            }
             // The journal is what counts: the report can be written from it again.
             let _ = write_report(lock_journal(journal).path());
         }
@@ -206,6 +210,9 @@ impl RunSession {
         engine.observer.observe(&Event::Failed(failure.clone()));
         if !self.command.is_dry_run() {
             engine.record_end(error, &failure).await;
+            if failure.next.iter().any(|it| it.contains(OTHER_KEYS)) {
+                last_keys::forget(&self.target.journal);
+            }
         }
         exit
     }

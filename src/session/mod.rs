@@ -8,6 +8,7 @@ mod failure;
 mod finish;
 mod guard;
 mod inputs;
+mod last_keys;
 mod members;
 mod next_command;
 mod rehearsal;

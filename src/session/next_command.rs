@@ -12,6 +12,8 @@ use crate::model::quote;
 use crate::operation::RunKind;
 use crate::runbook::Loaded;
 
+/// Stands in a command for keys other than those that failed.
+pub(super) const OTHER_KEYS: &str = "--keys-file FILE";
 const FORCE_CONFLICTS: &str = "force-conflicts";
 /// Inputs whose flag has no value.
 const SWITCHES: [&str; 4] = [LOSE_DATA, SINGLE_BACKUP, TAKE_SERVICES, FORCE_CONFLICTS];
@@ -63,7 +65,7 @@ pub fn keys_flag(inputs: &Inputs) -> String {
 /// Returns the inputs with a placeholder for other keys.
 pub(super) fn with_other_keys(inputs: &Inputs) -> Inputs {
     let mut inputs = inputs.clone();
-    inputs.insert(KEYS_ONCE.to_owned(), "--keys-file FILE".to_owned());
+    inputs.insert(KEYS_ONCE.to_owned(), OTHER_KEYS.to_owned());
     inputs
 }
 

@@ -10,6 +10,7 @@ use super::guard::{
     check_max_outage, check_no_leftover_keys, check_range, check_reseed_flags, check_target,
     find_copied_run, journal_error, lock_run_dir,
 };
+use super::last_keys;
 use super::runbook::{load_for_resume, load_recorded};
 use super::{
     CommandError, Exit, OpenTarget, OrExit, Result, RunCommand, RunIo, RunOptions, RunSession,
@@ -118,9 +119,11 @@ impl RunSession {
         let run_dir = lock_run_dir(&target)?;
         let state = journal.state();
         let (runbook, header) = choose_runbook(&target, state, &command, &options)?;
+        let is_dry_run = command.is_dry_run();
+        last_keys::share(&target.journal, (state, header), &mut options, is_dry_run);
         options.add_recorded(header, &target)?;
         let run = header.run;
-        if cluster.is_none() && !command.is_dry_run() {
+        if cluster.is_none() && !is_dry_run {
             cluster = ClusterLock::acquire(&target, run, Earlier::Keep).await?;
         }
         let status = target.command("status");

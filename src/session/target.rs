@@ -5,7 +5,7 @@ use std::fmt::Display;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::{CommandError, Exit, keys_flag};
+use super::{CommandError, Exit, keys_flag, last_keys};
 use crate::journal::{self, State};
 use crate::model::quote;
 use crate::platform::kubernetes::{Copied, KubernetesPlatform};
@@ -99,8 +99,10 @@ impl OpenTarget {
             return self.flags.command(command);
         }
         let run = self.state().or_else(|| copied_state(&self.journal_copy));
-        let header = run.as_ref().and_then(State::header);
-        let keys = header.map_or_else(String::new, |header| keys_flag(&header.inputs));
+        let inputs = run.and_then(|run| {
+            last_keys::find(&self.journal, &run).or_else(|| Some(run.header()?.inputs.clone()))
+        });
+        let keys = keys_flag(&inputs.unwrap_or_default());
         self.flags.command(&format!("{verb}{keys}{flags}"))
     }
 

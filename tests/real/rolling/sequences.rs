@@ -218,17 +218,7 @@ fn upgrade_saves_its_return_point_again_after_a_stop_and_rolls_back_only_with_sh
         .expect_code(0)
         .expect_words(&["saving that again"]);
 
-    let new = rotate_by_hand(&target, "root", &read_keys(Path::new(&old)));
-    let mut secret = wait(target.platform().secret(SecretName::Unseal))
-        .unwrap()
-        .unwrap();
-    secret.extend(read_keys(Path::new(&new)).to_secret());
-    wait(
-        target
-            .platform()
-            .write_secret(SecretName::Unseal, &secret, &armed()),
-    )
-    .unwrap();
+    let new = replace_shares(&target, &old);
     install(&target, "2.6.2");
     run(&target, &["rollback", "--lose-writes", "--keys-file", &new])
         .expect_code(5)
@@ -269,6 +259,46 @@ fn upgrade_whose_keys_file_has_moved_and_whose_only_voter_has_died_ends_by_its_p
     )
     .expect_code(5)
     .expect_words(&[&format!("baoctl cleanup --grace 0s --keys-file {moved}")]);
+}
+
+/// Replaces the shares by hand, in the unseal Secret too, and returns the file of the new ones.
+fn replace_shares(target: &TestTarget, old: &str) -> String {
+    let new = rotate_by_hand(target, "root", &read_keys(Path::new(old)));
+    let platform = target.platform();
+    let mut secret = wait(platform.secret(SecretName::Unseal)).unwrap().unwrap();
+    secret.extend(read_keys(Path::new(&new)).to_secret());
+    wait(platform.write_secret(SecretName::Unseal, &secret, &armed())).unwrap();
+    new
+}
+
+#[test]
+fn killed_rollback_continues_with_the_old_shares_that_it_was_given() {
+    let source = ["--voters=1", "--shares=1", "--threshold=1", "--entries=20"];
+    let target = TestTarget::with_source(&source);
+    let route = ["--runbook=migrate-raft-direct", "--voters=1"];
+    target.run(&[&MIGRATE[..], &route].concat()).expect_code(0);
+    let old = target.keys_file(&target.token());
+    let new = replace_shares(&target, &old);
+    let words = ["rollback", "--lose-writes", "--keys-file", &old];
+    let mut rollback = target.start(&[&words[..], &YES].concat());
+    let undoes = |it: &Value| it["event"] == "action-started" && it["action"] == "switch-to-raft";
+    rollback.until(undoes).unwrap();
+    rollback.signal(SIGKILL);
+    assert_eq!(rollback.end(), -SIGKILL);
+    let remembered = target.work().join("run/journal.jsonl.keys-from");
+    let of_old = fs::read(&remembered).unwrap();
+
+    // Keys that fail are not kept for the next command.
+    run(&target, &["rollback", "--keys-file", &new])
+        .expect_words(&["--keys-file FILE", "the shares of the data that returns"]);
+    assert!(!remembered.exists());
+
+    // As the kill left it.
+    fs::write(&remembered, of_old).unwrap();
+    run(&target, &["rollback"]).expect_code(0);
+    assert_eq!(status(&target, "openbao-0").storage_type, "file");
+    target.assert_data("openbao-0");
+    assert!(!remembered.exists());
 }
 
 #[test]
