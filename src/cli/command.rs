@@ -98,7 +98,7 @@ const TASKS: [(&str, &[&str]); 8] = [
 
 /// Move an OpenBao server from file storage to a Raft cluster, without losing data.
 #[derive(Debug, Parser)]
-#[command(name = "baoctl", version, after_help = AFTER_HELP, max_term_width = 100)]
+#[command(name = "baoctl", version = crate::model::VERSION, after_help = AFTER_HELP, max_term_width = 100)]
 pub struct Cli {
     #[command(subcommand)]
     command: Command,

@@ -19,6 +19,8 @@ pub struct Args {
 }
 
 pub(super) fn run(args: &Args, command: Command) -> Result<Exit> {
+    // The pages are committed, so they name no commit.
+    let command = command.version(env!("CARGO_PKG_VERSION"));
     let mut command = command.disable_help_subcommand(true);
     command.build();
     let written = match &args.out {

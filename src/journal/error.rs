@@ -68,7 +68,7 @@ pub enum Error {
     #[error(
         "the journal {} has {what} in line {line}, which baoctl {} does not know; use {}",
         path.display(),
-        env!("CARGO_PKG_VERSION"),
+        crate::model::VERSION,
         written_by.as_ref().map_or_else(|| "a later one".to_owned(), |by| format!("baoctl {by} or later"))
     )]
     Newer {

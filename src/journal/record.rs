@@ -258,7 +258,7 @@ impl Record {
         cleanup: bool,
     ) -> Self {
         Self::Resumed {
-            baoctl: env!("CARGO_PKG_VERSION").to_owned(),
+            baoctl: crate::model::VERSION.to_owned(),
             pid: std::process::id(),
             runbook,
             max_outage_ms: max_outage.map(millis),

@@ -100,7 +100,7 @@ impl RunSession {
         let target = &self.target;
         let path = |_: &SharedJournal| target.journal.display().to_string();
         engine.observer.observe(&Event::Banner(Banner {
-            baoctl: env!("CARGO_PKG_VERSION").to_owned(),
+            baoctl: crate::model::VERSION.to_owned(),
             run: self.run.to_string(),
             mode: if self.command.is_dry_run() {
                 Mode::DryRun

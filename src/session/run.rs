@@ -149,7 +149,7 @@ impl RunSession {
         let platform = &self.target.platform;
         let header = Header {
             format: journal::FORMAT,
-            baoctl: env!("CARGO_PKG_VERSION").to_owned(),
+            baoctl: crate::model::VERSION.to_owned(),
             run: self.run,
             mode: self.mode,
             runbook: RunbookText::from(&self.runbook),

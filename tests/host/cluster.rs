@@ -175,7 +175,20 @@ impl Machines {
 fn three_machines_become_one_cluster_and_return_byte_for_byte() {
     let machines = Machines::start();
     let before = machines.observe();
+    // Another program that has this version and none of its commands.
+    let version = run(&[BAOCTL, "--version"]);
+    let third = &machines.machines[2];
+    third.shell(&format!(
+        "printf '#!/bin/sh\\necho {}\\n' >/usr/local/bin/baoctl; chmod +x /usr/local/bin/baoctl",
+        version.trim()
+    ));
     machines.baoctl(&["check"]);
+    let sum = run(&["sha256sum", BAOCTL]);
+    assert!(
+        third
+            .shell("sha256sum /usr/local/bin/baoctl")
+            .starts_with(&sum[..64])
+    );
     let migrate = ["migrate-raft", "--max-outage=5m"];
     let events = machines.run_until(&migrate, None, "0");
     println!("outage of the first machine: {} s", outage(&events));

@@ -160,7 +160,8 @@ impl Container {
     /// Starts a machine without a server, with these options of `podman run`.
     pub fn boot(name: &str, options: &[&str]) -> Self {
         let name = unique(name);
-        let baoctl = format!("--volume={BAOCTL}:/usr/local/bin/baoctl:ro");
+        // `--host` can put another program into /usr/local/bin.
+        let baoctl = format!("--volume={BAOCTL}:/usr/local/sbin/baoctl:ro");
         let own = ["podman", "run", "--detach", "--systemd=always"];
         let more = [
             "--entrypoint=/lib/systemd/systemd",

@@ -135,3 +135,18 @@ fn tests_named_in_traps_and_guarantees_exist() {
         assert!(names.contains(test), "{test}");
     }
 }
+
+#[test]
+fn version_names_a_commit_of_this_checkout_and_has_a_section_in_the_changelog() {
+    let printed = baoctl(&["--version"]);
+    let rest = printed.trim().strip_prefix("baoctl ").unwrap();
+    let (version, commit) = rest.split_once('+').unwrap_or((rest, ""));
+    assert!(committed("CHANGELOG.md").contains(&format!("\n## {version}\n")));
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    if !root.join(".git").exists() {
+        return assert_eq!(commit, "");
+    }
+    let mut git = Command::new("git");
+    git.args(["cat-file", "-t", commit.trim_end_matches(".dirty")]);
+    assert_eq!(git.current_dir(root).output().unwrap().stdout, b"commit\n");
+}

@@ -5,18 +5,26 @@
 use std::io::Write;
 use std::process::{Command, Output, Stdio};
 
+use sha2::{Digest as _, Sha256};
+
 use crate::attach::can_ask;
 use crate::context::Keys;
-use crate::model::quote;
+use crate::model::{VERSION, quote};
 use crate::session::{CommandError, Exit, OrExit, Result};
 
-const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// The exit code of `ssh` itself.
 const NOT_CONNECTED: i32 = 255;
 /// Writes the keys to a file in the machine's memory. It stays until `baoctl` opens it in the next moment, or for a
 /// minute if this process dies.
 const KEEP_KEYS: &str = "file=$(mktemp /run/baoctl-keys-XXXXXX) && cat >$file && echo $file; \
                          (sleep 60; rm -f $file) </dev/null >/dev/null 2>&1 &";
+
+/// Prints the system, then the version and the checksum of `baoctl` if there is one.
+const DESCRIBE: &str =
+    "uname -sm; own=$(command -v baoctl) && baoctl --version && sha256sum <\"$own\"; true";
+/// Installs the program of the standard input and prints its version, if it starts.
+const INSTALL: &str = "cd /usr/local/bin && cat >.baoctl-new && chmod 755 .baoctl-new && \
+                       if ./.baoctl-new --version; then mv .baoctl-new baoctl; else rm .baoctl-new; fi";
 
 /// A machine, as `ssh` names it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -66,28 +74,34 @@ impl Machine {
         Ok(format!("exec 3<{file}; rm {file}; {command} --keys-fd=3"))
     }
 
-    /// Copies this program to the machine, unless it has the same version.
+    /// Copies this program to the machine, unless it has the same bytes.
+    ///
+    /// Where this program does not run, a build of the same commit will do.
     pub fn install(&self) -> Result<()> {
-        let found = self.run(&format!("uname -sm; {PATH} baoctl --version || true"), b"")?;
+        let found = self.run(&format!("{PATH}; {DESCRIBE}"), b"")?;
         let found = self.check(&found, "cannot run commands as root there")?;
-        let mut found = found.lines();
-        let system = found.next().unwrap_or_default().to_lowercase();
-        if found.next() == Some(&format!("baoctl {VERSION}")) {
-            return Ok(());
-        }
-        let (os, arch) = (std::env::consts::OS, std::env::consts::ARCH);
-        if system != format!("{os} {arch}") {
-            let why = format!("{} is {system}, and this baoctl is for {os} {arch}", self.0);
-            let next = format!("install baoctl {VERSION} there, then repeat this command");
-            return Err(CommandError::new(Exit::Usage, why).hint(next));
-        }
         let program = std::env::current_exe().and_then(std::fs::read);
         let program = program.or_exit(Exit::Failed, &[])?;
-        let script = "cd /usr/local/bin && cat >.baoctl-new && chmod 755 .baoctl-new && \
-                      mv .baoctl-new baoctl";
-        let copied = self.run(script, &program)?;
-        self.check(&copied, "cannot copy baoctl to /usr/local/bin there")?;
-        Ok(())
+        if found.contains(&hex::encode(Sha256::digest(&program))) {
+            return Ok(());
+        }
+        let system = found.lines().next().unwrap_or_default().to_lowercase();
+        let (os, arch) = (std::env::consts::OS, std::env::consts::ARCH);
+        let why = if system == format!("{os} {arch}") {
+            let copied = self.run(INSTALL, &program)?;
+            let version = self.check(&copied, "cannot copy baoctl to /usr/local/bin there")?;
+            if !version.is_empty() {
+                return Ok(());
+            }
+            format!("this baoctl does not start on {}", self.0)
+        } else {
+            format!("{} is {system}, and this baoctl is for {os} {arch}", self.0)
+        };
+        if found.lines().any(|it| it == format!("baoctl {VERSION}")) {
+            return Ok(());
+        }
+        let next = format!("install baoctl {VERSION} there, then repeat this command");
+        Err(CommandError::new(Exit::Usage, why).hint(next))
     }
 
     fn run(&self, script: &str, input: &[u8]) -> Result<Output> {
