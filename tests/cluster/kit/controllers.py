@@ -28,7 +28,7 @@ KINDS = {name: (f"{module}@v{settings.CONTROLLERS[name]}", "config/crd/bases") f
     "source-controller": ("github.com/fluxcd/source-controller@v1.9.6", "config/crd/bases"),
     "velero": ("github.com/vmware-tanzu/velero@v1.18.3", "config/crd/v1/bases"),
     "velero-data-mover": ("github.com/vmware-tanzu/velero@v1.18.3", "config/crd/v2alpha1/bases"),
-    "argo-cd": ("github.com/argoproj/argo-cd/v3@v3.2.12", "manifests/crds"),
+    "argo-cd": (f"github.com/argoproj/argo-cd/v3@v{settings.ARGO_CD}", "manifests/crds"),
 }
 PORT = 19440
 SERVED = settings.RUN / "flux"

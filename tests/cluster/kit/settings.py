@@ -8,6 +8,8 @@ HELM = "3.19.0"
 HELM_4 = "4.2.0"
 CONTROLLERS = {"helm-controller": "1.6.1", "kustomize-controller": "1.9.6", "external-secrets": "0.10.7"}
 SOPS = "3.11.0"
+ARGO_CD = "3.3.6"
+REDIS = "8.8.0"
 # The last version under the Mozilla Public License that builds from its module.
 VAULT = "1.21.4"
 # At least this one builds them.
