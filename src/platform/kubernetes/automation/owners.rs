@@ -15,6 +15,7 @@ use crate::platform::kubernetes::{KubernetesPlatform, Options};
 /// Argo CD's kind and API group.
 pub(super) const APPLICATION: &str = "Application";
 const ARGO_CD: &str = "argoproj.io";
+const APPLICATION_SET: &str = "ApplicationSet";
 pub(super) const KUSTOMIZATION: &str = "Kustomization";
 pub(super) const HELM_RELEASE: &str = "HelmRelease";
 /// Kind and API group of each reconciler. Flux puts labels with its groups on what it manages.
@@ -32,6 +33,8 @@ const FLUX_MANAGER: &str = "kustomize-controller";
 /// The annotation of its default tracking since version 3, and a label of others.
 const TRACKING_ID: &str = "argocd.argoproj.io/tracking-id";
 const TRACKING_LABEL: &str = "argocd.argoproj.io/instance";
+/// The label of its default tracking before version 3. With other tracking, it is the chart's.
+const INSTANCE_LABEL: &str = "app.kubernetes.io/instance";
 /// The annotation by which the operator confirms that Argo CD on another cluster syncs nothing.
 const SYNC_IS_OFF: &str = "baoctl/argo-cd-sync";
 
@@ -129,6 +132,50 @@ pub(super) fn find_resource<'a>(
     })
 }
 
+/// Returns the name of the Application in an object's tracking annotation.
+fn find_tracking_name(metadata: &ObjectMeta) -> Option<&str> {
+    let id = metadata.annotations.as_ref()?.get(TRACKING_ID)?;
+    id.split(':').next()
+}
+
+/// True if Argo CD marks the objects of this Application with this name.
+fn is_tracked_as(application: &DynamicObject, mark: &str) -> bool {
+    let name = application.name_any();
+    let namespace = application.namespace().unwrap_or_default();
+    // Outside Argo CD's own namespace, the mark has that of the Application.
+    let own = application.data["status"]["controllerNamespace"].as_str();
+    mark == format!("{namespace}_{name}") || mark == name && own.is_none_or(|it| it == namespace)
+}
+
+/// Returns the Applications that apply an object to this cluster.
+///
+/// Those of other clusters list an object of the same name. A destination alone cannot exclude one:
+/// Argo CD may know its own cluster under any name and address.
+fn select_applications<'a>(
+    all: &'a [DynamicObject],
+    id: &ObjectId,
+    metadata: &ObjectMeta,
+) -> Vec<&'a DynamicObject> {
+    let tracked = find_tracking_name(metadata);
+    let label = |name: &str| metadata.labels.as_ref()?.get(name).map(String::as_str);
+    let mark = tracked
+        .or_else(|| label(TRACKING_LABEL))
+        .or_else(|| label(INSTANCE_LABEL));
+    let listing = all.iter().filter(|it| find_resource(it, id).is_some());
+    let (own, others): (Vec<_>, Vec<_>) = listing.partition(|it| {
+        let destination = &it.data["spec"]["destination"];
+        destination["server"] == "https://kubernetes.default.svc"
+            || destination["name"] == "in-cluster"
+            || mark.is_some_and(|mark| is_tracked_as(it, mark))
+    });
+    // A label that names none of them excludes none: it may be cut short, or not be Argo CD's.
+    if own.is_empty() && tracked.is_none() {
+        others
+    } else {
+        own
+    }
+}
+
 /// True if an `ApplicationSet` leaves the sync policy of this Application as it is.
 ///
 /// Its `applicationsSync` proves nothing: the controller's `--policy` overrules it.
@@ -148,6 +195,40 @@ fn keeps_sync_policy(set: &Value, application: &str) -> bool {
         let path = it.as_str().unwrap_or_default().replace('.', "/");
         matches!(&*path, "/spec/syncPolicy" | "/spec/syncPolicy/automated")
     })
+}
+
+/// True if an `ApplicationSet` starts the syncs of its Applications, whatever their sync policy.
+fn has_rolling_sync(set: &Value) -> bool {
+    set["spec"]["strategy"]["type"] == "RollingSync"
+}
+
+/// Describes how an `ApplicationSet` would undo the suspension of its Application, with the way out.
+fn find_set_obstacle(context: &str, set: &DynamicObject, application: &str) -> Option<String> {
+    let mut spec = json!({});
+    if !keeps_sync_policy(&set.data, application) {
+        let ignored = set.data["spec"]["ignoreApplicationDifferences"].as_array();
+        let mut ignored = ignored.cloned().unwrap_or_default();
+        ignored.push(json!({"jsonPointers": ["/spec/syncPolicy"]}));
+        spec["ignoreApplicationDifferences"] = ignored.into();
+    }
+    let why = if has_rolling_sync(&set.data) {
+        // With the sync policy ignored, the automated sync of all its Applications stays off. A deny
+        // window would leave a sync waiting, which blocks each sync by hand.
+        spec["strategy"] = json!({"type": "AllAtOnce"});
+        "syncs it by RollingSync, even without automated sync. Pause the syncs of all its \
+         Applications until Git has the release as it runs, then restore its strategy"
+    } else if spec["ignoreApplicationDifferences"].is_array() {
+        "turns its automated sync on again"
+    } else {
+        return None;
+    };
+    let id = ObjectId::new(ARGO_CD, APPLICATION_SET, &set.metadata);
+    Some(format!(
+        "{APPLICATION_SET} {}/{} {why}. Change it, in Git if it comes from there: {}",
+        id.namespace,
+        id.name,
+        patch_command(context, &id, &json!({"spec": spec}))
+    ))
 }
 
 /// Describes a `ResourceSet` of the Flux Operator that would end the object's suspension.
@@ -196,7 +277,7 @@ impl KubernetesPlatform {
                 obstacle: None,
             });
         }
-        let mut applications = None;
+        let mut applications: Option<Vec<DynamicObject>> = None;
         while let Some((id, metadata)) = objects.pop() {
             let mut owners = Vec::new();
             if id.kind != KUSTOMIZATION {
@@ -211,11 +292,10 @@ impl KubernetesPlatform {
                     // Without the right to list them, Argo CD counts as one of another cluster.
                     applications = Some(self.cluster.list_optional(ARGO_CD, APPLICATION).await?);
                 }
-                let all = applications.iter().flatten();
+                let all = applications.as_deref().unwrap_or_default();
                 let mut is_known = id.kind == APPLICATION;
-                for it in all.filter(|it| find_resource(it, &id).is_some()) {
-                    let owner = ObjectId::new(ARGO_CD, APPLICATION, &it.metadata);
-                    owners.push((owner, it.clone(), self.find_set_obstacle(it).await?));
+                for it in select_applications(all, &id, &metadata) {
+                    owners.push(self.describe_application(it.clone()).await?);
                     is_known = true;
                 }
                 if !is_known {
@@ -237,38 +317,30 @@ impl KubernetesPlatform {
         Ok(found)
     }
 
-    /// Finds an `ApplicationSet` that would turn the automated sync on again.
-    async fn find_set_obstacle(&self, application: &DynamicObject) -> Result<Option<String>> {
-        let owners = application.owner_references().iter();
-        let Some(owner) = owners.into_iter().find(|it| it.kind == "ApplicationSet") else {
-            return Ok(None);
+    /// Describes an Application, with the obstacle that its `ApplicationSet` is.
+    async fn describe_application(
+        &self,
+        mut application: DynamicObject,
+    ) -> Result<(ObjectId, DynamicObject, Option<String>)> {
+        let id = ObjectId::new(ARGO_CD, APPLICATION, &application.metadata);
+        let mut owners = application.owner_references().iter();
+        let Some(owner) = owners.find(|it| it.kind == APPLICATION_SET) else {
+            return Ok((id, application, None));
         };
-        let namespace = application.namespace().unwrap_or_default();
-        let id = ObjectId {
-            group: ARGO_CD.to_owned(),
+        let set = ObjectId {
             kind: owner.kind.clone(),
-            namespace: namespace.clone(),
             name: owner.name.clone(),
+            ..id.clone()
         };
-        let Some(set) = self.find_object(&id).await? else {
-            return Ok(None);
+        let Some(set) = self.find_object(&set).await? else {
+            return Ok((id, application, None));
         };
-        if keeps_sync_policy(&set.data, &application.name_any()) {
-            return Ok(None);
+        if has_rolling_sync(&set.data) {
+            // The set turns the automated sync off, and does the same itself.
+            application.data["spec"]["syncPolicy"]["automated"] = json!({});
         }
-        let mut ignored = set.data["spec"]["ignoreApplicationDifferences"].clone();
-        let entry = json!({"jsonPointers": ["/spec/syncPolicy"]});
-        match ignored.as_array_mut() {
-            Some(all) => all.push(entry),
-            None => ignored = json!([entry]),
-        }
-        let patch = json!({"spec": {"ignoreApplicationDifferences": ignored}});
-        Ok(Some(format!(
-            "ApplicationSet {namespace}/{} turns its automated sync on again. Change it, in Git if it \
-             comes from there: {}",
-            owner.name,
-            patch_command(self.cluster.context(), &id, &patch)
-        )))
+        let obstacle = find_set_obstacle(self.cluster.context(), &set, &id.name);
+        Ok((id, application, obstacle))
     }
 }
 
@@ -337,8 +409,7 @@ fn trace_of_argo_cd(
     metadata: &ObjectMeta,
 ) -> (ObjectId, DynamicObject, Option<String>) {
     let annotation = |name: &str| metadata.annotations.as_ref()?.get(name).cloned();
-    let tracked = annotation(TRACKING_ID);
-    let application = tracked.as_deref().and_then(|it| it.split(':').next());
+    let application = find_tracking_name(metadata);
     let owner = ObjectId {
         group: ARGO_CD.to_owned(),
         kind: APPLICATION.to_owned(),
@@ -427,6 +498,51 @@ mod tests {
         let confirm =
             "kubectl --context prod -n vault annotate statefulset bao baoctl/argo-cd-sync=off";
         assert!(obstacle.unwrap().ends_with(confirm));
+    }
+
+    #[test]
+    fn applications_of_other_clusters_are_not_selected() {
+        let application = |namespace: &str, name: &str, server: &str| {
+            let listed = json!([{"kind": "Secret", "namespace": "vault", "name": "bao"}]);
+            let object = json!({"metadata": {"name": name, "namespace": namespace},
+                "spec": {"destination": {"server": server}},
+                "status": {"controllerNamespace": "argocd", "resources": listed}});
+            serde_json::from_value::<DynamicObject>(object).unwrap()
+        };
+        let all = [
+            application("argocd", "a", "https://a"),
+            application("team", "a", "https://b"),
+            application("argocd", "own", "https://kubernetes.default.svc"),
+        ];
+        let select = |all: &[DynamicObject], tracked: Option<&str>, instance: &str| {
+            let tracked = tracked.map(|it| json!({TRACKING_ID: format!("{it}:/Secret:vault/bao")}));
+            let secret = metadata(json!({"name": "bao", "namespace": "vault",
+                "annotations": tracked, "labels": {INSTANCE_LABEL: instance}}));
+            let found = select_applications(all, &ObjectId::new("", "Secret", &secret), &secret);
+            let places = found.iter().map(|it| all.iter().position(|own| own == *it));
+            places.flatten().collect::<Vec<_>>()
+        };
+        assert_eq!(select(&all, Some("own"), "a"), [2]);
+        assert_eq!(select(&all, None, "bao"), [2]);
+        // Two Applications share the object.
+        assert_eq!(select(&all, Some("a"), "bao"), [0, 2]);
+        let by_address = &all[..2];
+        assert_eq!(select(by_address, Some("team_a"), "bao"), [1]);
+        assert_eq!(select(by_address, None, "a"), [0]);
+        assert_eq!(select(by_address, None, "bao"), [0, 1]);
+        assert!(select(by_address, Some("of-another-argo-cd"), "a").is_empty());
+    }
+
+    #[test]
+    fn rolling_sync_is_an_obstacle_even_if_the_sync_policy_is_ignored() {
+        let obstacle = |strategy: &str| {
+            let set = json!({"metadata": {"name": "all"}, "spec": {"strategy": {"type": strategy},
+                "ignoreApplicationDifferences": [{"jsonPointers": ["/spec/syncPolicy"]}]}});
+            find_set_obstacle("prod", &serde_json::from_value(set).unwrap(), "bao")
+        };
+        let patch = r#"'{"spec":{"strategy":{"type":"AllAtOnce"}}}'"#;
+        assert!(obstacle("RollingSync").unwrap().ends_with(patch));
+        assert_eq!(obstacle("AllAtOnce"), None);
     }
 
     #[test]
