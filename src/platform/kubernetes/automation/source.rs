@@ -76,16 +76,19 @@ impl KubernetesPlatform {
             release: self.previous_release().await?,
             servers: self.servers().await?,
         };
-        // A Kustomization updates its HelmRelease, which stays suspended meanwhile.
+        // A Kustomization updates its HelmRelease, which stays suspended meanwhile. The parent of an
+        // Application would turn its sync on, with whatever commit it has: so that waits.
+        let has_application = makers.iter().any(|it| it.kind == APPLICATION);
+        let (first, last) = others.split_at(if has_application { 0 } else { others.len() });
         for it in &makers {
             let request = json!({EXEMPT: null, REQUEST: now(), REFRESH: "normal"});
             self.annotate(it, request, armed).await?;
         }
-        for it in &others {
+        for it in first {
             self.toggle(it, armed).await?;
             self.request_source(it, armed).await;
         }
-        if let Err(error) = self.await_source(&before.spec, &others, meter).await {
+        if let Err(error) = self.await_source(&before.spec, first, meter).await {
             for it in &makers {
                 self.annotate(it, json!({EXEMPT: "disabled"}), armed)
                     .await?;
@@ -93,7 +96,7 @@ impl KubernetesPlatform {
             self.suspend_again(armed).await?;
             return Err(error);
         }
-        for it in &makers {
+        for it in makers.iter().chain(last) {
             self.toggle(it, armed).await?;
         }
         for it in &others {
@@ -274,7 +277,8 @@ impl KubernetesPlatform {
             // Only Argo CD renders its source. Git has more than the run applied, such as the hook.
             let change = format!(
                 "{name} is out of sync. After the merge, run `argocd app diff {0}`. If it shows no change to storage, \
-                 replicas, image or seal, run `argocd app sync {0}`",
+                 replicas, image or seal, run `argocd app sync {0}`. If its values are in the Application itself, do \
+                 both with what applies that",
                 maker.id.name
             );
             return Ok(if is_synced { Vec::new() } else { vec![change] });
@@ -325,12 +329,10 @@ impl KubernetesPlatform {
             }
             match ready {
                 Some(ready) if ready.elapsed() >= watch => return Ok(()),
-                Some(ready) => {
-                    let left = watch.saturating_sub(ready.elapsed()).as_secs();
-                    meter.waiting(&format!(
-                        "changes of the release, of which there should be none: {left} s left"
-                    ));
-                }
+                Some(_) => meter.waiting(&format!(
+                    "changes of the release, of which there should be none for {} s",
+                    watch.as_secs()
+                )),
                 None => {
                     let failure = failure.unwrap_or_default();
                     if began.elapsed() >= READY_LIMIT {
