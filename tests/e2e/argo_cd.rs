@@ -1,0 +1,598 @@
+//! Releases that Argo CD installs from a Git repository, with its own controllers.
+//!
+//! The cases share one Argo CD, which runs while one of them does. It acts only on the Applications
+//! of its own namespace, so any other case can run beside them.
+
+use std::cell::Cell;
+use std::path::PathBuf;
+use std::sync::{Mutex, PoisonError};
+use std::time::Instant;
+
+use serde_json::{Value, json};
+
+use crate::cases::Case;
+use crate::client::Client;
+use crate::cluster::{cluster, expect_success, wait_for};
+use crate::helm::remove_global_objects;
+use crate::operator::CommandOutput;
+use crate::release::{Kind, PLAIN, Release};
+use crate::table::Figures;
+
+pub const CASES: &[Case] = &[
+    (
+        "argo_cd_follows_a_migration_an_upgrade_and_a_rollback",
+        argo_cd_follows_a_migration_an_upgrade_and_a_rollback,
+    ),
+    (
+        "argo_cd_parent_brings_the_values_of_its_application",
+        argo_cd_parent_brings_the_values_of_its_application,
+    ),
+    (
+        "argo_cd_rolling_sync_is_refused_until_it_is_paused",
+        argo_cd_rolling_sync_is_refused_until_it_is_paused,
+    ),
+    (
+        "argo_cd_application_of_another_cluster_is_left_alone",
+        argo_cd_application_of_another_cluster_is_left_alone,
+    ),
+];
+
+const ARGO_CD: &str = "argocd";
+const VERSION: &str = "argoproj.io/v1alpha1";
+const REFRESH: &str = "argocd.argoproj.io/refresh";
+const KIND: Kind = Kind {
+    driver: "manifests",
+    entries: 20,
+    ..PLAIN
+};
+const AUTHOR: [(&str, &str); 4] = [
+    ("GIT_AUTHOR_NAME", "test"),
+    ("GIT_AUTHOR_EMAIL", "test@example.org"),
+    ("GIT_COMMITTER_NAME", "test"),
+    ("GIT_COMMITTER_EMAIL", "test@example.org"),
+];
+
+/// The number of cases that use Argo CD now.
+static USERS: Mutex<u32> = Mutex::new(0);
+
+/// A repository with the chart and its values, and an Argo CD that can read it.
+struct Platform {
+    /// The namespace of the release. The names of the case's objects in Argo CD start with it.
+    namespace: String,
+    /// Holds the checkout and its bare remote.
+    directory: tempfile::TempDir,
+}
+
+impl Platform {
+    /// Starts Argo CD, and prepares the repository and the namespace of the release.
+    fn create(case: &str) -> Self {
+        *USERS.lock().unwrap_or_else(PoisonError::into_inner) += 1;
+        let platform = Self {
+            namespace: format!("e2e-{case}"),
+            directory: tempfile::tempdir().unwrap(),
+        };
+        cluster().fault(&["argo-cd", "start"]);
+        let namespace = &platform.namespace;
+        platform.remove_objects();
+        cluster().try_kubectl(&["delete", "namespace", namespace, "--ignore-not-found"]);
+        remove_global_objects(namespace);
+        cluster().renew_volumes();
+        std::fs::create_dir(platform.root()).unwrap();
+        let (chart, values) = (&cluster().chart, cluster().values("standalone-file"));
+        // The Role is the one that `docs/rbac.yaml` asks for in the namespace of Argo CD.
+        platform.shell(&format!(
+            "kubectl create namespace {namespace}
+             kubectl -n {namespace} create secret generic openbao-unseal --from-literal=unseal-key=
+             kubectl -n {ARGO_CD} create role {namespace} --verb=patch --resource=applications.argoproj.io
+             kubectl -n {ARGO_CD} create rolebinding {namespace} --role={namespace} --serviceaccount={namespace}:baoctl
+             git init --quiet --initial-branch=main --bare ../remote.git
+             git init --quiet --initial-branch=main
+             git remote add origin ../remote.git
+             mkdir apps charts values
+             cp -r '{}' charts/openbao
+             cp '{}' values/openbao.yaml",
+            chart.display(),
+            values.display()
+        ));
+        platform
+    }
+
+    fn root(&self) -> PathBuf {
+        self.directory.path().join("checkout")
+    }
+
+    fn url(&self) -> String {
+        format!("file://{}/remote.git", self.directory.path().display())
+    }
+
+    /// Runs a script in the checkout.
+    #[track_caller]
+    fn shell(&self, script: &str) -> String {
+        let mut command = cluster().shell(script);
+        command.current_dir(self.root()).envs(AUTHOR);
+        expect_success(&command.output().unwrap(), script)
+    }
+
+    /// Commits all files, if only as an empty commit, and pushes that.
+    fn push_commit(&self) {
+        self.shell(
+            "git add --all
+             git commit --quiet --allow-empty --message=change
+             git push --quiet --set-upstream origin HEAD",
+        );
+    }
+
+    /// Merges the only branch of `baoctl`, without a push. Returns the files that it changes.
+    fn merge(&self) -> String {
+        self.shell(
+            "branch=$(git branch --list --format='%(refname:short)' 'baoctl/*')
+             git merge --quiet \"$branch\"
+             git branch --quiet --delete \"$branch\"
+             git show --name-only --format=",
+        )
+    }
+
+    /// Returns the specification of an Application that installs the release and heals itself.
+    fn release_spec(&self, destination: &str, branch: &str) -> Value {
+        let url = self.url();
+        let helm = json!({"releaseName": "openbao", "valueFiles": ["$values/values/openbao.yaml"]});
+        json!({
+            "project": "default",
+            "destination": {"name": destination, "namespace": self.namespace},
+            "sources": [
+                {"repoURL": url, "targetRevision": branch, "path": "charts/openbao", "helm": helm},
+                {"repoURL": url, "targetRevision": branch, "ref": "values"},
+            ],
+            // The injector writes it.
+            "ignoreDifferences": [{"group": "admissionregistration.k8s.io",
+                "kind": "MutatingWebhookConfiguration", "jsonPointers": ["/webhooks/0/clientConfig/caBundle"]}],
+            "syncPolicy": {"automated": self_heal(), "syncOptions": ["CreateNamespace=true"]},
+        })
+    }
+
+    /// Returns an object of Argo CD that belongs to this case.
+    fn object(&self, kind: &str, name: &str, spec: &Value) -> Value {
+        let metadata =
+            json!({"name": name, "namespace": ARGO_CD, "labels": {"case": self.namespace}});
+        json!({"apiVersion": VERSION, "kind": kind, "metadata": metadata, "spec": spec})
+    }
+
+    /// Commits an Application, and creates the parent that applies it and heals it.
+    fn create_parent(&self, name: &str, child: &str) {
+        std::fs::write(self.root().join("apps/openbao.yaml"), child).unwrap();
+        self.push_commit();
+        let spec = json!({
+            "project": "default",
+            "destination": {"server": "https://kubernetes.default.svc", "namespace": ARGO_CD},
+            "source": {"repoURL": self.url(), "targetRevision": "main", "path": "apps"},
+            "syncPolicy": {"automated": self_heal()},
+        });
+        let parent = self.object("Application", name, &spec);
+        cluster().apply(ARGO_CD, &parent.to_string());
+    }
+
+    /// Commits and applies a set with an Application `NAMESPACE-NAME` for each name, cluster and branch.
+    fn create_set(&self, applications: &[[&str; 3]], mut spec: Value) {
+        let namespace = &self.namespace;
+        let elements = applications.iter().map(
+            |[name, cluster, branch]| json!({"name": name, "cluster": cluster, "branch": branch}),
+        );
+        spec["generators"] = json!([{"list": {"elements": Vec::from_iter(elements)}}]);
+        spec["template"] = json!({
+            "metadata": {"name": namespace.clone() + "-{{name}}", "labels": {"case": namespace}},
+            "spec": self.release_spec("{{cluster}}", "{{branch}}"),
+        });
+        let set = self.object("ApplicationSet", namespace, &spec);
+        std::fs::write(self.root().join("apps/openbao.yaml"), set.to_string()).unwrap();
+        self.push_commit();
+        self.shell("kubectl apply --filename=apps");
+    }
+
+    /// Waits until this Application has installed the release, and fills the server.
+    fn await_release(&self, application: &str) -> Release {
+        self.await_status(application, "Synced");
+        let mut release = Release::fill(self.namespace.clone(), "openbao-0", KIND);
+        release.variables = AUTHOR.map(|(name, value)| (name, value.into())).into();
+        release
+    }
+
+    /// Waits until an Application has this status at the checkout's commit, and nothing to do.
+    #[track_caller]
+    fn await_status(&self, application: &str, status: &str) {
+        let commit = self.shell("git rev-parse HEAD");
+        wait_for(&format!("{application} to be {status}"), || {
+            let it = get_application(application);
+            let sync = &it["status"]["sync"];
+            let revision = sync["revisions"].get(0).unwrap_or(&sync["revision"]);
+            sync["status"] == status
+                && revision == commit.trim()
+                && it["operation"].is_null()
+                && it["metadata"]["annotations"][REFRESH].is_null()
+        });
+    }
+
+    /// Returns the words of a command with the checkout as its `--repo`.
+    fn with_repository(&self, words: &[&str]) -> Vec<String> {
+        let repository = format!("--repo={}", self.root().display());
+        let words = words.iter().map(|it| (*it).to_owned());
+        words.chain([repository]).collect()
+    }
+
+    /// Runs a command with `--repo`, which must succeed, and passes each event to `hear`.
+    #[track_caller]
+    fn run(&self, release: &Release, words: &[&str], hear: impl Fn(&Value)) -> CommandOutput {
+        let words = self.with_repository(words);
+        let words: Vec<&str> = words.iter().map(String::as_str).collect();
+        let began = Instant::now();
+        let output = release.run_with_listener(&release.with_consent(&words), hear);
+        println!("    {}: {:.0?}", words[0], began.elapsed());
+        output.expect(0)
+    }
+
+    /// Runs `land`. When that waits for Git, calls `bring_merge`. No server may restart.
+    #[track_caller]
+    fn land(&self, release: &Release, bring_merge: impl Fn()) -> String {
+        let has_waited = Cell::new(false);
+        let hear = |event: &Value| {
+            let what = event["what"].as_str().unwrap_or_default();
+            if what.contains("argocd app sync") && !has_waited.replace(true) {
+                bring_merge();
+            }
+        };
+        let landed = self.run(release, &["land", "--watch=1s"], hear);
+        assert!(has_waited.get(), "{}", landed.text);
+        let returned = landed.finished("return-to-source");
+        assert!(returned.ends_with("no server restarted"), "{returned}");
+        returned.to_owned()
+    }
+
+    /// Removes the case's objects from Argo CD. What they have applied goes with the namespace.
+    fn remove_objects(&self) {
+        let namespace = &self.namespace;
+        // A parent that is deleted first cannot create its child again. No finalizer must wait for a
+        // cluster without controllers.
+        let script = format!(
+            "k='kubectl -n {ARGO_CD}'
+             $k delete applicationsets -l case={namespace}
+             for it in $($k get applications -l case={namespace} -o name | sort -r); do
+                 $k patch $it --type=merge -p '{{\"metadata\":{{\"finalizers\":null}}}}' || true
+                 $k delete $it --ignore-not-found
+             done
+             $k delete role,rolebinding {namespace} --ignore-not-found"
+        );
+        let _ = cluster().shell(&script).output();
+    }
+}
+
+impl Drop for Platform {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            let own = format!("-l=case={}", self.namespace);
+            let fields = "-o=custom-columns=NAME:.metadata.name,SYNC:.status.sync.status,\
+                          POLICY:.spec.syncPolicy.automated,LAST:.status.operationState.message,\
+                          CONDITIONS:.status.conditions[*].message";
+            let seen = cluster().try_kubectl(&["-n", ARGO_CD, "get", "applications", &own, fields]);
+            eprintln!("{}", seen.unwrap_or_default());
+        }
+        let mut users = USERS.lock().unwrap_or_else(PoisonError::into_inner);
+        *users -= 1;
+        if std::env::var_os("BAOCTL_E2E_KEEP").is_some() {
+            return;
+        }
+        self.remove_objects();
+        // Argo CD may have healed them since the release removed them.
+        remove_global_objects(&self.namespace);
+        if *users == 0 {
+            // A second panic would abort all cases.
+            let _ = std::panic::catch_unwind(|| cluster().fault(&["argo-cd", "stop"]));
+        }
+    }
+}
+
+fn self_heal() -> Value {
+    json!({"prune": true, "selfHeal": true})
+}
+
+/// Returns an Application; null if it does not exist.
+fn get_application(name: &str) -> Value {
+    let found = cluster().try_kubectl(&["-n", ARGO_CD, "get", "application", name, "-o", "json"]);
+    found.map_or(Value::Null, |it| serde_json::from_str(&it).unwrap())
+}
+
+fn patch_application(name: &str, patch: &Value) {
+    let patch = format!("--patch={patch}");
+    cluster().kubectl(&[
+        "-n",
+        ARGO_CD,
+        "patch",
+        "application",
+        name,
+        "--type=merge",
+        &patch,
+    ]);
+}
+
+fn automated_sync(application: &str) -> Value {
+    get_application(application)["spec"]["syncPolicy"]["automated"].take()
+}
+
+/// Lets Argo CD fetch the source now, as the webhook of a Git server does.
+fn refresh(application: &str) {
+    let patch = json!({"metadata": {"annotations": {REFRESH: "normal"}}});
+    patch_application(application, &patch);
+}
+
+/// Starts a sync as `argocd app sync` does, which needs Argo CD's API server.
+fn sync(application: &str) {
+    refresh(application);
+    wait_for("the refresh", || {
+        get_application(application)["metadata"]["annotations"][REFRESH].is_null()
+    });
+    let operation = json!({"initiatedBy": {"username": "admin"}, "sync": {"prune": true}});
+    patch_application(application, &json!({"operation": operation}));
+}
+
+/// Returns the last command of a message, for the administrator's kubeconfig.
+fn find_command(release: &Release, message: &str) -> Option<String> {
+    let (_, command) = message.split_once(": kubectl ")?;
+    let context = format!("--context {} ", release.context());
+    Some(format!("kubectl {command}").replace(&context, ""))
+}
+
+fn replicas(release: &Release) -> String {
+    release.kubectl(&["get", "statefulset/openbao", "-o=jsonpath={.spec.replicas}"])
+}
+
+/// Changes a label of the configuration by hand, and waits until Argo CD has changed it back.
+fn expect_healing(release: &Release, trigger: impl Fn()) {
+    let (map, label) = ("configmap/openbao-config", "app.kubernetes.io/instance");
+    release.kubectl(&["label", "--overwrite", map, &format!("{label}=drift")]);
+    trigger();
+    wait_for("Argo CD to undo a change", || {
+        let labels = release.kubectl(&["get", map, "-o=jsonpath={.metadata.labels}"]);
+        !labels.contains("drift")
+    });
+}
+
+#[track_caller]
+fn expect_version(release: &Release, version: &str) {
+    release.verify();
+    for member in release.members() {
+        let status = release.api(&member).seal_status();
+        assert_eq!(status["version"], version, "{member}");
+    }
+}
+
+/// An Application below a parent, both with self-heal, from file storage to Raft and a newer version.
+/// No acknowledged write is lost. Then the upgrade is rolled back, in the cluster and in Git.
+fn argo_cd_follows_a_migration_an_upgrade_and_a_rollback() -> Figures {
+    let platform = Platform::create("argo-cd");
+    let child = &*platform.namespace;
+    let parent = &*format!("{child}-parent");
+    let policies = || [parent, child].map(automated_sync);
+    let (on, off) = ([self_heal(), self_heal()], [Value::Null, Value::Null]);
+    let spec = platform.release_spec("in-cluster", "main");
+    let application = platform.object("Application", child, &spec);
+    platform.create_parent(parent, &application.to_string());
+    let release = &platform.await_release(child);
+    let client = Client::start(release);
+
+    let migrated = platform.run(release, &["migrate-raft"], |_| {});
+    let outage = migrated.expect_parity();
+    let resumed = "was resumed during the run";
+    assert!(!migrated.text.contains(resumed), "{}", migrated.text);
+    assert_eq!(policies(), off);
+    assert_eq!(platform.merge(), "values/openbao.yaml\n");
+    // Argo CD still has file storage. A parent that runs would let its child apply that.
+    platform.land(release, || {
+        assert_eq!(policies(), off, "the merge is not pushed");
+        platform.shell("git push --quiet");
+        sync(child);
+    });
+    assert_eq!(policies(), on);
+    expect_healing(release, || {});
+    let cleanup = release.with_consent(&["cleanup", "--grace=0s"]);
+    release.run(&cleanup).expect(0);
+
+    platform.run(release, &["upgrade", "--to=2.7.2"], |_| {});
+    assert_eq!(policies(), off);
+    assert_eq!(platform.merge(), "values/openbao.yaml\n");
+    // Git then has exactly what runs, so no sync by hand is needed.
+    platform.land(release, || {
+        platform.shell("git push --quiet");
+        refresh(child);
+    });
+    assert_eq!(policies(), on);
+    platform.await_status(child, "Synced");
+    let gap = client.end();
+    expect_version(release, "2.7.2");
+
+    let rollback = release.with_consent(&["rollback", "--lose-writes"]);
+    let rolled_back = release.run(&rollback).expect(0);
+    assert_eq!(policies(), off, "Git has the newer version");
+    platform.shell("git revert --no-edit HEAD && git push --quiet");
+    refresh(child);
+    platform.await_status(child, "Synced");
+    let notes = rolled_back.events.iter().filter(|it| it["event"] == "note");
+    let notes = notes.filter_map(|it| it["message"].as_str());
+    for note in notes.filter(|it| it.contains("stays suspended")) {
+        platform.shell(&find_command(release, note).unwrap());
+    }
+    assert_eq!(policies(), on, "{}", rolled_back.text);
+    expect_healing(release, || {});
+    expect_version(release, "2.6.2");
+    let maps = release.kubectl(&["get", "configmaps", "-o=name"]);
+    assert!(!maps.contains("-resume-"), "{maps}");
+    Figures {
+        outage: Some(outage),
+        client: Some(gap),
+    }
+}
+
+/// The values are in the Application. Its parent stays suspended while Argo CD has those of file storage,
+/// and a sync of the parent by hand brings the new ones.
+fn argo_cd_parent_brings_the_values_of_its_application() -> Figures {
+    let platform = Platform::create("argo-cd-values");
+    let child = &*platform.namespace;
+    let parent = &*format!("{child}-parent");
+    let policies = || [parent, child].map(automated_sync);
+    let values = platform.shell("sed 's/^./        &/' values/openbao.yaml && rm -r values");
+    let spec = platform.release_spec("in-cluster", "main");
+    let application = format!(
+        "apiVersion: {VERSION}
+kind: Application
+metadata: {{name: {child}, namespace: {ARGO_CD}, labels: {{case: {child}}}}}
+spec:
+  project: default
+  destination: {}
+  ignoreDifferences: {}
+  syncPolicy: {}
+  source:
+    repoURL: {}
+    path: charts/openbao
+    helm:
+      releaseName: openbao
+      values: |
+{values}",
+        spec["destination"],
+        spec["ignoreDifferences"],
+        spec["syncPolicy"],
+        platform.url()
+    );
+    platform.create_parent(parent, &application);
+    let release = &platform.await_release(child);
+
+    let migrated = platform.run(release, &["migrate-raft"], |_| {});
+    let outage = migrated.expect_parity();
+    assert_eq!(platform.merge(), "apps/openbao.yaml\n");
+    platform.land(release, || {
+        assert_eq!(policies(), [Value::Null, Value::Null]);
+        platform.shell("git push --quiet");
+        sync(parent);
+    });
+    assert_eq!(policies(), [self_heal(), self_heal()]);
+    platform.await_status(parent, "Synced");
+    release.verify();
+    Figures {
+        outage: Some(outage),
+        client: None,
+    }
+}
+
+/// A set with `RollingSync` turns the automated sync off, and syncs by itself. The run is refused until
+/// the named command is typed. After that, a commit during the run changes nothing.
+fn argo_cd_rolling_sync_is_refused_until_it_is_paused() -> Figures {
+    let platform = Platform::create("argo-cd-rolling");
+    let namespace = &platform.namespace;
+    let application = &*format!("{namespace}-own");
+    let step =
+        json!({"matchExpressions": [{"key": "case", "operator": "In", "values": [namespace]}]});
+    let strategy = json!({"type": "RollingSync", "rollingSync": {"steps": [step]}});
+    let applications = [["own", "in-cluster", "main"]];
+    platform.create_set(&applications, json!({"strategy": strategy}));
+    let release = &platform.await_release(application);
+    assert_eq!(automated_sync(application)["enabled"], false);
+    let commit = || {
+        platform.push_commit();
+        refresh(application);
+    };
+    expect_healing(release, commit);
+
+    let refused = release.run(&release.with_consent(&["migrate-raft"]));
+    let refused = refused.expect(5);
+    let mut hints = refused.events.iter().filter_map(|it| it["hint"].as_str());
+    let hint = hints.find(|it| it.contains("RollingSync"));
+    let hint = hint.unwrap_or_else(|| panic!("{}", refused.text));
+    release.expect_unchanged_source();
+    platform.shell(&find_command(release, hint).unwrap());
+
+    let has_committed = Cell::new(false);
+    let migrated = platform.run(release, &["migrate-raft"], |event| {
+        if event["event"] == "step-started" && event["step"] == "join" {
+            has_committed.set(true);
+            // A colleague's commit: the checkout does not learn of it.
+            platform.shell(
+                "git push --quiet ../remote.git $(git commit-tree -p HEAD -m other 'HEAD^{tree}'):main",
+            );
+            refresh(application);
+        }
+    });
+    assert!(has_committed.get(), "{}", migrated.text);
+    let outage = migrated.expect_parity();
+    platform.shell("git pull --quiet --ff-only");
+    platform.await_status(application, "OutOfSync");
+    assert_eq!(replicas(release), "3");
+
+    // After the merge, the set rolls out again.
+    platform.merge();
+    platform.shell("git push --quiet");
+    refresh(application);
+    platform.await_status(application, "OutOfSync");
+    let patch = format!("--patch={}", json!({"spec": {"strategy": strategy}}));
+    cluster().kubectl(&[
+        "-n",
+        ARGO_CD,
+        "patch",
+        "applicationset",
+        namespace,
+        "--type=merge",
+        &patch,
+    ]);
+    platform.await_status(application, "Synced");
+    release.verify();
+    Figures {
+        outage: Some(outage),
+        client: None,
+    }
+}
+
+/// One set gives the same release to two clusters. The other one follows a branch of its own, and stays
+/// on file storage. Its Application is not compared, suspended or waited for.
+fn argo_cd_application_of_another_cluster_is_left_alone() -> Figures {
+    let platform = Platform::create("argo-cd-clusters");
+    cluster().fault(&["argo-cd", "second-cluster"]);
+    let [own, other] = ["own", "second"].map(|it| format!("{}-{it}", platform.namespace));
+    let applications = [
+        ["own", "in-cluster", "main"],
+        ["second", "second", "second"],
+    ];
+    let ignored = json!([{"jsonPointers": ["/spec/syncPolicy"]}]);
+    platform.create_set(
+        &applications,
+        json!({"ignoreApplicationDifferences": ignored}),
+    );
+    platform.shell("git switch --quiet --create second");
+    platform.push_commit();
+    platform.await_status(&other, "Synced");
+    platform.shell("git switch --quiet main");
+    let release = &platform.await_release(&own);
+    let listed = get_application(&other)["status"]["resources"].take();
+    let mut listed = listed.as_array().unwrap().iter();
+    assert!(listed.any(|it| it["kind"] == "StatefulSet" && it["namespace"] == *release.namespace));
+
+    let migrated = platform.run(release, &["migrate-raft"], |_| {});
+    let outage = migrated.expect_parity();
+    assert!(!migrated.text.contains(&other), "{}", migrated.text);
+    assert_eq!(automated_sync(&own), Value::Null);
+    assert_eq!(automated_sync(&other), self_heal());
+
+    // The other Application is out of sync, and stays so.
+    let patch = json!({"spec": {"syncPolicy": {"automated": null}}});
+    patch_application(&other, &patch);
+    platform.merge();
+    platform.shell("git push --quiet origin main && git push --quiet --force origin main:second");
+    refresh(&other);
+    platform.await_status(&other, "OutOfSync");
+    let returned = platform.land(release, || sync(&own));
+    assert!(!returned.contains(&other), "{returned}");
+    assert_eq!(automated_sync(&own), self_heal());
+    assert_eq!(
+        get_application(&other)["status"]["sync"]["status"],
+        "OutOfSync"
+    );
+    release.verify();
+    Figures {
+        outage: Some(outage),
+        client: None,
+    }
+}
