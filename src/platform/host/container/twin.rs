@@ -52,7 +52,15 @@ impl Container {
         let mut create = Command::new(self.engine);
         create.args(["create", "--name", name, "--no-healthcheck"]);
         create.args(self.list_shared_flags());
-        create.args(self.list_network_flags(has_network));
+        let mut networks = self.list_networks(has_network);
+        // Docker before 25 creates a container on one network only.
+        let later = networks.split_off(if self.engine == "docker" {
+            1
+        } else {
+            networks.len()
+        });
+        create.args(networks.iter().map(|it| format!("--network={it}")));
+        create.args(self.list_name_flags(has_network));
         create.args(volumes.iter().map(|it| format!("--volume={it}")));
         let (file, mut lines) = (directory.join("variables"), String::new());
         for (name, value) in self
@@ -85,6 +93,9 @@ impl Container {
         let created = run_command(create.args(&command[1..]), &shown);
         files::remove_file(&file)?;
         created?;
+        for network in &later {
+            run(self.engine, &["network", "connect", network, name])?;
+        }
         self.find_twin(name)
     }
 
@@ -101,38 +112,40 @@ impl Container {
         Ok(())
     }
 
-    /// Returns the flags for no network, or for those of the container.
-    fn list_network_flags(&self, has_network: bool) -> Vec<String> {
-        let (config, host) = (&self.found.config.more, &self.found.host_config);
-        let flags = |flag: &str, values: Vec<String>| {
+    /// Returns the values of `--network`: `none`, or those of the container. Never empty.
+    fn list_networks(&self, has_network: bool) -> Vec<String> {
+        let networks = &self.found.network_settings.networks;
+        let mode = &self.found.host_config.network_mode;
+        if !has_network {
+            vec!["none".to_owned()]
+        } else if networks.is_empty() || mode == "host" || mode.contains(':') {
+            vec![mode.clone()]
+        } else {
+            networks.keys().cloned().collect()
+        }
+    }
+
+    /// Returns the flags for the twin's own name, or on a network for the names of others.
+    fn list_name_flags(&self, has_network: bool) -> Vec<String> {
+        let (config, host) = (&self.found.config.more, &self.found.host_config.more);
+        let flags = |flag: &str, field: &Value| {
+            let values = list_values(field).into_iter();
             values
-                .iter()
                 .map(|it| format!("--{flag}={it}"))
                 .collect::<Vec<_>>()
         };
         if !has_network {
             // On a network this name would lead clients to the twin.
-            let name = flags("hostname", list_values(&config["Hostname"]));
-            return [vec!["--network=none".to_owned()], name].concat();
-        }
-        let mut networks: Vec<String> = self
-            .found
-            .network_settings
-            .networks
-            .keys()
-            .cloned()
-            .collect();
-        let mode = &host.network_mode;
-        if networks.is_empty() || mode == "host" || mode.contains(':') {
-            networks = vec![mode.clone()];
+            return flags("hostname", &config["Hostname"]);
         }
         let names = [
             ("ExtraHosts", "add-host"),
             ("Dns", "dns"),
             ("DnsSearch", "dns-search"),
         ];
-        let names = names.map(|(field, flag)| flags(flag, list_values(&host.more[field])));
-        [flags("network", networks), names.concat()].concat()
+        names
+            .map(|(field, flag)| flags(flag, &host[field]))
+            .concat()
     }
 
     /// Returns the twin.
