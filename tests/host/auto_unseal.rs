@@ -11,11 +11,11 @@ use crate::unit_faults::baoctl;
 pub const CANARY: &str = "Y2FuYXJ5LW9mLXRoaXJ0eS10d28tYnl0ZXMtaW4taXQ=";
 pub const STATIC: &str =
     "seal \"static\" {\n  current_key_id = \"one\"\n  current_key = \"env://SEAL_KEY\"\n}\n";
-const TRANSIT: &str = "export BAO_ADDR=http://127.0.0.1:8300
+pub const TRANSIT: &str = "export BAO_ADDR=http://127.0.0.1:8300
 until bao secrets enable transit; do sleep 0.2; done
 bao write -f transit/keys/bao";
 
-fn transit_stanza(host: &str) -> String {
+pub fn transit_stanza(host: &str) -> String {
     format!(
         "seal \"transit\" {{\n  address = \"http://{host}:8300\"\n  token = \"{CANARY}\"\n  mount_path = \"transit/\"\n  key_name = \"bao\"\n}}\n"
     )
