@@ -19,6 +19,9 @@ const METHOD: [&str; 6] = [
     "snapshotMoveData",
     "volumeSnapshotLocations",
 ];
+/// The usual reasons for a backup without a volume.
+const WHY_SKIPPED: &str = "without snapshots Velero copies a volume only if its Schedule has \
+    `defaultVolumesToFsBackup` or the pod's annotation `backup.velero.io/backup-volumes` names it, and never a hostPath";
 
 /// Returns the specification of a backup of `namespace`.
 fn build_spec(namespace: &str, locations: &[DynamicObject], schedules: &[DynamicObject]) -> Value {
@@ -53,10 +56,17 @@ fn build_spec(namespace: &str, locations: &[DynamicObject], schedules: &[Dynamic
     });
     let mut spec = json!({
         "includedNamespaces": [namespace],
-        // The unseal keys must not be beside the data that they open.
-        "includedResources": ["pods", "persistentvolumeclaims", "persistentvolumes"],
         "storageLocation": location.map(ResourceExt::name_any),
     });
+    // The unseal keys must not be beside the data that they open.
+    if template["resourcePolicy"].is_object() {
+        // A policy may add kinds, and Velero refuses such a one beside `includedResources`.
+        spec["includedNamespaceScopedResources"] = json!(["pods", "persistentvolumeclaims"]);
+        spec["excludedNamespaceScopedResources"] = json!(["secrets", "configmaps"]);
+    } else {
+        // Velero before 1.11 has only this filter.
+        spec["includedResources"] = json!(["pods", "persistentvolumeclaims", "persistentvolumes"]);
+    }
     for field in METHOD.into_iter().filter(|it| !template[it].is_null()) {
         spec[field] = template[field].clone();
     }
@@ -79,7 +89,13 @@ fn judge_status(status: &Value) -> JobState {
             JobState::Failed("a snapshot of a volume failed".to_owned())
         }
         "Completed" => JobState::Complete,
-        phase @ ("Failed" | "PartiallyFailed" | "FailedValidation" | "Deleting") => {
+        // It has no log, and its count of errors is 0.
+        phase @ "FailedValidation" => {
+            let errors = status["validationErrors"].as_array().into_iter().flatten();
+            let errors: Vec<&str> = errors.filter_map(Value::as_str).collect();
+            JobState::Failed(format!("{phase}: {}", errors.join("; ").replace('\n', " ")))
+        }
+        phase @ ("Failed" | "PartiallyFailed" | "Deleting") => {
             let errors = status["errors"].as_u64().unwrap_or_default();
             JobState::Failed(format!("{phase}, with {errors} errors"))
         }
@@ -154,7 +170,7 @@ impl KubernetesPlatform {
         if state != JobState::Complete {
             return Ok(state);
         }
-        let (mut copies, mut why) = (Vec::new(), "Velero skips hostPath volumes".to_owned());
+        let (mut copies, mut why) = (Vec::new(), WHY_SKIPPED.to_owned());
         for kind in ["PodVolumeBackup", "DataUpload"] {
             match unless_forbidden(self.cluster.list_everywhere(GROUP, kind).await)? {
                 Some(listed) => copies.extend(listed.into_iter().flatten()),
