@@ -93,7 +93,7 @@ pub fn full_automation_is_suspended_during_the_run() -> Figures {
 
 /// Velero backs up the volume before the outage. A backup without volumes stops the run.
 ///
-/// Velero itself needs a storage for objects, so this test writes the status of its backup.
+/// The cluster has no driver for snapshots, so this test writes the status of its backup.
 pub fn full_backup_by_velero_is_awaited() -> Figures {
     let release = Release::install("velero", PLAIN);
     cluster().fault(&["define", "velero"]);
