@@ -4,38 +4,18 @@
 //! of its own namespace, so any other case can run beside them.
 
 use std::cell::Cell;
+use std::fs::File;
 use std::path::PathBuf;
-use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
 use serde_json::{Value, json};
 
-use crate::cases::Case;
 use crate::client::Client;
 use crate::cluster::{cluster, expect_success, wait_for};
 use crate::helm::remove_global_objects;
 use crate::operator::CommandOutput;
 use crate::release::{Kind, PLAIN, Release};
 use crate::table::Figures;
-
-pub const CASES: &[Case] = &[
-    (
-        "argo_cd_follows_a_migration_an_upgrade_and_a_rollback",
-        argo_cd_follows_a_migration_an_upgrade_and_a_rollback,
-    ),
-    (
-        "argo_cd_parent_brings_the_values_of_its_application",
-        argo_cd_parent_brings_the_values_of_its_application,
-    ),
-    (
-        "argo_cd_rolling_sync_is_refused_until_it_is_paused",
-        argo_cd_rolling_sync_is_refused_until_it_is_paused,
-    ),
-    (
-        "argo_cd_application_of_another_cluster_is_left_alone",
-        argo_cd_application_of_another_cluster_is_left_alone,
-    ),
-];
 
 const ARGO_CD: &str = "argocd";
 const VERSION: &str = "argoproj.io/v1alpha1";
@@ -52,8 +32,8 @@ const AUTHOR: [(&str, &str); 4] = [
     ("GIT_COMMITTER_EMAIL", "test@example.org"),
 ];
 
-/// The number of cases that use Argo CD now.
-static USERS: Mutex<u32> = Mutex::new(0);
+/// Each case that uses Argo CD, in whichever process, holds a shared lock on this file.
+const USERS: &str = "/run/baoctl-cluster-argo-cd.lock";
 
 /// A repository with the chart and its values, and an Argo CD that can read it.
 struct Platform {
@@ -61,13 +41,16 @@ struct Platform {
     namespace: String,
     /// Holds the checkout and its bare remote.
     directory: tempfile::TempDir,
+    users: File,
 }
 
 impl Platform {
     /// Starts Argo CD, and prepares the repository and the namespace of the release.
     fn create(case: &str) -> Self {
-        *USERS.lock().unwrap_or_else(PoisonError::into_inner) += 1;
+        let users = File::create(USERS).unwrap();
+        users.lock_shared().unwrap();
         let platform = Self {
+            users,
             namespace: format!("e2e-{case}"),
             directory: tempfile::tempdir().unwrap(),
         };
@@ -177,7 +160,7 @@ impl Platform {
         let elements = applications.iter().map(
             |[name, cluster, branch]| json!({"name": name, "cluster": cluster, "branch": branch}),
         );
-        spec["generators"] = json!([{"list": {"elements": Vec::from_iter(elements)}}]);
+        spec["generators"] = json!([{"list": {"elements": elements.collect::<Vec<_>>()}}]);
         spec["template"] = json!({
             "metadata": {"name": namespace.clone() + "-{{name}}", "labels": {"case": namespace}},
             "spec": self.release_spec("{{cluster}}", "{{branch}}"),
@@ -274,15 +257,13 @@ impl Drop for Platform {
             let seen = cluster().try_kubectl(&["-n", ARGO_CD, "get", "applications", &own, fields]);
             eprintln!("{}", seen.unwrap_or_default());
         }
-        let mut users = USERS.lock().unwrap_or_else(PoisonError::into_inner);
-        *users -= 1;
         if std::env::var_os("BAOCTL_E2E_KEEP").is_some() {
             return;
         }
         self.remove_objects();
         // Argo CD may have healed them since the release removed them.
         remove_global_objects(&self.namespace);
-        if *users == 0 {
+        if self.users.unlock().is_ok() && self.users.try_lock().is_ok() {
             // A second panic would abort all cases.
             let _ = std::panic::catch_unwind(|| cluster().fault(&["argo-cd", "stop"]));
         }
@@ -365,7 +346,7 @@ fn expect_version(release: &Release, version: &str) {
 
 /// An Application below a parent, both with self-heal, from file storage to Raft and a newer version.
 /// No acknowledged write is lost. Then the upgrade is rolled back, in the cluster and in Git.
-fn argo_cd_follows_a_migration_an_upgrade_and_a_rollback() -> Figures {
+pub fn argo_cd_follows_a_migration_an_upgrade_and_a_rollback() -> Figures {
     let platform = Platform::create("argo-cd");
     let child = &*platform.namespace;
     let parent = &*format!("{child}-parent");
@@ -431,7 +412,7 @@ fn argo_cd_follows_a_migration_an_upgrade_and_a_rollback() -> Figures {
 
 /// The values are in the Application. Its parent stays suspended while Argo CD has those of file storage,
 /// and a sync of the parent by hand brings the new ones.
-fn argo_cd_parent_brings_the_values_of_its_application() -> Figures {
+pub fn full_argo_cd_parent_brings_the_values_of_its_application() -> Figures {
     let platform = Platform::create("argo-cd-values");
     let child = &*platform.namespace;
     let parent = &*format!("{child}-parent");
@@ -481,7 +462,7 @@ spec:
 
 /// A set with `RollingSync` turns the automated sync off, and syncs by itself. The run is refused until
 /// the named command is typed. After that, a commit during the run changes nothing.
-fn argo_cd_rolling_sync_is_refused_until_it_is_paused() -> Figures {
+pub fn full_argo_cd_rolling_sync_is_refused_until_it_is_paused() -> Figures {
     let platform = Platform::create("argo-cd-rolling");
     let namespace = &platform.namespace;
     let application = &*format!("{namespace}-own");
@@ -548,7 +529,7 @@ fn argo_cd_rolling_sync_is_refused_until_it_is_paused() -> Figures {
 
 /// One set gives the same release to two clusters. The other one follows a branch of its own, and stays
 /// on file storage. Its Application is not compared, suspended or waited for.
-fn argo_cd_application_of_another_cluster_is_left_alone() -> Figures {
+pub fn full_argo_cd_application_of_another_cluster_is_left_alone() -> Figures {
     let platform = Platform::create("argo-cd-clusters");
     cluster().fault(&["argo-cd", "second-cluster"]);
     let [own, other] = ["own", "second"].map(|it| format!("{}-{it}", platform.namespace));

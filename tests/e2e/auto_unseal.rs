@@ -8,7 +8,7 @@ use crate::client::{Client, IMAGE};
 use crate::cluster::{cluster, wait_for};
 use crate::direct::kill_everywhere;
 use crate::release::{Kind, PLAIN, Release, is_running};
-use crate::restore_snapshot::{empty, lose, restored};
+use crate::restore_snapshot::{restore_after_loss, restored};
 use crate::rollback::expect_rolled_back;
 use crate::table::Figures;
 
@@ -84,7 +84,7 @@ fn expect_hidden(release: &Release, output: &str) {
 }
 
 /// Traps 74 and 75.
-pub fn server_that_initialised_itself_moves_without_a_token() -> Figures {
+pub fn full_server_that_initialised_itself_moves_without_a_token() -> Figures {
     let kind = Kind {
         overlays: &["no-hook", "seal-static", "initialize"],
         ..PLAIN
@@ -175,25 +175,6 @@ pub fn full_broken_seal_is_refused_and_its_stopped_server_rescued_scaled_and_res
     run(&["cleanup", "--grace=0s"]).expect(0);
     restored(&release, &run(&["scale"]).expect(0));
 
-    let nightly = release.directory.path().join("nightly.snap");
-    std::fs::write(
-        &nightly,
-        release
-            .api(&release.member(0))
-            .download("sys/storage/raft/snapshot"),
-    )
-    .unwrap();
-    lose(&release);
-    release.kubectl(&[
-        "scale",
-        "statefulset",
-        release.kind.fullname,
-        "--replicas=3",
-    ]);
-    empty(&release, "raft", &release.members());
-    restored(
-        &release,
-        &run(&["restore", nightly.to_str().unwrap()]).expect(0),
-    );
+    restore_after_loss(&release);
     Figures::default()
 }

@@ -123,8 +123,20 @@ pub fn full_run_finishes_after_a_minute_without_apiserver() -> Figures {
     verify_run(&release, output)
 }
 
+pub fn full_pod_deleted_in_step_join() -> Figures {
+    delete_pod_in_step("join")
+}
+
+pub fn full_pod_deleted_in_step_unseal() -> Figures {
+    delete_pod_in_step("unseal")
+}
+
+pub fn full_pod_deleted_in_step_restore() -> Figures {
+    delete_pod_in_step("restore")
+}
+
 /// Deletes a follower's pod in the middle of a step.
-pub fn delete_pod_in_step(step: &str) -> Figures {
+fn delete_pod_in_step(step: &str) -> Figures {
     let release = Release::install(&format!("deleted-in-{step}"), PLAIN);
     migrate_during(&release, || {
         let kind = if step == "unseal" {

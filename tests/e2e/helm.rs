@@ -98,7 +98,7 @@ impl Release {
 }
 
 /// `helm` changes the release, and from then on each call of it fails.
-pub fn rollback_serves_clients_while_helm_fails() -> Figures {
+pub fn full_rollback_serves_clients_while_helm_fails() -> Figures {
     let kind = Kind {
         overlays: &["ingress"],
         helm_4: true,

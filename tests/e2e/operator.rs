@@ -63,8 +63,7 @@ impl CommandOutput {
         let outage = summary["outage_seconds"].as_f64().unwrap();
         let expected = summary["expected"]["seconds"].as_f64().unwrap();
         println!(
-            "    {}: outage {outage:.1} s, expected {expected:.1} s: {}",
-            crate::table::current_case(),
+            "    outage {outage:.1} s, expected {expected:.1} s: {}",
             parts.collect::<Vec<_>>().join(", ")
         );
         outage
@@ -180,11 +179,14 @@ impl Release {
         }
         let status = child.wait().unwrap();
         text += &errors.join().unwrap();
-        CommandOutput {
-            code: status.code().unwrap_or(-1),
-            events,
-            text,
-        }
+        let code = status.code().unwrap_or(-1);
+        crate::commands::record(args, code);
+        println!(
+            "    {:.0?}: baoctl {}, exit {code}",
+            began.elapsed(),
+            args[0]
+        );
+        CommandOutput { code, events, text }
     }
 }
 

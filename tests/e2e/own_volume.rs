@@ -45,7 +45,7 @@ pub fn full_release_on_an_existing_pvc_moves_to_one_voter() -> Figures {
 }
 
 /// The first run is killed after the source has stopped, and rolled back.
-pub fn full_deployment_moves_to_the_release_beside_it() -> Figures {
+pub fn deployment_moves_to_the_release_beside_it() -> Figures {
     let kind = Kind {
         overlays: &["beside-vault"],
         ..PLAIN
@@ -55,7 +55,17 @@ pub fn full_deployment_moves_to_the_release_beside_it() -> Figures {
     cluster().apply(&namespace, include_str!("../cluster/deployment.yaml"));
     let pods = || {
         let names = "-o=jsonpath={.items[*].metadata.name}";
-        cluster().kubectl(&["-n", &namespace, "get", "pods", "-l=app=secrets", names])
+        // A pod that has ended is listed for another moment.
+        let live = "--field-selector=status.phase!=Failed,status.phase!=Succeeded";
+        cluster().kubectl(&[
+            "-n",
+            &namespace,
+            "get",
+            "pods",
+            "-l=app=secrets",
+            live,
+            names,
+        ])
     };
     wait_for("the pod of the Deployment", || !pods().is_empty());
     let release = Release::fill(namespace.clone(), &pods(), kind);

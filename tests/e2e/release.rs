@@ -374,8 +374,11 @@ impl Drop for Release {
         if std::env::var_os("BAOCTL_E2E_KEEP").is_none() {
             cluster().try_kubectl(&["delete", "namespace", &self.namespace, "--wait=false"]);
             remove_global_objects(&self.namespace);
-            let role = ["delete", "clusterrole,clusterrolebinding", &self.context()];
-            cluster().try_kubectl(&role);
+            let (own, kinds) = (
+                format!("baoctl-{}", self.namespace),
+                "clusterrole,clusterrolebinding",
+            );
+            cluster().try_kubectl(&["delete", "--ignore-not-found", kinds, &own, &self.context()]);
         }
     }
 }

@@ -32,7 +32,7 @@ pub fn upgrade(release: &Release) {
     });
 }
 
-pub fn upgrade_to_2_7_that_stopped_the_server_is_rescued() -> Figures {
+pub fn full_upgrade_to_2_7_that_stopped_the_server_is_rescued() -> Figures {
     let release = Release::install("upgraded", PLAIN);
     upgrade(&release);
     for command in ["status", "check"] {

@@ -12,7 +12,7 @@ use crate::rollback::expect_rolled_back;
 use crate::table::Figures;
 
 /// Replaces the source by a cluster that Jobs fill, then rolls back.
-pub fn full_reseed_and_rollback() -> Figures {
+pub fn reseed_and_rollback() -> Figures {
     let release = Release::install("reseeded", PLAIN);
     let job = |name: &str, script: &str| {
         json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": name}, "spec": {

@@ -58,8 +58,21 @@ pub fn full_snapshot_restores_a_lost_cluster() -> Figures {
     Figures::default()
 }
 
+/// Saves a snapshot, loses all volumes, and restores it into three empty members.
+pub fn restore_after_loss(release: &Release) {
+    let nightly = release.directory.path().join("nightly.snap");
+    let api = release.api(&release.member(0));
+    std::fs::write(&nightly, api.download("sys/storage/raft/snapshot")).unwrap();
+    lose(release);
+    let set = release.kind.fullname;
+    release.kubectl(&["scale", "statefulset", set, "--replicas=3"]);
+    empty(release, "raft", &release.members());
+    let restore = release.with_consent(&["restore", nightly.to_str().unwrap()]);
+    restored(release, &release.run(&restore).expect(0));
+}
+
 /// Deletes the pods and their volumes.
-pub fn lose(release: &Release) {
+fn lose(release: &Release) {
     let set = release.kind.fullname;
     release.kubectl(&["scale", "statefulset", set, "--replicas=0"]);
     release.kubectl(&["delete", "pvc", "--all"]);
@@ -67,7 +80,7 @@ pub fn lose(release: &Release) {
 }
 
 /// Expects that these members run and are not initialised.
-pub fn empty(release: &Release, storage: &str, members: &[String]) {
+fn empty(release: &Release, storage: &str, members: &[String]) {
     wait_for("empty members", || {
         members.iter().all(|member| {
             release.health_status(member) == Some(501)

@@ -10,6 +10,7 @@ use crate::client::Client;
 use crate::cluster::{cluster, expect_success, wait_for};
 use crate::operator::{in_action, in_step};
 use crate::release::{Kind, PLAIN, Release};
+use crate::shapes::migrate;
 use crate::table::Figures;
 
 /// Kills the migration, rolls back to file storage, and migrates again.
@@ -81,9 +82,13 @@ fn store(release: &Release) -> String {
     release.kubectl(&["exec", &first, "-c", "openbao", "--", "sh", "-c", list])
 }
 
-/// Rolls back to file storage from the middle of the restore.
-pub fn full_rollback_during_the_restore() -> Figures {
-    let release = Release::install("rolled-back", PLAIN);
+/// Rolls back to file storage from the middle of the restore, and migrates again.
+pub fn full_rollback_during_the_restore_with_hook_that_fails_on_empty_key() -> Figures {
+    let kind = Kind {
+        overlays: &["hook-fails-on-empty"],
+        ..PLAIN
+    };
+    let release = Release::install("rolled-back", kind);
     let killed = release.run_and_kill(
         &release.with_consent(&MIGRATE),
         in_action("restore", Duration::from_secs(2)),
@@ -91,13 +96,17 @@ pub fn full_rollback_during_the_restore() -> Figures {
     assert_eq!(killed.code, -1, "{}", killed.text);
     release.run(&release.with_consent(&["rollback"])).expect(0);
     expect_rolled_back(&release);
-    Figures::default()
+    migrate(&release, &MIGRATE)
 }
 
 /// Rolls back after the last step, exports what clients wrote, and cleans up.
-pub fn full_rollback_after_the_last_step() -> Figures {
-    let release = Release::install("rolled-back-after-finish", PLAIN);
-    release.run(&release.with_consent(&MIGRATE)).expect(0);
+pub fn full_rollback_after_the_last_step_with_hook_that_runs_once() -> Figures {
+    let kind = Kind {
+        overlays: &["hook-once"],
+        ..PLAIN
+    };
+    let release = Release::install("rolled-back-after-finish", kind);
+    migrate(&release, &MIGRATE);
     let output = release.run(&release.with_consent(&["rollback"])).expect(5);
     assert!(output.text.contains("--export FILE"), "{}", output.text);
     let saved = release.directory.path().join("saved.snap");
@@ -118,15 +127,19 @@ pub fn full_rollback_after_the_last_step() -> Figures {
 }
 
 /// Rolls back after one voter has served and the followers were started: the release was changed
-/// twice.
-pub fn full_rollback_with_one_voter() -> Figures {
-    let release = Release::install("rolled-back-from-one", PLAIN);
+/// twice. Then it migrates to the end.
+pub fn full_migrate_raft_fast_with_exec_probe_is_rolled_back_from_one_voter() -> Figures {
+    let kind = Kind {
+        overlays: &["exec-probe"],
+        ..PLAIN
+    };
+    let release = Release::install("rolled-back-from-one", kind);
     let until = [&FAST[..], &["--until", "join"]].concat();
     release.run(&release.with_consent(&until)).expect(0);
     let lose = ["rollback", "--lose-writes"];
     release.run(&release.with_consent(&lose)).expect(0);
     expect_rolled_back(&release);
-    Figures::default()
+    migrate(&release, &FAST)
 }
 
 /// Migrates, rolls back and migrates again, as a client sees it. The volumes have files of the first
@@ -160,14 +173,14 @@ pub fn full_second_migration_with_hook_that_sleeps() -> Figures {
     }
 }
 
-/// Cleans up while the cluster serves, with helper pods where the image has no shell.
-pub fn full_cleanup_removes_leftovers() -> Figures {
+/// Helper pods stand in for the image. The cleanup runs while the cluster serves.
+pub fn full_image_without_shell_moves_and_is_cleaned_up() -> Figures {
     let kind = Kind {
         overlays: &["minimal"],
         ..PLAIN
     };
     let release = Release::install("cleaned-up", kind);
-    release.run(&release.with_consent(&MIGRATE)).expect(0);
+    migrate(&release, &MIGRATE);
     let clean = ["cleanup", "--grace", "0s"];
     release.run(&release.with_consent(&clean)).expect(0);
     release.verify();

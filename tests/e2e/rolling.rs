@@ -11,10 +11,10 @@ use crate::operator::in_action;
 use crate::release::{Kind, PLAIN, Release};
 use crate::table::Figures;
 
-const STATIC: &str =
+pub const STATIC: &str =
     "seal \"static\" {\n  current_key_id = \"one\"\n  current_key = \"env://SEAL_KEY\"\n}\n";
-const UPGRADE: [&str; 2] = ["upgrade", "--to=2.7.2"];
-const CLEANUP: [&str; 2] = ["cleanup", "--grace=0s"];
+pub const UPGRADE: [&str; 2] = ["upgrade", "--to=2.7.2"];
+pub const CLEANUP: [&str; 2] = ["cleanup", "--grace=0s"];
 
 fn await_serving(release: &Release) {
     wait_for("three members to serve", || {
@@ -29,15 +29,13 @@ fn await_serving(release: &Release) {
 }
 
 /// Runs a command that must succeed. Its output must not have the seal's key.
-fn run(release: &Release, words: &[&str]) {
-    let began = std::time::Instant::now();
+pub fn run(release: &Release, words: &[&str]) {
     let output = release.run(&release.with_consent(words)).expect(0);
-    println!("    {}: {:.0?}", words[0], began.elapsed());
     assert!(!output.text.contains(CANARY));
 }
 
 #[track_caller]
-fn expect_each(release: &Release, field: &str, value: &Value) {
+pub fn expect_each(release: &Release, field: &str, value: &Value) {
     release.verify();
     for member in release.members() {
         assert_eq!(release.api(&member).seal_status()[field], *value);

@@ -6,42 +6,51 @@ use serde_json::json;
 
 use crate::client::Client;
 use crate::cluster::wait_for;
-use crate::operator::in_action;
+use crate::operator::{CommandOutput, in_action};
 use crate::release::{Kind, PLAIN, Release};
 use crate::table::Figures;
 
-const SINGLE: [&str; 3] = ["migrate-raft", "--voters", "1"];
+const SINGLE: [&str; 3] = ["migrate-raft", "--voters=1", "--force-conflicts"];
 /// The fields that a change of the release sets.
 const FIELDS: &str = "jsonpath={.spec.replicas}{.spec.template}";
 const SCALE: [&str; 3] = ["scale", "--voters", "3"];
-
-pub fn full_single_voter_scales_to_three() -> Figures {
-    scale(&Release::install("single", PLAIN))
-}
 
 pub fn full_single_voter_of_kubectl_scales_to_three() -> Figures {
     let kind = Kind {
         driver: "manifests",
         ..PLAIN
     };
-    scale(&Release::install("single-kubectl", kind))
+    let release = Release::install("single-kubectl", kind);
+    let output = release.run(&release.with_consent(&SINGLE)).expect(0);
+    Figures {
+        outage: expect_single(&release, &output),
+        client: Some(scale_to_three(&release)),
+    }
 }
 
-/// The run is killed while the new members join, then rolled back; the second one is left alone.
-fn scale(release: &Release) -> Figures {
-    let budgets = || release.kubectl(&["get", "poddisruptionbudgets", "-o", "name"]);
-    let set = || release.kubectl(&["get", "statefulset", release.kind.fullname, "-o", FIELDS]);
-    let (mut single, mut scale) = (SINGLE.to_vec(), SCALE.to_vec());
-    if release.kind.driver == "manifests" {
-        single.push("--force-conflicts");
-        scale.push("--force-conflicts");
-    }
-    let output = release.run(&release.with_consent(&single)).expect(0);
+fn list_budgets(release: &Release) -> String {
+    release.kubectl(&["get", "poddisruptionbudgets", "-o", "name"])
+}
+
+/// Expects a migration to one voter, and returns its outage.
+pub fn expect_single(release: &Release, output: &CommandOutput) -> Option<f64> {
     let summary = output.summary();
     assert_eq!(summary["compared"], json!([release.member(0)]), "{summary}");
     assert_eq!(summary["parity"]["missing"], 0, "{summary}");
-    let outage = summary["outage_seconds"].as_f64();
-    assert_eq!(budgets().trim(), "", "the only member could not be drained");
+    let budgets = list_budgets(release);
+    assert_eq!(budgets.trim(), "", "the only member could not be drained");
+    summary["outage_seconds"].as_f64()
+}
+
+/// The run is killed while the new members join, then rolled back; the second one is left alone.
+///
+/// Returns the longest time without an acknowledged write.
+pub fn scale_to_three(release: &Release) -> f64 {
+    let set = || release.kubectl(&["get", "statefulset", release.kind.fullname, "-o", FIELDS]);
+    let mut scale = SCALE.to_vec();
+    if release.kind.driver == "manifests" {
+        scale.push("--force-conflicts");
+    }
     let cleanup = release.with_consent(&["cleanup", "--grace", "0s"]);
     release.run(&cleanup).expect(0);
 
@@ -70,9 +79,7 @@ fn scale(release: &Release) -> Figures {
     if release.kind.driver == "helm" {
         release.expect_helm_agrees();
     }
-    assert!(budgets().contains("openbao"), "{}", budgets());
-    Figures {
-        outage,
-        client: Some(gap),
-    }
+    let budgets = list_budgets(release);
+    assert!(budgets.contains("openbao"), "{budgets}");
+    gap
 }

@@ -43,7 +43,7 @@ fn set_automount(release: &Release, value: bool) {
 }
 
 /// The service account has no token, and the certificate names the Service and no member.
-pub fn trial_refuses_a_missing_token_then_joins_by_the_service_name() -> Figures {
+pub fn full_trial_refuses_a_missing_token_then_joins_by_the_service_name() -> Figures {
     let kind = Kind {
         overlays: &["tls", "tls-of-service"],
         tls: true,

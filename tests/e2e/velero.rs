@@ -1,20 +1,16 @@
 //! The real Velero, with its node agent and a store for objects.
+//!
+//! The case runs alone: `baoctl` finds a Velero in any namespace, also that of another case.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde_json::{Value, json};
 
-use crate::cases::{Case, MIGRATE, RESUME};
+use crate::cases::{MIGRATE, RESUME};
 use crate::cluster::{cluster, expect_success, wait_for};
 use crate::release::{Kind, PLAIN, Release, is_running};
 use crate::table::Figures;
-
-/// Each must run alone: `baoctl` finds a Velero in any namespace, also that of another case.
-pub const CASES: &[Case] = &[(
-    "full_real_velero_counts_only_with_the_data_and_restores_the_source",
-    full_real_velero_counts_only_with_the_data_and_restores_the_source,
-)];
 
 const NAMESPACE: &str = "velero";
 
@@ -105,8 +101,8 @@ fn expect_backup(number: usize, phase: &str, volumes: &[&str]) -> String {
     assert_eq!(backup["status"]["phase"], phase, "{backup:#}");
     let name = backup["metadata"]["name"].as_str().unwrap();
     let selector = format!("velero.io/backup-name={name}");
-    let copies = list(&["podvolumebackups", "-l", &selector]);
-    let copied = copies.iter().map(|it| it["spec"]["volume"].as_str());
+    let uploads = list(&["podvolumebackups", "-l", &selector]);
+    let copied = uploads.iter().map(|it| it["spec"]["volume"].as_str());
     let mut copied: Vec<&str> = copied.flatten().collect();
     copied.sort_unstable();
     assert_eq!(copied, volumes);
@@ -130,7 +126,7 @@ fn schedule(template: &Value) {
 
 /// Three backups stop the run: without volumes, with another volume, and an invalid one. The
 /// fourth has the data: Velero restores the source from it after the loss of its volumes.
-fn full_real_velero_counts_only_with_the_data_and_restores_the_source() -> Figures {
+pub fn full_real_velero_counts_only_with_the_data_and_restores_the_source() -> Figures {
     let overlays = &["on-node-0"];
     let release = Release::install("real-velero", Kind { overlays, ..PLAIN });
     let velero = Velero::start();

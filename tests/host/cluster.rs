@@ -9,6 +9,7 @@ use serde_json::Value;
 use crate::machine::{BAOCTL, Container, attempt, image, outage, run, run_until};
 use crate::unit::{CONFIGURATION, assert_old_data_is_whole, assert_serves};
 
+const JOIN: &str = "join-host";
 const NAMES: [&str; 3] = ["bao-1", "bao-2", "bao-3"];
 /// Lists the files of the data directory, without Raft files that were moved aside.
 const DATA: &str = "cd /opt/openbao/data && find . -path './raft-aside-*' -prune -o -print | sort";
@@ -192,6 +193,14 @@ fn three_machines_become_one_cluster_and_return_byte_for_byte() {
     let migrate = ["migrate-raft", "--max-outage=5m"];
     let events = machines.run_until(&migrate, None, "0");
     println!("outage of the first machine: {} s", outage(&events));
+    // `--host` runs that command on the others.
+    if events
+        .iter()
+        .any(|it| it["event"] == "banner" && it["runbook"] == JOIN)
+    {
+        crate::commands::record(&["join"], 0);
+    }
+    crate::assert_commands_ran();
     machines.assert_one_cluster();
     let status = machines.baoctl(&["status"]);
     assert_eq!(status.matches("finished").count(), 3, "{status}");

@@ -5,6 +5,8 @@
 
 mod auto_unseal;
 mod cluster;
+#[path = "../commands/mod.rs"]
+mod commands;
 mod container;
 mod container_faults;
 mod docker;
@@ -16,3 +18,42 @@ mod rolling;
 mod starts;
 mod unit;
 mod unit_faults;
+
+/// The tests that run each command.
+const COVERAGE: commands::Coverage = &[
+    (
+        "unit_with_an_unseal_script_gets_a_seal_new_keys_and_2_7_and_returns_from_it",
+        &[
+            "check",
+            "migrate-raft",
+            "watch",
+            "resume",
+            "attach",
+            "status",
+            "report",
+            "cleanup",
+            "rollback",
+            "rotate-keys",
+            "migrate-seal",
+            "upgrade",
+        ],
+    ),
+    (
+        "three_machines_become_one_cluster_and_return_byte_for_byte",
+        &["join"],
+    ),
+];
+
+#[test]
+fn each_command_has_a_test() {
+    commands::assert_complete(COVERAGE, "--unit");
+}
+
+/// Asserts that this test has run the commands that it answers for.
+#[track_caller]
+fn assert_commands_ran() {
+    let thread = std::thread::current();
+    let (_, test) = thread.name().unwrap().rsplit_once("::").unwrap();
+    assert!(COVERAGE.iter().any(|it| it.0 == test), "{test}");
+    commands::assert_ran(COVERAGE, test);
+}

@@ -2,7 +2,8 @@
 
 use crate::auto_unseal::{CANARY, STATIC, find_canary};
 use crate::cluster::Machines;
-use crate::machine::{Container, NEWER_BAO, run};
+use crate::commands::record;
+use crate::machine::{Container, NEWER_BAO, assert_ends, run};
 use crate::unit::{CONFIGURATION, assert_serves};
 use crate::unit_faults::{baoctl, start_host};
 
@@ -32,11 +33,51 @@ fn assert_status(host: &Container, field: &str, value: &str) {
     assert_serves(host, "raft");
 }
 
+/// Runs a command that asks nothing.
+#[track_caller]
+fn observe(host: &Container, command: &str, text: &str) {
+    let words = [
+        "baoctl",
+        command,
+        "--platform=host",
+        "--keys-file=/root/keys.json",
+    ];
+    assert_ends(&host.command(&words), 0, &[text]);
+    record(&[command], 0);
+}
+
+/// Prepares the migration, estimates it, and follows its outage from a second terminal.
+fn migrate_in_two_terminals(host: &Container) {
+    observe(host, "check", "passed");
+    baoctl(
+        host,
+        "migrate-raft --until test-keys",
+        0,
+        &["baoctl resume"],
+    );
+    observe(host, "watch", "outage");
+    // A slow stop gives the second terminal the time to connect.
+    host.shell(
+        "mkdir /etc/systemd/system/openbao.service.d; cd /etc/systemd/system/openbao.service.d
+         printf '[Service]\nExecStop=/bin/sleep 5\n' >slow.conf; systemctl daemon-reload",
+    );
+    std::thread::scope(|scope| {
+        let resumed = scope.spawn(|| baoctl(host, "resume", 0, &["baoctl migrate-seal"]));
+        host.shell("until grep -q outage-started /var/lib/baoctl/openbao/run/journal.jsonl; do sleep 0.05; done");
+        observe(host, "attach", "baoctl migrate-seal");
+        resumed.join().unwrap();
+        record(&["resume"], 0);
+    });
+    host.shell("rm -r /etc/systemd/system/openbao.service.d; systemctl daemon-reload");
+    observe(host, "status", "finished");
+    observe(host, "report", "migrate-host");
+}
+
 #[test]
 fn unit_with_an_unseal_script_gets_a_seal_new_keys_and_2_7_and_returns_from_it() {
     let host = start_host("rolling");
     let clean_up = || baoctl(&host, "cleanup --grace=0s", 0, &[]);
-    baoctl(&host, "migrate-raft", 0, &["baoctl migrate-seal"]);
+    migrate_in_two_terminals(&host);
     clean_up();
     host.shell(&format!("cat >/root/seal.hcl <<'END'\n{STATIC}END"));
     let migrate = "migrate-seal --seal /root/seal.hcl";
@@ -68,6 +109,7 @@ fn unit_with_an_unseal_script_gets_a_seal_new_keys_and_2_7_and_returns_from_it()
     host.shell("mv /root/bao /usr/bin/bao");
     baoctl(&host, "rollback --lose-writes", 0, &[]);
     assert_status(&host, "version", "2.6.2");
+    crate::assert_commands_ran();
 }
 
 #[test]

@@ -15,6 +15,7 @@ pub fn baoctl(host: &Container, words: &str, code: i32, texts: &[&str]) {
     let flags = "--platform=host --keys-file=/root/keys.json --yes --confirm-outage=openbao";
     let command = format!("baoctl {words} {flags}");
     assert_ends(&host.command(&["sh", "-c", &command]), code, texts);
+    crate::commands::record(&words.split(' ').collect::<Vec<_>>(), code);
 }
 
 /// Adds settings to the server's unit, and restarts it.

@@ -1,0 +1,113 @@
+//! Releases of other shapes. Each has several differences that do not depend on each other.
+
+use serde_json::json;
+
+use crate::cases::{FAST, MIGRATE, OFFLINE, verify_migration};
+use crate::release::{Kind, PLAIN, Release};
+use crate::table::Figures;
+
+/// Runs a migration without a fault.
+pub fn migrate(release: &Release, args: &[&str]) -> Figures {
+    let output = release.run(&release.with_consent(args)).expect(0);
+    let outage = output.expect_parity();
+    release.verify();
+    Figures {
+        outage: Some(outage),
+        client: None,
+    }
+}
+
+pub fn full_migrate_raft_with_custom_names_and_hook_that_retries_forever() -> Figures {
+    let kind = Kind {
+        overlays: &["other-names", "hook-endless"],
+        name: "vault",
+        fullname: "vault-prod",
+        unseal_secret: "vault-prod-shares",
+        unseal_field: "first",
+        ..PLAIN
+    };
+    migrate(&Release::install("names-of-another-kind", kind), &MIGRATE)
+}
+
+pub fn full_migrate_raft_fast_from_pebbledb() -> Figures {
+    let kind = Kind {
+        overlays: &["pebbledb"],
+        ..PLAIN
+    };
+    migrate(&Release::install("fast-pebbledb", kind), &FAST)
+}
+
+pub fn full_migrate_raft_with_exec_probe_and_unseal_hook() -> Figures {
+    let release = Release::install(
+        "card-exec",
+        Kind {
+            overlays: &["exec-probe"],
+            ..PLAIN
+        },
+    );
+    let outage = release
+        .run(&release.with_consent(&MIGRATE))
+        .expect(0)
+        .expect_parity();
+    release.verify();
+    release.expect_hook_unseals();
+    release.verify();
+    Figures {
+        outage: Some(outage),
+        client: None,
+    }
+}
+
+/// The kubelet would restart sealed servers by the chart's liveness probe. The hook ends at an empty server.
+pub fn full_liveness_probe_restarts_no_server() -> Figures {
+    let kind = Kind {
+        overlays: &["liveness-probe", "hook-gives-up"],
+        ..PLAIN
+    };
+    let release = Release::install("liveness", kind);
+    let output = release.run(&release.with_consent(&MIGRATE)).expect(0);
+    let outage = output.expect_parity();
+    release.verify();
+    let lines = r#"jsonpath={range .items[*]}{.involvedObject.name} {.message}{"\n"}{end}"#;
+    let events = release.kubectl(&["get", "events", "-o", lines]);
+    assert!(events.contains(&release.member(1)), "{events}");
+    // The source has the probe that its release had until then.
+    let source = release.member(0);
+    let mut restarts = events.lines().filter(|it| it.contains("failed liveness"));
+    assert!(restarts.all(|it| it.starts_with(&source)), "{events}");
+    Figures {
+        outage: Some(outage),
+        client: None,
+    }
+}
+
+/// The Secret holds a token with the policy `docs/policy.hcl` instead of a root token, and three of five
+/// shares. The listener has TLS.
+pub fn full_migrate_raft_with_limited_token() -> Figures {
+    let kind = Kind {
+        overlays: &["tls"],
+        tls: true,
+        shares: 5,
+        threshold: 3,
+        ..PLAIN
+    };
+    let release = Release::install("token-not-root", kind);
+    let api = release.api(&release.member(0));
+    let policy = json!({"policy": include_str!("../../docs/policy.hcl")});
+    api.put("sys/policies/acl/baoctl", &policy);
+    let body =
+        json!({"policies": ["baoctl"], "no_default_policy": true, "no_parent": true, "ttl": "2h"});
+    let token = api.put("auth/token/create", &body);
+    let data = json!({"stringData": {"root-token": token["auth"]["client_token"]}}).to_string();
+    release.kubectl(&["patch", "secret", release.kind.unseal_secret, "-p", &data]);
+    let output = release.run(&release.with_consent(&MIGRATE)).expect(0);
+    verify_migration(&release, &output)
+}
+
+pub fn full_operator_migrate_with_image_without_shell() -> Figures {
+    let kind = Kind {
+        overlays: &["minimal"],
+        ..PLAIN
+    };
+    migrate(&Release::install("offline-minimal", kind), &OFFLINE)
+}

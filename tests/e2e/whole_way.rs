@@ -1,0 +1,69 @@
+//! One release goes through the commands in the order of the README.
+
+use std::cell::Cell;
+
+use serde_json::json;
+
+use crate::auto_unseal::CANARY;
+use crate::client::Client;
+use crate::release::{PLAIN, Release};
+use crate::restore_snapshot::restore_after_loss;
+use crate::rolling::{CLEANUP, STATIC, UPGRADE, expect_each, run};
+use crate::scale::{expect_single, scale_to_three};
+use crate::table::Figures;
+
+/// Moves to one voter by a written store. A second terminal follows the outage.
+fn migrate(release: &Release) -> Option<f64> {
+    let route = ["--runbook=migrate-raft-direct", "--voters=1"];
+    release.run(&[&["check"], &route[..]].concat()).expect(0);
+    let prepare = [&["migrate-raft", "--until=test-keys"], &route[..]].concat();
+    run(release, &prepare);
+    let watched = release.run(&["watch", "--max-outage=10m"]).expect(0).text;
+    assert!(watched.contains("outage"), "{watched}");
+
+    let is_attached = Cell::new(false);
+    let output = release.run_with_listener(&release.with_consent(&["resume"]), |event| {
+        if event["event"] == "outage-started" && !is_attached.replace(true) {
+            expect_single(release, &release.run(&["attach", "--json"]).expect(0));
+        }
+    });
+    let outage = expect_single(release, &output.expect(0));
+    let status = release.run(&["status"]).expect(0).text;
+    assert!(status.contains("finished"), "{status}");
+    let report = release.run(&["report"]).expect(0).text;
+    assert!(report.contains("migrate-raft-direct"), "{report}");
+    outage
+}
+
+pub fn file_storage_becomes_three_voters_on_2_7_whose_snapshot_restores() -> Figures {
+    let release = Release::install("whole-way", PLAIN);
+    let file = |name: &str| release.directory.path().join(name).display().to_string();
+    let (seal, keys) = (file("seal.hcl"), file("keys.json"));
+    let client = Client::start(&release);
+    let outage = migrate(&release);
+    client.end();
+    scale_to_three(&release);
+    run(&release, &CLEANUP);
+
+    let client = Client::start(&release);
+    let rotate = ["rotate-keys", "--shares=5", "--threshold=3", "--out", &keys];
+    run(&release, &rotate);
+    expect_each(&release, "t", &json!(3));
+    run(&release, &CLEANUP);
+
+    std::fs::write(&seal, STATIC).unwrap();
+    let key = format!("--from-literal=SEAL_KEY={CANARY}");
+    release.kubectl(&["create", "secret", "generic", "seal", &key]);
+    let migrate = ["migrate-seal", "--seal", &seal, "--seal-secret=seal"];
+    run(&release, &[&migrate[..], &["--keys-file", &keys]].concat());
+    expect_each(&release, "type", &json!("static"));
+    run(&release, &CLEANUP);
+
+    run(&release, &UPGRADE);
+    let client = Some(client.end());
+    expect_each(&release, "version", &json!("2.7.2"));
+    run(&release, &CLEANUP);
+
+    restore_after_loss(&release);
+    Figures { outage, client }
+}
