@@ -1,5 +1,5 @@
 # Two commands do all the set-up: `make rehearse` and `make test`.
-.PHONY: explore myhostname encryption moto etcd postgresql conda kustomize helm install dist fuzz rehearse check test test-crashes test-servers lint deny bench generated picture bao e2e e2e-full cluster-up cluster-down clean
+.PHONY: explore myhostname encryption moto etcd postgresql conda kustomize helm install dist fuzz rehearse check nextest test test-full test-tools e2e-tools draw draw-e2e lint deny bench generated picture bao e2e e2e-full cluster-up cluster-down clean
 
 BAO := .cache/bao/2.6.2/bao
 # Serves from `pebbledb`, which 2.6 does not have, and not from `file`.
@@ -15,12 +15,12 @@ RATTLER := .cache/tools/rattler
 DENY_VERSION := 0.19.0
 DENY := .cache/tools/cargo-deny-$(DENY_VERSION)/bin/cargo-deny
 SCRIPT_LINTERS := .cache/tools/script-linters/bin
-# Tests of real servers, and of hosts, that run at once.
-SERVER_TESTS := 6
-HOST_TESTS := 2
+NEXTEST := .cache/tools/cargo-nextest-0.9.132/bin/cargo-nextest
 # Programs of tests/ but for the long ones and those that need a cluster.
 TESTS := $(patsubst tests/%.rs,%,$(wildcard tests/*.rs)) $(patsubst tests/%/main.rs,%,$(wildcard tests/*/main.rs))
 QUICK_TESTS := $(filter-out engine real e2e host kubernetes_%,$(TESTS))
+# Tests that take long. The commit draws some of them: see `draw`.
+LONG := test(/(^|::)full_/)
 
 export BAOCTL_BAO := $(abspath $(BAO))
 # Property tests get the same inputs each time. `make fuzz` tries others.
@@ -30,11 +30,10 @@ export PROPTEST_RNG_SEED ?= 1
 BAOCTL_CRASH_OFFSET ?= $(shell echo $$((0x0$$(git rev-parse HEAD 2>/dev/null | cut -c1-4))))
 CRASH_POINTS = BAOCTL_CRASH_STRIDE=$(or $(BAOCTL_CRASH_STRIDE),$(1)) BAOCTL_CRASH_OFFSET=$(BAOCTL_CRASH_OFFSET)
 
-## Migrates a real server on this machine, for real: gets `bao`, builds, runs. PROFILE=dev builds faster;
-## BINARY names a program that is built.
-PROFILE ?= release
+## Migrates a real server on this machine, for real: gets `bao`, builds, runs. PROFILE=release builds longer and runs
+## faster; BINARY names a program that is built.
 rehearse: $(BAO)
-	$(or $(BINARY),cargo run --profile $(PROFILE) --locked --) rehearse $(ARGS)
+	$(or $(BINARY),cargo run --profile $(or $(PROFILE),dev) --locked --) rehearse $(ARGS)
 
 ## Installs the binary, manual pages and completions below PREFIX; DESTDIR is for packages. BINARY names one that is built.
 PREFIX ?= /usr/local
@@ -52,6 +51,7 @@ endif
 
 ## A tarball and on Linux a Debian package, with their checksums, in dist/. On Linux the program is static.
 STATIC := $(if $(filter Linux,$(shell uname -s)),-C target-feature=+crt-static)
+dist picture: PROFILE ?= release
 dist:
 	cargo rustc --profile $(PROFILE) --locked --bin baoctl -- $(STATIC)
 	packaging/package $(or $(CARGO_TARGET_DIR),target)/$(PROFILE:dev=debug)/baoctl dist
@@ -87,37 +87,51 @@ check: kustomize helm sops
 	cargo clippy --locked --all-targets -- -D warnings
 	$(call CRASH_POINTS,8) cargo test --locked --lib --bins $(QUICK_TESTS:%=--test %) --test engine $(ARGS)
 
-## Every test that needs no cluster. The crash tests need a processor, those on real servers mostly wait: they run side by side.
-test: bao kustomize helm postgresql etcd moto encryption
-	cargo test --locked --no-run
-	$(MAKE) --no-print-directory --keep-going --output-sync=target -j2 test-crashes test-servers
+## The tests that need neither a cluster nor root, but for the long ones. ARGS is for nextest: `make test ARGS=rolling::`.
+test: test-tools
+	$(call CRASH_POINTS,16) $(RUN_TESTS) -E 'not $(LONG)' $(ARGS)
+	@echo "Skipped: tests named full_*, and all but one in $(or $(BAOCTL_CRASH_STRIDE),16) points of a crash (make test-full);"
+	@echo "the tests on Kubernetes and on hosts, which need root (make e2e)."
 
-test-crashes:
-	$(call CRASH_POINTS,1) nice -n 15 cargo test --locked --no-fail-fast --lib --bins $(QUICK_TESTS:%=--test %) --test engine $(ARGS)
+## With the long ones, and at every point of a crash.
+test-full: test-tools
+	$(call CRASH_POINTS,1) $(RUN_TESTS) $(ARGS)
 
-test-servers:
-	PATH="$$PATH:$(abspath $(dir $(ENCRYPTION)))" cargo test --locked --test real $(ARGS) -- --test-threads $(SERVER_TESTS)
+RUN_TESTS = PATH="$$PATH:$(abspath $(dir $(ENCRYPTION)))" $(NEXTEST) nextest run --locked
+test-tools: nextest bao kustomize helm postgresql etcd moto encryption sops
 
 ## The core of what runs on a real Kubernetes cluster, and on hosts. Starts the cluster of tests/cluster, unless BAOCTL_E2E_KUBECONFIG
-## names another. One case alone: `make e2e ARGS=migrate_raft_with_path_probe`. SKIP leaves cases out.
-e2e: bao helm
-	cargo test --locked --no-run --test e2e --test host --test kubernetes_lock
-ifndef ARGS
-	tests/host/image
-	cargo test --locked --test host -- --test-threads $(HOST_TESTS) $(if $(BAOCTL_E2E_FULL),,--skip full_)
-endif
-ifndef BAOCTL_E2E_KUBECONFIG
-	tests/cluster/cluster up
-endif
-	BAOCTL_HELM=$(abspath $(HELM)) cargo test --locked --test e2e -- $(ARGS) $(SKIP:%=--skip %)
-ifndef ARGS
-	BAOCTL_E2E_KUBECONFIG=$(or $(BAOCTL_E2E_KUBECONFIG),$(abspath .cache/cluster/run/admin.kubeconfig)) \
-	  cargo test --locked --test kubernetes_lock
-endif
+## names another. One case alone: `make e2e-full ARGS=migrate_raft_with_path_probe`. SKIP leaves cases out.
+e2e: e2e-tools
+	$(RUN_E2E) $(if $(BAOCTL_E2E_FULL),,-E 'not $(LONG)') $(ARGS) -- $(SKIP:%=--skip %)
 
 ## Every case.
 e2e-full:
 	BAOCTL_E2E_FULL=1 $(MAKE) e2e
+
+## One of PARTS equal parts of the long tests on real servers. The commit chooses it, or PART does.
+draw: PARTS ?= 4
+draw: test-tools
+	$(RUN_TESTS) --test real -E '$(LONG)' $(SLICE) $(ARGS)
+
+## The same on hosts and on the cluster, but for the cases that first build Flux or Velero: that takes too long.
+draw-e2e: PARTS ?= 20
+draw-e2e: e2e-tools
+	$(RUN_E2E) -E '$(LONG) - test(/full_flux_|full_real_velero_/)' $(SLICE) $(ARGS)
+
+SLICE = --partition slice:$(or $(PART),$(shell echo $$(($(BAOCTL_CRASH_OFFSET) % $(PARTS) + 1))))/$(PARTS)
+
+# Another chart may give its objects outside the namespace the same names in each case.
+RUN_E2E = BAOCTL_HELM=$(abspath $(HELM)) $(RUN_TESTS) --profile e2e $(if $(BAOCTL_E2E_CHART),-j1) --test e2e --test host --test kubernetes_lock
+e2e-tools: nextest bao helm myhostname
+	tests/host/image
+ifndef BAOCTL_E2E_KUBECONFIG
+	tests/cluster/cluster up
+endif
+
+nextest: $(NEXTEST)
+$(NEXTEST):
+	$(MAKE) --no-print-directory conda INTO=$(NEXTEST:%/bin/cargo-nextest=%) PACKAGES=cargo-nextest==0.9.132
 
 ## Format, clippy, ruff, shellcheck and actionlint; licences, duplicates and sources of the dependencies.
 lint: deny $(SCRIPT_LINTERS)/actionlint
@@ -169,7 +183,6 @@ kustomize: $(KUSTOMIZE)
 ## Encrypts Secrets of Git repositories in the tests, as conda-forge builds it.
 .PHONY: sops
 sops: .cache/sops/3.13.1/bin/sops
-test: sops
 .cache/sops/%/bin/sops:
 	$(MAKE) --no-print-directory conda INTO=.cache/sops/$* PACKAGES="go-sops==$* age"
 

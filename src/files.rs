@@ -297,7 +297,7 @@ mod tests {
     }
 
     #[test]
-    fn full_volume_error_names_file_and_next_step() {
+    fn error_of_a_full_volume_names_file_and_next_step() {
         let full = io::Error::from(io::ErrorKind::StorageFull);
         let error = file_error("write", Path::new("out.snap"))(full).to_string();
         assert!(error.starts_with("cannot write out.snap: "), "{error}");

@@ -22,7 +22,11 @@ use uuid::Uuid;
 
 /// Creates a namespace for one test; returns the cluster with it.
 async fn cluster() -> (Cluster, String) {
-    let kubeconfig = std::env::var("BAOCTL_E2E_KUBECONFIG").unwrap();
+    let own = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/.cache/cluster/run/admin.kubeconfig"
+    );
+    let kubeconfig = std::env::var("BAOCTL_E2E_KUBECONFIG").unwrap_or_else(|_| own.to_owned());
     let name = format!("locks-{}", &Uuid::new_v4().to_string()[..8]);
     let cluster = Cluster::connect(Some(Path::new(&kubeconfig)), None, &name)
         .await

@@ -29,7 +29,7 @@ impl Drop for Small<'_> {
 }
 
 #[test]
-fn full_disk_stops_run_and_free_space_resumes_it() {
+fn disk_that_is_full_stops_run_and_free_space_resumes_it() {
     let directory = tempfile::tempdir().unwrap();
     let Some(small) = Small::mount(directory.path()) else {
         // Written past the capture of the test's output, which shows only failures.

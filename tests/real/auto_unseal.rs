@@ -91,12 +91,12 @@ fn kill_everywhere(seal: &Seal) {
 }
 
 #[test]
-fn static_source_is_killed_everywhere_and_keeps_each_write() {
+fn full_static_source_is_killed_everywhere_and_keeps_each_write() {
     kill_everywhere(&Seal::of_file());
 }
 
 #[test]
-fn transit_source_is_killed_everywhere_and_keeps_each_write() {
+fn full_transit_source_is_killed_everywhere_and_keeps_each_write() {
     kill_everywhere(&Seal::transit());
 }
 
@@ -303,7 +303,7 @@ fn runbook_with_a_temporary_cluster_is_refused_and_operator_migrate_works() {
 }
 
 #[test]
-fn single_voter_is_scaled_and_its_snapshot_restored() {
+fn full_single_voter_is_scaled_and_its_snapshot_restored() {
     let seal = Seal::transit();
     let target = seal.source();
     let run =

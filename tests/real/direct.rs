@@ -200,7 +200,7 @@ fn server_that_does_not_read_a_written_store_is_sent_to_another_runbook_before_t
 
 /// Removing entries makes the server merge the pages that baoctl wrote.
 #[test]
-fn cluster_on_a_written_store_serves_after_its_data_was_removed() {
+fn full_cluster_on_a_written_store_serves_after_its_data_was_removed() {
     let target = TestTarget::with_source(&["--entries=1500"]);
     assert_compared(&target.migrate(DIRECT, "finish").summary());
     target.assert_data(&target.leader());

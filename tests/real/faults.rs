@@ -124,7 +124,7 @@ fn with_mounts(target: &TestTarget, script: &str) -> CommandOutput {
 }
 
 #[test]
-fn full_disk_stops_the_migration_before_the_outage() {
+fn disk_that_is_full_stops_the_migration_before_the_outage() {
     let target = TestTarget::with_source(&["--entries", "300"]);
     // First too small from the start, which a check finds. Then full after the trial restore: the
     // source is not sealed.
@@ -162,7 +162,7 @@ fn full_disk_stops_the_migration_before_the_outage() {
 
 /// The volume fills up after the checks, which have found enough space on it.
 #[test]
-fn full_volume_stops_the_direct_route_before_the_outage() {
+fn volume_that_is_full_stops_the_direct_route_before_the_outage() {
     let target = TestTarget::new();
     let output = with_mounts(
         &target,
@@ -289,7 +289,7 @@ fn second_process_is_refused_and_names_the_running_one() {
 }
 
 #[test]
-fn run_stopped_by_a_signal_can_be_resumed() {
+fn full_run_stopped_by_a_signal_can_be_resumed() {
     for (step, number, code) in [("switch", 15, 143), ("unseal", 2, 130)] {
         let target = TestTarget::new();
         let mut run = target.start(&["rehearse", "--entries", "100"]);

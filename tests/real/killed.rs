@@ -69,7 +69,7 @@ fn rehearsal_starts_its_servers_if_they_stop_before_the_comparison() {
 
 /// A reboot stops the servers together with the run.
 #[test]
-fn resume_after_reboot_between_steps_completes() {
+fn full_resume_after_reboot_between_steps_completes() {
     for step in ["switch", "init", "join", "unseal", "restore"] {
         println!("all killed after {step}");
         let target = TestTarget::until(step, &[]);

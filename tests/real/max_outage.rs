@@ -63,7 +63,7 @@ fn migration_does_not_start_when_the_estimate_exceeds_max_outage() {
 }
 
 #[test]
-fn resume_rolls_back_when_the_outage_has_exceeded_max_outage() {
+fn full_resume_rolls_back_when_the_outage_has_exceeded_max_outage() {
     let moments = [
         ("migrate-raft-fast", "switch", "copy-sealed-data"),
         ("migrate-raft-fast", "init", "init"),

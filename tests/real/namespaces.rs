@@ -58,7 +58,7 @@ fn moving(target: &TestTarget) -> crate::target::Running {
 }
 
 #[test]
-fn nested_child_namespaces_survive_the_migration_and_two_restarts() {
+fn full_nested_child_namespaces_survive_the_migration_and_two_restarts() {
     let target = TestTarget::new();
     let mut args = REHEARSE.to_vec();
     args.extend(["--json", "--keep"]);
@@ -75,7 +75,7 @@ fn nested_child_namespaces_survive_the_migration_and_two_restarts() {
 
 /// Trap 18, avoided offline. The server is down, and 2.7 needs no downgrade.
 #[test]
-fn child_namespaces_are_split_in_a_written_store_also_for_2_7() {
+fn full_child_namespaces_are_split_in_a_written_store_also_for_2_7() {
     for is_upgraded in [false, true] {
         let target = TestTarget::with_source(&["--entries=100", "--namespaces"]);
         let mut migrate = [&MIGRATE[..], &["--json"]].concat();
@@ -128,7 +128,7 @@ fn namespace_moves_are_in_the_journal_before_the_first_entry_moves() {
 }
 
 #[test]
-fn resume_after_kill_while_namespaces_are_moved_completes() {
+fn full_resume_after_kill_while_namespaces_are_moved_completes() {
     for tenth in 0..5_u32 {
         let random = u32::try_from(uuid::Uuid::new_v4().as_u128() % 1_000).unwrap();
         let moment = Duration::from_millis(u64::from(tenth * 1_000 + random));
@@ -166,7 +166,7 @@ fn server_that_dies_while_namespaces_are_moved_is_restored_again() {
 }
 
 #[test]
-fn rollback_while_namespaces_are_moved_succeeds_before_clients_are_served() {
+fn full_rollback_while_namespaces_are_moved_succeeds_before_clients_are_served() {
     for server_too in [false, true] {
         let target = TestTarget::new();
         let mut run = moving(&target);

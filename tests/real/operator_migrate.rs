@@ -179,7 +179,7 @@ fn migration_directory(target: &TestTarget) -> String {
 }
 
 #[test]
-fn operator_migrate_starts_over_after_a_kill() {
+fn full_operator_migrate_starts_over_after_a_kill() {
     let half = HalfMigrated::start();
     half.run.signal(SIGKILL);
     half.continue_migration();
@@ -200,7 +200,7 @@ fn operator_migrate_starts_over_after_a_kill() {
 
 /// One signal waits for the migration, two stop it at once.
 #[test]
-fn operator_migrate_resumes_after_ctrl_c() {
+fn full_operator_migrate_resumes_after_ctrl_c() {
     for signals in [1, 2] {
         let mut half = HalfMigrated::start();
         half.run.signal(2);

@@ -71,7 +71,7 @@ fn assert_no_server_starts_on(target: &TestTarget) {
 }
 
 #[test]
-fn pebbledb_source_survives_kills_rollback_and_a_second_migration() {
+fn full_pebbledb_source_survives_kills_rollback_and_a_second_migration() {
     let target = source("2500");
     let runbook = ["--runbook", "operator-migrate"];
     let migrate = [&MIGRATE[..], &runbook].concat();
@@ -148,7 +148,7 @@ fn below(list: &DigestList, prefix: &str) -> u64 {
 
 /// A copy has every write that was acknowledged before it, also while logs become tables.
 #[test]
-fn copy_of_a_live_pebbledb_store_has_every_acknowledged_write() {
+fn full_copy_of_a_live_pebbledb_store_has_every_acknowledged_write() {
     let target = source("100");
     let platform = target.platform();
     let manifest = || wait(platform.data_manifest(FIRST, SourceState::Live, &SilentMeter)).unwrap();

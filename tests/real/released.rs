@@ -214,11 +214,11 @@ macro_rules! released {
 
 released! {
     auto_unseal: "7e6908ac/auto-unseal",
-    earlier_migrate_raft: "565e4f8/migrate-raft",
-    earlier_migrate_raft_fast: "565e4f8/migrate-raft-fast",
-    earlier_operator_migrate: "565e4f8/operator-migrate",
-    earlier_reseed: "565e4f8/reseed",
-    earlier_restore_snapshot: "565e4f8/restore-snapshot",
+    full_earlier_migrate_raft: "565e4f8/migrate-raft",
+    full_earlier_migrate_raft_fast: "565e4f8/migrate-raft-fast",
+    full_earlier_operator_migrate: "565e4f8/operator-migrate",
+    full_earlier_reseed: "565e4f8/reseed",
+    full_earlier_restore_snapshot: "565e4f8/restore-snapshot",
     migrate_raft: "migrate-raft",
     migrate_raft_direct: "7e6908ac/migrate-raft-direct",
     migrate_raft_fast: "migrate-raft-fast",

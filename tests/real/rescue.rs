@@ -178,7 +178,7 @@ fn assert_has_new_secret(target: &TestTarget, token: &str) {
 }
 
 #[test]
-fn data_is_rescued_although_another_cluster_serves_and_its_secrets_are_saved() {
+fn full_data_is_rescued_although_another_cluster_serves_and_its_secrets_are_saved() {
     let target = TestTarget::with_source(&["--entries", "200"]);
     let (old, token) = replaced(&target);
     let words = ["switched to Raft without this data", "with --keys-file"];

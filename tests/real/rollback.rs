@@ -61,22 +61,22 @@ fn roll_back_and_repeat_after_each_step(runbook: &str) {
 }
 
 #[test]
-fn migrate_raft_can_be_rolled_back_and_repeated_after_each_step() {
+fn full_migrate_raft_can_be_rolled_back_and_repeated_after_each_step() {
     roll_back_and_repeat_after_each_step("migrate-raft");
 }
 
 #[test]
-fn migrate_raft_fast_can_be_rolled_back_and_repeated_after_each_step() {
+fn full_migrate_raft_fast_can_be_rolled_back_and_repeated_after_each_step() {
     roll_back_and_repeat_after_each_step("migrate-raft-fast");
 }
 
 #[test]
-fn migrate_raft_direct_can_be_rolled_back_and_repeated_after_each_step() {
+fn full_migrate_raft_direct_can_be_rolled_back_and_repeated_after_each_step() {
     roll_back_and_repeat_after_each_step("migrate-raft-direct");
 }
 
 #[test]
-fn operator_migrate_can_be_rolled_back_and_repeated_after_each_step() {
+fn full_operator_migrate_can_be_rolled_back_and_repeated_after_each_step() {
     roll_back_and_repeat_after_each_step("operator-migrate");
 }
 
@@ -112,7 +112,7 @@ fn cut_before(action: &str, directory: &std::path::Path) -> String {
 }
 
 #[test]
-fn operator_migrate_can_be_rolled_back_before_the_first_unseal() {
+fn full_operator_migrate_can_be_rolled_back_before_the_first_unseal() {
     for action in ["replace-source: {}", "unseal: {members: first, key: old}"] {
         let directory = tempfile::tempdir().unwrap();
         let target = TestTarget::until(
@@ -137,7 +137,7 @@ fn operator_migrate_can_be_rolled_back_before_the_first_unseal() {
 }
 
 #[test]
-fn rollback_resumes_after_a_kill() {
+fn full_rollback_resumes_after_a_kill() {
     for (step, delay) in [
         ("unseal", 10),
         ("unseal", 400),

@@ -12,7 +12,7 @@ use crate::target::{
 };
 
 #[test]
-fn each_runbook_migrates_with_one_share_and_with_three_of_five() {
+fn full_each_runbook_migrates_with_one_share_and_with_three_of_five() {
     let books = [
         "migrate-raft",
         "migrate-raft-fast",
@@ -61,7 +61,7 @@ fn each_runbook_migrates_with_one_share_and_with_three_of_five() {
 }
 
 #[test]
-fn values_over_the_entry_size_can_be_written_after_the_migration() {
+fn full_values_over_the_entry_size_can_be_written_after_the_migration() {
     for book in ["migrate-raft", "migrate-raft-direct", "operator-migrate"] {
         assert_large_values_can_be_written(book);
     }

@@ -142,7 +142,7 @@ fn assert_whole(output: &CommandOutput) {
 }
 
 #[test]
-fn snapshot_is_rehearsed_and_restores_a_lost_cluster() {
+fn full_snapshot_is_rehearsed_and_restores_a_lost_cluster() {
     let cluster = Cluster::new();
     let own = &cluster.target;
     assert_refused_before_a_server_starts(&cluster);

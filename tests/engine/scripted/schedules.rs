@@ -53,7 +53,7 @@ pub fn run_schedules(
     names: &[String],
     each: impl Fn(usize) -> Result<(), String> + Sync,
 ) -> usize {
-    // `make check` tries some of them, `make test` all.
+    // `make test` tries some of them, `make test-full` all.
     let read = |name, default| std::env::var(name).map_or(default, |it| it.parse().unwrap());
     let stride = read("BAOCTL_CRASH_STRIDE", 1);
     let all: Vec<usize> = numbers.collect();

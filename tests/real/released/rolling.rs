@@ -108,12 +108,12 @@ fn continue_seal(name: &'static str, old: &str, new: &str) {
 }
 
 #[test]
-fn released_move_to_a_seal_resumes_rolls_back_and_cleans_up() {
+fn full_released_move_to_a_seal_resumes_rolls_back_and_cleans_up() {
     continue_seal("7e6908ac/migrate-seal", "shamir", "static");
 }
 
 #[test]
-fn released_move_to_shares_resumes_rolls_back_and_cleans_up() {
+fn full_released_move_to_shares_resumes_rolls_back_and_cleans_up() {
     continue_seal("7e6908ac/migrate-seal-back", "static", "shamir");
 }
 

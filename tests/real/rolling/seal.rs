@@ -27,7 +27,7 @@ fn has_share_in_secret(target: &TestTarget) -> bool {
 }
 
 #[test]
-fn three_voters_move_to_transit_unseal_themselves_and_return_to_their_share() {
+fn full_three_voters_move_to_transit_unseal_themselves_and_return_to_their_share() {
     let (target, seal) = (cluster("3"), Seal::transit());
     let output = run(&target, &["migrate-seal", "--seal", &seal.file()]);
     output
@@ -122,7 +122,7 @@ fn seal_that_is_down_or_this_cluster_or_without_its_plugin_is_refused_and_no_mem
 }
 
 #[test]
-fn run_that_is_killed_among_standbys_that_look_broken_is_rolled_back_or_resumed() {
+fn full_run_that_is_killed_among_standbys_that_look_broken_is_rolled_back_or_resumed() {
     let (target, seal) = (cluster("3"), Seal::of_file());
     let file = seal.file();
     let command = [&["migrate-seal", "--seal", &file][..], &YES].concat();

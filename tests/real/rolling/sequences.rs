@@ -199,8 +199,8 @@ fn file_of_other_keys_is_neither_replaced_nor_removed_and_void_copies_are_named(
 }
 
 #[test]
-fn upgrade_saves_its_return_point_again_after_a_stop_and_rolls_back_only_with_shares_that_open_it()
-{
+fn full_upgrade_saves_its_return_point_again_after_a_stop_and_rolls_back_only_with_shares_that_open_it()
+ {
     let target = cluster("3");
     let (old, token) = (target.keys_file(&target.token()), target.token());
     install(&target, "2.7.2");

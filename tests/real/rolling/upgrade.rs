@@ -20,7 +20,7 @@ fn has(target: &TestTarget, name: &str) -> bool {
 }
 
 #[test]
-fn upgrade_returns_without_loss_until_the_new_version_leads_and_by_its_snapshot_afterwards() {
+fn full_upgrade_returns_without_loss_until_the_new_version_leads_and_by_its_snapshot_afterwards() {
     let target = cluster("3");
     run(&target, &UPGRADE)
         .expect_code(5)
@@ -113,7 +113,7 @@ fn mount_that_2_7_lacks_is_refused_in_any_namespace_before_a_standby_restarts() 
 }
 
 #[test]
-fn five_voters_whose_standbys_answer_no_reads_are_upgraded_with_snapshots_of_the_leader() {
+fn full_five_voters_whose_standbys_answer_no_reads_are_upgraded_with_snapshots_of_the_leader() {
     let target = cluster("5");
     let file = target.work().join("local.json");
     let mut topology: Value = serde_json::from_slice(&std::fs::read(&file).unwrap()).unwrap();

@@ -146,7 +146,7 @@ mod tests {
     use crate::model::CheckStatus;
 
     #[test]
-    fn full_audit_volume_fails_the_check() {
+    fn audit_volume_that_is_full_fails_the_check() {
         let status = |space: &str| judge(parse_space(space)?, "/audit.log").map(|it| it.status);
         assert_eq!(status("1000000 900000\n"), None);
         assert_eq!(status("1000000 100000"), Some(CheckStatus::Warn));
