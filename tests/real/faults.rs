@@ -161,6 +161,8 @@ fn disk_that_is_full_stops_the_migration_before_the_outage() {
 }
 
 /// The volume fills up after the checks, which have found enough space on it.
+///
+/// Without root, `mount` would repeat an owner that the namespace does not know.
 #[test]
 fn volume_that_is_full_stops_the_direct_route_before_the_outage() {
     let target = TestTarget::new();
@@ -173,9 +175,9 @@ fn volume_that_is_full_stops_the_direct_route_before_the_outage() {
         data="$WORK/nodes/openbao-0/data"
         cp -a "$data" "$WORK/copy" && mount -t tmpfs -o size=100m tmpfs "$data" && cp -a "$WORK/copy/." "$data"
         run migrate-raft --runbook=migrate-raft-direct --voters=1 --yes --until test-keys
-        mount -o remount,size=10m "$data"
+        mount --options-mode=ignore -o remount,size=10m "$data"
         run resume --yes --confirm-outage local || echo "exit code $?"
-        mount -o remount,size=100m "$data"
+        mount --options-mode=ignore -o remount,size=100m "$data"
         run resume --yes --confirm-outage local
         "#,
     );
