@@ -33,7 +33,10 @@ impl ReleasedRun {
     fn unpack(name: &'static str, state: &str) -> Self {
         let ports =
             std::env::temp_dir().join(format!("baoctl-released-{}", name.replace('/', "-")));
-        let ports = File::create(ports).unwrap();
+        // Another user may have left the file, and a lock needs no right to write.
+        let ports = File::open(&ports)
+            .or_else(|_| File::create(&ports))
+            .unwrap();
         ports.lock().unwrap();
         let target = TestTarget::new();
         fixtures::unpack(name, state, &target.work());

@@ -130,6 +130,8 @@ fn replace_audit_device(own: &TestTarget, keys: &str) {
     std::fs::remove_file(node.join("data/core/_audit")).unwrap();
     let config = std::fs::read_to_string(node.join("config.hcl")).unwrap();
     let path = own.path("elsewhere");
+    // Only root could enter the one that the server makes.
+    std::fs::create_dir(&path).unwrap();
     let elsewhere = format!("{}/audit.log", path.display());
     let changed = config.replace("audit/audit.log", &elsewhere);
     assert_ne!(changed, config);
