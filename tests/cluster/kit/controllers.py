@@ -7,11 +7,10 @@ import datetime
 import hashlib
 import io
 import json
-import shutil
 import tarfile
 from pathlib import Path
 
-from . import pki, processes, settings, tools
+from . import cluster, pki, processes, settings, tools
 from .control_plane import kubectl
 from .shell import run, wait
 
@@ -34,31 +33,35 @@ PORT = 19440
 SERVED = settings.RUN / "flux"
 
 
+def find_program(name: str) -> Path:
+    """Returns the path of a controller. Builds it the first time."""
+    directory = settings.TOOLS / f"{name}-{settings.CONTROLLERS[name]}"
+    if not directory.exists():
+        tools.build_tool(directory, settings.HERE / "go" / name, MODULES[name], "", [name])
+    return directory / name
+
+
 def flux():
     """Starts Flux alone. External Secrets takes longest to build."""
     start(without="external-secrets")
 
 
+@cluster.alone()
 def start(without: str = ""):
     """Starts the controllers, unless they run. Builds them the first time."""
-    if not settings.SOPS_TOOL.exists() and not shutil.which("sops"):
-        package = "github.com/getsops/sops/v3/cmd/sops"
-        tools.build_tool(settings.SOPS_TOOL.parent, settings.HERE / "go" / "sops", package, "", ["sops"])
+    tools.install_from_conda(settings.SOPS_TOOL, [f"go-sops=={settings.SOPS}"])
     define("source-controller")
-    for number, (name, module) in enumerate(MODULES.items(), PORT + 1):
+    for number, name in enumerate(MODULES, PORT + 1):
         if name == without:
             continue
-        directory = settings.TOOLS / f"{name}-{settings.CONTROLLERS[name]}"
-        own = settings.HERE / "go" / name
-        if not directory.exists():
-            tools.build_tool(directory, own, module, "", [name])
+        program = find_program(name)
         if processes.pid(name):
             continue
         define(name)
         if name == "external-secrets":
-            start_in_node(name, directory / name)
+            start_in_node(name, program)
         else:
-            start_flux(name, directory / name, number)
+            start_flux(name, program, number)
     if not processes.pid("flux-source"):
         SERVED.mkdir(parents=True, exist_ok=True)
         server = ["python3", "-m", "http.server", PORT, "--bind", "127.0.0.1", "--directory", SERVED]

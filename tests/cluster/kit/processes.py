@@ -62,7 +62,8 @@ def start(name: str, *command):
             stdout=log,
             stderr=log,
             start_new_session=True,
-            env=os.environ | {MARK: name},
+            # Memory is cheaper than the time of Go's garbage collector.
+            env={"GOGC": "300"} | os.environ | {MARK: name},
             cwd="/",
         )
     save(pids=record().get("pids", {}) | {name: process.pid})

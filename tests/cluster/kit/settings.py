@@ -7,7 +7,7 @@ COREDNS = "1.14.4"
 HELM = "3.19.0"
 HELM_4 = "4.2.0"
 CONTROLLERS = {"helm-controller": "1.6.1", "kustomize-controller": "1.9.6", "external-secrets": "0.10.7"}
-SOPS = "3.11.0"
+SOPS = "3.13.1"
 ARGO_CD = "3.3.6"
 REDIS = "8.8.0"
 # The last version under the Mozilla Public License that builds from its module.
@@ -42,7 +42,7 @@ LOCK = Path("/run/baoctl-cluster.lock")
 
 KUBERNETES_TOOLS = TOOLS / f"kubernetes-{KUBERNETES}" / "bin"
 KUBECTL = KUBERNETES_TOOLS / "kubectl"
-SOPS_TOOL = TOOLS / f"sops-{SOPS}" / "sops"
+SOPS_TOOL = TOOLS / f"sops-{SOPS}" / "bin" / "sops"
 VAULT_TOOL = TOOLS / f"vault-{VAULT}" / "bin" / "vault"
 HELM_TOOL = TOOLS / f"helm-{HELM}" / "bin" / "helm"
 HELM_4_TOOL = TOOLS / f"helm-{HELM_4}" / "bin" / "helm"

@@ -124,8 +124,10 @@ def build_tool(directory: Path, module: Path, package: str, flags: str, names: l
     part = directory.with_name(directory.name + ".part")
     shutil.rmtree(part, ignore_errors=True)
     part.mkdir(parents=True)
-    environment = os.environ | {"CGO_ENABLED": "0", "GOTOOLCHAIN": "local"}
-    command = [go(), "build", "-trimpath", "-buildvcs=false", "-ldflags", f"-s -w {flags}"]
+    environment = os.environ | {"CGO_ENABLED": "0", "GOTOOLCHAIN": "local", "GOGC": "400"}
+    # They run for minutes and do little, so optimising them costs more than it saves.
+    quick = "-gcflags=all=-N -l -dwarf=false"
+    command = [go(), "build", "-trimpath", "-buildvcs=false", quick, "-ldflags", f"-s -w {flags}"]
     done = subprocess.run([*command, "-o", part / names[0], package], cwd=module, env=environment)
     if done.returncode:
         raise Failed(f"cluster: {directory.name} does not build")

@@ -2,3 +2,4 @@
 server:
   readinessProbe:
     path: ""
+    periodSeconds: 5
