@@ -1,21 +1,21 @@
 //! API of one server, through its own port-forward.
 
-use std::io::{BufRead, BufReader};
-use std::process::{Child, ChildStdout, Stdio};
 use std::sync::OnceLock;
 use std::time::Duration;
 
+use k8s_openapi::api::core::v1::Pod;
+use kube::config::{Config, KubeConfigOptions, Kubeconfig};
 use reqwest::{Client, Method};
 use serde_json::Value;
+use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
+use tokio_util::task::AbortOnDropHandle;
 
 use crate::cluster::cluster;
 
 /// A forwarded port of a pod, closed when dropped.
 pub struct Api {
-    forward: Child,
-    /// Output of `kubectl port-forward`. It ends when nothing reads it.
-    _output: BufReader<ChildStdout>,
+    _forward: AbortOnDropHandle<()>,
     base: String,
     client: Client,
     token: String,
@@ -26,26 +26,41 @@ pub fn runtime() -> &'static Runtime {
     RUNTIME.get_or_init(|| Runtime::new().unwrap())
 }
 
+/// Returns the pods of a namespace. Tests poll them, and each start of `kubectl` takes 0.1 s of a core.
+pub fn pods(namespace: &str) -> kube::Api<Pod> {
+    static CLIENT: OnceLock<kube::Client> = OnceLock::new();
+    let connect = async {
+        baoctl::bao::install_crypto();
+        let file = Kubeconfig::read_from(&cluster().kubeconfig).unwrap();
+        let config = Config::from_custom_kubeconfig(file, &KubeConfigOptions::default()).await;
+        config.unwrap().try_into().unwrap()
+    };
+    let client = CLIENT.get_or_init(|| runtime().block_on(connect));
+    kube::Api::namespaced(client.clone(), namespace)
+}
+
+/// Forwards each connection to the server's port, or closes it.
+async fn forward(listener: TcpListener, pods: kube::Api<Pod>, pod: String) {
+    while let Ok((mut client, _)) = listener.accept().await {
+        let (pods, pod) = (pods.clone(), pod.clone());
+        client.set_nodelay(true).unwrap();
+        tokio::spawn(async move {
+            if let Ok(mut ports) = pods.portforward(&pod, &[8200]).await {
+                let mut server = ports.take_stream(8200).unwrap();
+                let _ = tokio::io::copy_bidirectional(&mut client, &mut server).await;
+                ports.abort();
+            }
+        });
+    }
+}
+
 impl Api {
     pub fn open(namespace: &str, pod: &str, tls: bool, token: &str) -> Self {
-        baoctl::bao::install_crypto();
-        let target = format!("pod/{pod}");
-        let mut forward = cluster()
-            .kubectl_command(&["port-forward", "-n", namespace, &target, ":8200"])
-            .stdout(Stdio::piped())
-            .stderr(Stdio::null())
-            .spawn()
+        let listener = runtime()
+            .block_on(TcpListener::bind("127.0.0.1:0"))
             .unwrap();
-        let mut line = String::new();
-        let mut output = BufReader::new(forward.stdout.take().unwrap());
-        output.read_line(&mut line).unwrap();
-        let port: String = line
-            .split_once("127.0.0.1:")
-            .unwrap_or_else(|| panic!("no port-forward to {pod}: {line}"))
-            .1
-            .chars()
-            .take_while(char::is_ascii_digit)
-            .collect();
+        let port = listener.local_addr().unwrap().port();
+        let forward = runtime().spawn(forward(listener, pods(namespace), pod.to_owned()));
         let scheme = if tls { "https" } else { "http" };
         // `baoctl` checks the certificate; this client does not have to.
         let client = Client::builder()
@@ -55,8 +70,7 @@ impl Api {
             .build()
             .unwrap();
         Self {
-            forward,
-            _output: output,
+            _forward: AbortOnDropHandle::new(forward),
             base: format!("{scheme}://127.0.0.1:{port}/v1/"),
             client,
             token: token.to_owned(),
@@ -111,12 +125,5 @@ impl Api {
 
     pub fn set_token(&mut self, token: &str) {
         token.clone_into(&mut self.token);
-    }
-}
-
-impl Drop for Api {
-    fn drop(&mut self) {
-        let _ = self.forward.kill();
-        let _ = self.forward.wait();
     }
 }

@@ -12,10 +12,10 @@ use serde_json::{Value, json};
 
 use crate::client::Client;
 use crate::cluster::{cluster, expect_success, wait_for};
+use crate::figures::Figures;
 use crate::helm::remove_global_objects;
 use crate::operator::CommandOutput;
 use crate::release::{Kind, PLAIN, Release};
-use crate::table::Figures;
 
 const ARGO_CD: &str = "argocd";
 const VERSION: &str = "argoproj.io/v1alpha1";

@@ -3,14 +3,14 @@
 use serde_json::json;
 
 use crate::api::Api;
-use crate::cases::{MIGRATE, RESUME};
 use crate::client::{Client, IMAGE};
 use crate::cluster::{cluster, wait_for};
 use crate::direct::kill_everywhere;
+use crate::figures::Figures;
+use crate::migration::{MIGRATE, RESUME};
 use crate::release::{Kind, PLAIN, Release, is_running};
 use crate::restore_snapshot::{restore_after_loss, restored};
 use crate::rollback::expect_rolled_back;
-use crate::table::Figures;
 
 /// The key and the token of the seals.
 pub const CANARY: &str = "Y2FuYXJ5LW9mLXRoaXJ0eS10d28tYnl0ZXMtaW4taXQ=";

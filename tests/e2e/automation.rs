@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use crate::cases::{MIGRATE, RESUME, verify_migration};
 use crate::cluster::{cluster, wait_for};
+use crate::figures::Figures;
+use crate::migration::{MIGRATE, RESUME, verify_migration};
 use crate::operator::in_step;
 use crate::release::{PLAIN, Release};
-use crate::table::Figures;
 
 /// A CronJob that initialises empty servers and that Argo CD keeps, a running Job, and a release
 /// kept by Flux. All are suspended during the run; the jobs run again afterwards.

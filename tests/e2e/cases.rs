@@ -2,12 +2,8 @@
 //!
 //! Every change must pass those without `full_`. Of the others the commit draws some.
 
-use std::time::{Duration, SystemTime};
-
 use crate::commands::Coverage;
-use crate::operator::CommandOutput;
-use crate::release::Release;
-use crate::table::Figures;
+use crate::figures::Figures;
 
 /// Name and function of a case.
 pub type Case = (&'static str, fn() -> Figures);
@@ -64,18 +60,21 @@ pub const SHARED: &[Case] = cases![
     direct::full_direct_route_is_rolled_back_then_killed_in_each_step,
     direct::full_direct_route_keeps_each_acknowledged_write,
     drivers::full_release_changed_by_hand,
+    drivers::full_release_managed_by_argo_cd,
     drivers::full_release_managed_by_kubectl,
     faults::full_follower_that_took_a_key_written_back_is_replaced,
-    faults::full_pod_deleted_in_step_join,
-    faults::full_pod_deleted_in_step_restore,
-    faults::full_pod_deleted_in_step_unseal,
+    faults::full_pod_is_deleted_in_three_steps,
     faults::full_process_that_slept_changes_nothing,
     faults::full_run_finishes_without_its_terminal,
     faults::full_second_operator_is_refused,
+    flux::full_flux_keeps_the_release_after_a_rollback,
+    flux::full_flux_takes_the_release_back_after_the_merge,
+    flux_operations::full_flux_follows_raft_seal_keys_and_upgrade,
     helm::full_refused_write_is_found_or_rolled_back,
     helm::full_rollback_serves_clients_while_helm_fails,
     max_outage::full_server_that_keeps_exiting_is_rolled_back_at_once,
     namespaces::full_child_namespaces_survive_the_migration,
+    other_systems::full_application_resumes_without_its_annotations,
     other_systems::full_image_without_tar_is_refused_by_the_checks,
     own_volume::deployment_moves_to_the_release_beside_it,
     own_volume::full_release_on_an_existing_pvc_moves_to_one_voter,
@@ -106,9 +105,8 @@ pub const SHARED: &[Case] = cases![
     shapes::full_liveness_probe_restarts_no_server,
     shapes::full_migrate_raft_fast_from_pebbledb,
     shapes::full_migrate_raft_with_custom_names_and_hook_that_retries_forever,
-    shapes::full_migrate_raft_with_limited_token,
     shapes::full_operator_migrate_with_image_without_shell,
-    shapes::full_migrate_raft_with_exec_probe_and_unseal_hook,
+    shapes::full_migrate_raft_with_exec_probe_and_limited_token,
     trial::full_trial_refuses_members_that_form_no_cluster,
     trial::full_unsealer_and_secret_without_the_key_are_refused_by_the_checks,
     trial::full_trial_refuses_a_missing_token_then_joins_by_the_service_name,
@@ -121,44 +119,12 @@ pub const SHARED: &[Case] = cases![
 pub const EXCLUSIVE: &[Case] = cases![
     automation::full_automation_is_suspended_during_the_run,
     automation::full_backup_by_velero_is_awaited,
-    drivers::full_release_managed_by_argo_cd,
-    faults::full_blocked_port_is_found_before_the_outage,
-    faults::full_missing_node_stops_the_run_before_the_outage,
     faults::full_resume_after_apiserver_restarts,
     faults::full_rollback_with_a_dead_node,
     faults::full_run_finishes_after_a_minute_without_apiserver,
     faults::full_run_survives_a_stopped_kubelet,
-    flux::full_flux_keeps_the_release_after_a_rollback,
-    flux::full_flux_takes_the_release_back_after_the_merge,
-    flux_operations::full_flux_follows_raft_seal_keys_and_upgrade,
+    hindered::full_blocked_ports_missing_nodes_and_a_dead_ingress_are_named,
     max_outage::full_custom_runbook_rolls_back_after_max_outage,
-    other_systems::full_application_resumes_without_its_annotations,
     other_systems::full_velero_backup_needs_the_volume_of_the_source,
-    trial::full_trial_refuses_blocked_api_and_run_fails_on_dead_ingress,
     velero::full_real_velero_counts_only_with_the_data_and_restores_the_source,
 ];
-
-pub const MIGRATE: [&str; 1] = ["migrate-raft"];
-pub const RESUME: [&str; 1] = ["resume"];
-pub const FAST: [&str; 3] = ["migrate-raft", "--runbook", "migrate-raft-fast"];
-pub const OFFLINE: [&str; 3] = ["migrate-raft", "--runbook", "operator-migrate"];
-
-/// Returns a random delay, so that many moments are tested over time.
-pub fn random_delay(longest: Duration) -> Duration {
-    let now = SystemTime::now()
-        .duration_since(SystemTime::UNIX_EPOCH)
-        .unwrap();
-    longest.mul_f64(f64::from(now.subsec_micros()) / 1e6)
-}
-
-pub fn verify_migration(release: &Release, output: &CommandOutput) -> Figures {
-    let outage = output.expect_parity();
-    release.verify();
-    if release.kind.driver == "helm" {
-        release.expect_helm_agrees();
-    }
-    Figures {
-        outage: Some(outage),
-        client: None,
-    }
-}

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use crate::cases::{RESUME, verify_migration};
 use crate::client::Client;
+use crate::figures::Figures;
+use crate::migration::{RESUME, verify_migration};
 use crate::operator::{in_action, in_step};
 use crate::release::{Kind, PLAIN, Release};
 use crate::rollback::expect_rolled_back;
-use crate::table::Figures;
 
 const DIRECT: [&str; 3] = ["migrate-raft", "--runbook", "migrate-raft-direct"];
 

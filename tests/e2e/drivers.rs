@@ -6,13 +6,12 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::cases::{FAST, MIGRATE, RESUME, random_delay};
 use crate::cluster::{cluster, expect_success};
-use crate::faults::verify_run;
+use crate::figures::Figures;
+use crate::migration::{FAST, MIGRATE, RESUME, random_delay, verify_run};
 use crate::operator::in_action;
 use crate::release::{Kind, PLAIN, Release};
 use crate::rollback::expect_rolled_back;
-use crate::table::Figures;
 
 /// Returns the fields that the switch to Raft changes.
 fn objects(release: &Release) -> [String; 3] {

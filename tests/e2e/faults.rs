@@ -7,12 +7,12 @@ use std::time::Duration;
 use portable_pty::{CommandBuilder, PtySize, native_pty_system};
 use serde_json::json;
 
-use crate::cases::{MIGRATE, RESUME};
 use crate::cluster::{cluster, wait_for};
+use crate::figures::Figures;
+use crate::migration::{MIGRATE, RESUME, verify_run};
 use crate::operator::{CommandOutput, in_action, in_step};
 use crate::release::{PLAIN, Release};
 use crate::rollback::expect_rolled_back;
-use crate::table::Figures;
 
 /// Migrates during `fault`, and resumes as often as an operator would.
 fn migrate_during(release: &Release, fault: impl FnOnce() + Send) -> Figures {
@@ -33,16 +33,6 @@ fn migrate_during(release: &Release, fault: impl FnOnce() + Send) -> Figures {
     verify_run(release, output)
 }
 
-/// Expects a finished run with all data.
-pub fn verify_run(release: &Release, output: CommandOutput) -> Figures {
-    let outage = output.expect(0).expect_parity();
-    release.verify();
-    Figures {
-        outage: Some(outage),
-        client: None,
-    }
-}
-
 fn why(output: &CommandOutput) -> String {
     let is = |event: &&serde_json::Value| event["event"] == "failed";
     let event = output.events.iter().find(is);
@@ -60,43 +50,6 @@ fn await_intent(release: &Release, kind: &str) {
     wait_for(&format!("the intent of {kind}"), || {
         std::fs::read_to_string(&journal).is_ok_and(is_there)
     });
-}
-
-/// No other node takes a pod: the run stops before the outage, and resumes when one does.
-pub fn full_missing_node_stops_the_run_before_the_outage() -> Figures {
-    let release = Release::install("no-room", PLAIN);
-    let path = "jsonpath={.spec.nodeName}";
-    let own = release.kubectl(&["get", "pod", &release.member(0), "-o", path]);
-    let all = cluster().kubectl(&["get", "nodes", "-o", "name"]);
-    let names = all.lines().map(|it| it.trim_start_matches("node/"));
-    let others: Vec<&str> = names.filter(|it| *it != own).collect();
-    let taint = |taint: &str| {
-        for node in &others {
-            cluster().kubectl(&["taint", "node", node, taint]);
-        }
-    };
-    let full = "full=yes:NoSchedule";
-    taint(full);
-    let checked = release.run(&["check"]);
-    taint("full-");
-    let checked = checked.expect(5);
-    assert!(checked.text.contains("--voters"), "{}", checked.text);
-
-    let until = [&MIGRATE[..], &["--until", "test-keys"]].concat();
-    release.run(&release.with_consent(&until)).expect(0);
-    taint(full);
-    let output = release.run(&release.with_consent(&RESUME));
-    taint("full-");
-    assert_ne!(output.code, 0);
-    for words in [
-        "openbao-1 would not start during the outage",
-        "untolerated taint",
-    ] {
-        assert!(output.text.contains(words), "{}", output.text);
-    }
-    assert!(!output.text.contains("outage-started"), "{}", output.text);
-    release.expect_unchanged_source();
-    verify_run(&release, release.run(&release.with_consent(&RESUME)))
 }
 
 /// Restarts the API server during backup, restore and comparison. That cuts every stream.
@@ -123,34 +76,19 @@ pub fn full_run_finishes_after_a_minute_without_apiserver() -> Figures {
     verify_run(&release, output)
 }
 
-pub fn full_pod_deleted_in_step_join() -> Figures {
-    delete_pod_in_step("join")
-}
-
-pub fn full_pod_deleted_in_step_unseal() -> Figures {
-    delete_pod_in_step("unseal")
-}
-
-pub fn full_pod_deleted_in_step_restore() -> Figures {
-    delete_pod_in_step("restore")
-}
-
-/// Deletes a follower's pod in the middle of a step.
-fn delete_pod_in_step(step: &str) -> Figures {
-    let release = Release::install(&format!("deleted-in-{step}"), PLAIN);
+/// Deletes a follower's pod in the steps `join`, `unseal` and `restore`.
+pub fn full_pod_is_deleted_in_three_steps() -> Figures {
+    let release = Release::install("deleted", PLAIN);
     migrate_during(&release, || {
-        let kind = if step == "unseal" {
-            "await-voters"
-        } else {
-            step
-        };
-        await_intent(&release, kind);
-        let pod = release.member(2);
-        wait_for("the pod", || {
-            let args = ["-n", &release.namespace, "get", "pod", &pod];
-            cluster().try_kubectl(&args).is_some()
-        });
-        release.kubectl(&["delete", "pod", &pod, "--grace-period=1"]);
+        for kind in ["join", "await-voters", "restore"] {
+            await_intent(&release, kind);
+            let pod = release.member(2);
+            wait_for("the pod", || {
+                let args = ["-n", &release.namespace, "get", "pod", &pod];
+                cluster().try_kubectl(&args).is_some()
+            });
+            release.kubectl(&["delete", "pod", &pod, "--grace-period=1"]);
+        }
     })
 }
 
@@ -238,58 +176,6 @@ pub fn full_process_that_slept_changes_nothing() -> Figures {
     });
     expect_rolled_back(&release);
     Figures::default()
-}
-
-/// A policy of the platform that lets clients in, and nothing between the members.
-const FOR_CLIENTS: &str = "
-apiVersion: networking.k8s.io/v1
-kind: NetworkPolicy
-metadata: {name: clients}
-spec:
-  podSelector: {matchLabels: {app.kubernetes.io/name: openbao}}
-  ingress: [{ports: [{port: 8200}]}]";
-
-/// A node drops port 8201. The run names it before the outage, and succeeds once it is open.
-pub fn full_blocked_port_is_found_before_the_outage() -> Figures {
-    let release = Release::install("blocked", PLAIN);
-    cluster().apply(&release.namespace, FOR_CLIENTS);
-    let objects = || release.kubectl(&["get", "networkpolicies,pods,configmaps", "-o", "name"]);
-    let before = objects();
-    cluster().fault(&["block", "8201", "node-1"]);
-    let output = release.run(&release.with_consent(&MIGRATE));
-    cluster().fault(&["unblock"]);
-    assert_ne!(output.code, 0, "{}", output.text);
-    for words in [
-        "port 8201 from node node-0 to node-1",
-        "from node node-1 to node-2",
-        "firewall",
-    ] {
-        assert!(output.text.contains(words), "{}", output.text);
-    }
-    assert!(!output.text.contains("outage-started"), "{}", output.text);
-    assert_eq!(objects(), before, "nothing was changed");
-    release.expect_unchanged_source();
-    let output = release.run(&release.with_consent(&RESUME));
-    let is_test =
-        |it: &&serde_json::Value| it["event"] == "action-finished" && it["action"] == "open-ports";
-    for test in output.events.iter().filter(is_test) {
-        let seconds = test["seconds"].as_f64().unwrap();
-        println!(
-            "      {:<22} {seconds:>5.1} s, before the outage",
-            "open-ports"
-        );
-    }
-    let figures = verify_run(&release, output);
-    let policy = format!(
-        "networkpolicy.networking.k8s.io/baoctl-{}\n",
-        release.kind.fullname
-    );
-    assert!(
-        objects().contains(&policy),
-        "the members need it: {}",
-        objects()
-    );
-    figures
 }
 
 /// A Secret sync writes the stashed key back. A follower's hook answers its join challenge with it.

@@ -6,12 +6,12 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
-use crate::cases::{MIGRATE, verify_migration};
 use crate::client::IMAGE;
 use crate::cluster::{cluster, expect_success, wait_for};
+use crate::figures::Figures;
+use crate::migration::{MIGRATE, verify_migration};
 use crate::release::{Kind, PLAIN, Release};
 use crate::rollback::expect_rolled_back;
-use crate::table::Figures;
 
 /// Objects beside the release, of the kinds that a platform has. `NAMESPACE` is the release's.
 const OBJECTS: &str = include_str!("flux.yaml");

@@ -7,9 +7,9 @@ use serde_json::{Value, json};
 use crate::auto_unseal::{CANARY, start_seal};
 use crate::client::Client;
 use crate::cluster::wait_for;
+use crate::figures::Figures;
 use crate::flux::Platform;
 use crate::release::{Kind, PLAIN};
-use crate::table::Figures;
 
 const SEAL: &str = r#"seal "transit" {
   address = "http://transit:8200"

@@ -5,11 +5,11 @@ use std::os::unix::fs::PermissionsExt;
 
 use serde_json::{Value, json};
 
-use crate::cases::MIGRATE;
 use crate::cluster::{cluster, expect_success, wait_for};
+use crate::figures::Figures;
+use crate::migration::MIGRATE;
 use crate::release::{Kind, PLAIN, Release};
 use crate::rollback::expect_rolled_back;
-use crate::table::Figures;
 
 const WEBHOOKS: &str = "mutatingwebhookconfigurations";
 const CA_BUNDLE: &str = "eA==";

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::cases::FAST;
 use crate::cluster::cluster;
+use crate::figures::Figures;
+use crate::migration::FAST;
 use crate::release::{PLAIN, Release};
 use crate::rollback::expect_rolled_back;
-use crate::table::Figures;
 
 /// Value of `--max-outage`. The estimate is far below it, the program of the runbook above it.
 const BUDGET: &str = "45s";

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::cases::{FAST, RESUME};
 use crate::cluster::wait_for;
+use crate::figures::Figures;
+use crate::migration::{FAST, RESUME};
 use crate::operator::in_action;
 use crate::release::{PLAIN, Release};
-use crate::table::Figures;
 
 const PATHS: [&str; 3] = ["sales/", "sales/emea/", "research/"];
 

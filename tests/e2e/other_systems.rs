@@ -7,9 +7,9 @@ use serde_json::{Value, json};
 use crate::api::runtime;
 use crate::behaviour::armed;
 use crate::cluster::{cluster, expect_success};
+use crate::figures::Figures;
 use crate::platform::open_platform;
 use crate::release::{Kind, PLAIN, Release};
-use crate::table::Figures;
 
 fn get(release: &Release, object: &str) -> Value {
     serde_json::from_str(&release.kubectl(&["get", object, "-o", "json"])).unwrap()

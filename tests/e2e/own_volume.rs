@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use crate::cluster::{cluster, wait_for};
+use crate::figures::Figures;
 use crate::operator::in_action;
 use crate::release::{Kind, PLAIN, Release};
-use crate::table::Figures;
 
 const PVC: &str = "apiVersion: v1\nkind: PersistentVolumeClaim\nmetadata: {name: store}\n\
                    spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}\n";

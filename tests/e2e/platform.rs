@@ -4,8 +4,8 @@ use baoctl::platform::kubernetes::{Cluster, KubernetesPlatform, Options};
 
 use crate::api::runtime;
 use crate::behaviour::check_platform;
+use crate::figures::Figures;
 use crate::release::{Kind, PLAIN, Release};
-use crate::table::Figures;
 
 pub fn full_platform_behaviour() -> Figures {
     let kind = Kind {

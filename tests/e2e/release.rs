@@ -7,7 +7,7 @@ use futures_util::{StreamExt, stream};
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use crate::api::{Api, runtime};
+use crate::api::{Api, pods, runtime};
 use crate::cluster::{Cluster, cluster, wait_for};
 use crate::helm::remove_global_objects;
 
@@ -122,14 +122,9 @@ impl Release {
     /// Initialises a server and writes data to it. The release's Secret gets its keys.
     pub fn fill(namespace: String, server: &str, kind: Kind) -> Self {
         wait_for("the source to run", || is_running(&namespace, server));
-        // A port-forward ends with the first connection that no server accepts.
-        let open = || Api::open(&namespace, server, kind.tls, "");
-        let mut api = open();
+        let mut api = Api::open(&namespace, server, kind.tls, "");
         wait_for("the source to answer", || {
-            api.seal_status()["initialized"].is_boolean() || {
-                api = open();
-                false
-            }
+            api.seal_status()["initialized"].is_boolean()
         });
         let token = if kind.overlays.contains(&"initialize") {
             crate::auto_unseal::log_in(&api)
@@ -426,11 +421,11 @@ fn without_addresses(manifest: &str) -> String {
     kept
 }
 
+/// True if the pod's server has started and is not stopping.
 pub fn is_running(namespace: &str, pod: &str) -> bool {
-    let path = "jsonpath={.status.containerStatuses[0].state.running.startedAt}{.metadata.deletionTimestamp}";
-    let state = cluster().try_kubectl(&["-n", namespace, "get", "pod", pod, "-o", path]);
-    // One time stamp: the pod has started and is not stopping.
-    state.is_some_and(|state| state.len() == "2006-01-02T15:04:05Z".len())
+    let pod = json!(runtime().block_on(pods(namespace).get(pod)).ok());
+    pod["status"]["containerStatuses"][0]["state"]["running"].is_object()
+        && pod["metadata"]["deletionTimestamp"].is_null()
 }
 
 fn value(entry: usize) -> Value {

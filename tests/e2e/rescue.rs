@@ -5,13 +5,13 @@ use std::time::Duration;
 use baoctl::storage::SnapshotReader;
 use serde_json::json;
 
-use crate::cases::{FAST, MIGRATE, RESUME};
 use crate::cluster::{cluster, expect_success, wait_for};
+use crate::figures::Figures;
+use crate::migration::{FAST, MIGRATE, RESUME};
 use crate::namespaces;
 use crate::operator::in_action;
 use crate::release::{PLAIN, Release};
 use crate::restore_snapshot::restored;
-use crate::table::Figures;
 
 /// Upgrades the release to a version without file storage, and waits until its server crashes.
 pub fn upgrade(release: &Release) {

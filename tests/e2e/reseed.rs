@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use crate::cases::RESUME;
 use crate::cluster::cluster;
+use crate::figures::Figures;
+use crate::migration::RESUME;
 use crate::operator::in_action;
 use crate::release::{PLAIN, Release};
 use crate::rollback::expect_rolled_back;
-use crate::table::Figures;
 
 /// Replaces the source by a cluster that Jobs fill, then rolls back.
 pub fn reseed_and_rollback() -> Figures {

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use crate::cases::{FAST, RESUME};
 use crate::cluster::{cluster, wait_for};
+use crate::figures::Figures;
+use crate::migration::{FAST, RESUME};
 use crate::operator::{CommandOutput, in_action};
 use crate::release::{PLAIN, Release};
-use crate::table::Figures;
 
 /// Restores the snapshot on Raft, with a kill and a rollback. Then does so on file storage.
 pub fn full_snapshot_restores_a_lost_cluster() -> Figures {

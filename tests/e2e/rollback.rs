@@ -5,13 +5,12 @@ use std::time::Duration;
 use baoctl::context::Timings;
 use serde_json::Value;
 
-use crate::cases::{FAST, MIGRATE, OFFLINE, RESUME, verify_migration};
 use crate::client::Client;
 use crate::cluster::{cluster, expect_success, wait_for};
+use crate::figures::Figures;
+use crate::migration::{FAST, MIGRATE, OFFLINE, RESUME, migrate, verify_migration};
 use crate::operator::{in_action, in_step};
 use crate::release::{Kind, PLAIN, Release};
-use crate::shapes::migrate;
-use crate::table::Figures;
 
 /// Kills the migration, rolls back to file storage, and migrates again.
 pub fn full_operator_migrate_rolls_back_after_a_kill() -> Figures {

@@ -7,9 +7,9 @@ use serde_json::{Value, json};
 use crate::auto_unseal::CANARY;
 use crate::client::Client;
 use crate::cluster::wait_for;
+use crate::figures::Figures;
 use crate::operator::in_action;
 use crate::release::{Kind, PLAIN, Release};
-use crate::table::Figures;
 
 pub const STATIC: &str =
     "seal \"static\" {\n  current_key_id = \"one\"\n  current_key = \"env://SEAL_KEY\"\n}\n";

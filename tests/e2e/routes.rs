@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::cases::{FAST, MIGRATE, OFFLINE, RESUME, random_delay, verify_migration};
 use crate::client::Client;
 use crate::cluster::{cluster, wait_for};
+use crate::figures::Figures;
+use crate::migration::{FAST, MIGRATE, OFFLINE, RESUME, random_delay, verify_migration};
 use crate::operator::{in_action, in_step};
 use crate::release::{Kind, PLAIN, Release};
-use crate::table::Figures;
 
 const STEPS: [&str; 9] = [
     "backup",

@@ -6,9 +6,9 @@ use serde_json::json;
 
 use crate::client::Client;
 use crate::cluster::wait_for;
+use crate::figures::Figures;
 use crate::operator::{CommandOutput, in_action};
 use crate::release::{Kind, PLAIN, Release};
-use crate::table::Figures;
 
 const SINGLE: [&str; 3] = ["migrate-raft", "--voters=1", "--force-conflicts"];
 /// The fields that a change of the release sets.

@@ -2,20 +2,9 @@
 
 use serde_json::json;
 
-use crate::cases::{FAST, MIGRATE, OFFLINE, verify_migration};
+use crate::figures::Figures;
+use crate::migration::{FAST, MIGRATE, OFFLINE, migrate, verify_migration};
 use crate::release::{Kind, PLAIN, Release};
-use crate::table::Figures;
-
-/// Runs a migration without a fault.
-pub fn migrate(release: &Release, args: &[&str]) -> Figures {
-    let output = release.run(&release.with_consent(args)).expect(0);
-    let outage = output.expect_parity();
-    release.verify();
-    Figures {
-        outage: Some(outage),
-        client: None,
-    }
-}
 
 pub fn full_migrate_raft_with_custom_names_and_hook_that_retries_forever() -> Figures {
     let kind = Kind {
@@ -37,27 +26,6 @@ pub fn full_migrate_raft_fast_from_pebbledb() -> Figures {
     migrate(&Release::install("fast-pebbledb", kind), &FAST)
 }
 
-pub fn full_migrate_raft_with_exec_probe_and_unseal_hook() -> Figures {
-    let release = Release::install(
-        "card-exec",
-        Kind {
-            overlays: &["exec-probe"],
-            ..PLAIN
-        },
-    );
-    let outage = release
-        .run(&release.with_consent(&MIGRATE))
-        .expect(0)
-        .expect_parity();
-    release.verify();
-    release.expect_hook_unseals();
-    release.verify();
-    Figures {
-        outage: Some(outage),
-        client: None,
-    }
-}
-
 /// The kubelet would restart sealed servers by the chart's liveness probe. The hook ends at an empty server.
 pub fn full_liveness_probe_restarts_no_server() -> Figures {
     let kind = Kind {
@@ -65,9 +33,7 @@ pub fn full_liveness_probe_restarts_no_server() -> Figures {
         ..PLAIN
     };
     let release = Release::install("liveness", kind);
-    let output = release.run(&release.with_consent(&MIGRATE)).expect(0);
-    let outage = output.expect_parity();
-    release.verify();
+    let figures = migrate(&release, &MIGRATE);
     let lines = r#"jsonpath={range .items[*]}{.involvedObject.name} {.message}{"\n"}{end}"#;
     let events = release.kubectl(&["get", "events", "-o", lines]);
     assert!(events.contains(&release.member(1)), "{events}");
@@ -75,17 +41,14 @@ pub fn full_liveness_probe_restarts_no_server() -> Figures {
     let source = release.member(0);
     let mut restarts = events.lines().filter(|it| it.contains("failed liveness"));
     assert!(restarts.all(|it| it.starts_with(&source)), "{events}");
-    Figures {
-        outage: Some(outage),
-        client: None,
-    }
+    figures
 }
 
 /// The Secret holds a token with the policy `docs/policy.hcl` instead of a root token, and three of five
-/// shares. The listener has TLS.
-pub fn full_migrate_raft_with_limited_token() -> Figures {
+/// shares. The listener has TLS. The hook unseals each restarted voter afterwards.
+pub fn full_migrate_raft_with_exec_probe_and_limited_token() -> Figures {
     let kind = Kind {
-        overlays: &["tls"],
+        overlays: &["tls", "exec-probe"],
         tls: true,
         shares: 5,
         threshold: 3,
@@ -101,7 +64,10 @@ pub fn full_migrate_raft_with_limited_token() -> Figures {
     let data = json!({"stringData": {"root-token": token["auth"]["client_token"]}}).to_string();
     release.kubectl(&["patch", "secret", release.kind.unseal_secret, "-p", &data]);
     let output = release.run(&release.with_consent(&MIGRATE)).expect(0);
-    verify_migration(&release, &output)
+    let figures = verify_migration(&release, &output);
+    release.expect_hook_unseals();
+    release.verify();
+    figures
 }
 
 pub fn full_operator_migrate_with_image_without_shell() -> Figures {

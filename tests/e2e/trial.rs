@@ -4,29 +4,14 @@ use std::cell::RefCell;
 
 use serde_json::{Value, json};
 
-use crate::cases::{MIGRATE, RESUME, verify_migration};
 use crate::cluster::cluster;
+use crate::figures::Figures;
+use crate::migration::{MIGRATE, RESUME, verify_migration};
 use crate::release::{Kind, PLAIN, Release};
-use crate::table::Figures;
-
-/// A second Service for the leader, behind an Ingress, with the label of another product.
-const WRONG_BACKEND: &str = "
-apiVersion: v1
-kind: Service
-metadata: {name: public}
-spec:
-  selector: {app.kubernetes.io/instance: openbao, component: server, vault-active: 'true'}
-  ports: [{port: 443, targetPort: 8200}]
----
-apiVersion: networking.k8s.io/v1
-kind: Ingress
-metadata: {name: public}
-spec: {defaultBackend: {service: {name: public, port: {number: 443}}}}
-";
 
 /// Expects a refusal with these words, a source that was never sealed, and no leftover of the
 /// trial.
-fn expect_refusal(release: &Release, command: &[&str], words: &str) {
+pub fn expect_refusal(release: &Release, command: &[&str], words: &str) {
     let output = release.run(&release.with_consent(command));
     let text = &output.text;
     assert!(output.code > 0 && text.contains(words), "{text}");
@@ -152,31 +137,4 @@ pub fn full_trial_refuses_members_that_form_no_cluster() -> Figures {
         expect_refusal(&release, &MIGRATE, words);
     }
     Figures::default()
-}
-
-pub fn full_trial_refuses_blocked_api_and_run_fails_on_dead_ingress() -> Figures {
-    let release = Release::install("trial-network", PLAIN);
-    cluster().fault(&["block", "16443"]);
-    let refused = std::panic::catch_unwind(|| expect_refusal(&release, &MIGRATE, "Kubernetes API"));
-    cluster().fault(&["unblock"]);
-    refused.unwrap();
-    cluster().fault(&["block", "53"]);
-    let refused = std::panic::catch_unwind(|| expect_refusal(&release, &RESUME, "cannot resolve"));
-    cluster().fault(&["unblock"]);
-    refused.unwrap();
-
-    cluster().apply(&release.namespace, WRONG_BACKEND);
-    let output = release.run(&release.with_consent(&RESUME));
-    let dead = "Service public, the backend of Ingress public, selects no pod";
-    assert!(
-        output.code > 0 && output.text.contains(dead),
-        "{}",
-        output.text
-    );
-    let mended = WRONG_BACKEND.replace("vault-active", "openbao-active");
-    cluster().apply(&release.namespace, &mended);
-    verify_migration(
-        &release,
-        &release.run(&release.with_consent(&RESUME)).expect(0),
-    )
 }

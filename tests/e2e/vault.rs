@@ -7,9 +7,9 @@ use serde_json::{Value, json};
 
 use crate::api::Api;
 use crate::cluster::{cluster, expect_success, wait_for};
+use crate::figures::Figures;
 use crate::operator::in_action;
 use crate::release::{Kind, PLAIN, Release};
-use crate::table::Figures;
 
 const VAULT: &str = "vault-0";
 const MIGRATE: [&str; 2] = ["migrate-vault", "--take-services"];

@@ -7,10 +7,10 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
-use crate::cases::{MIGRATE, RESUME};
 use crate::cluster::{cluster, expect_success, wait_for};
+use crate::figures::Figures;
+use crate::migration::{MIGRATE, RESUME};
 use crate::release::{Kind, PLAIN, Release, is_running};
-use crate::table::Figures;
 
 const NAMESPACE: &str = "velero";
 

@@ -6,11 +6,11 @@ use serde_json::json;
 
 use crate::auto_unseal::CANARY;
 use crate::client::Client;
+use crate::figures::Figures;
 use crate::release::{PLAIN, Release};
 use crate::restore_snapshot::restore_after_loss;
 use crate::rolling::{CLEANUP, STATIC, UPGRADE, expect_each, run};
 use crate::scale::{expect_single, scale_to_three};
-use crate::table::Figures;
 
 /// Moves to one voter by a written store. A second terminal follows the outage.
 fn migrate(release: &Release) -> Option<f64> {
