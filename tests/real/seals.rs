@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use serde_json::{Value, json};
 
 use crate::exact::{call, wrapped_source};
-use crate::target::{TestTarget, soon, wait};
+use crate::target::{TestTarget, plain_client, soon, wait};
 use crate::work;
 
 const MOTO: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/.cache/moto/5.2.7");
@@ -89,8 +89,7 @@ impl Seal {
                 .unwrap(),
         );
         soon("moto", || TcpStream::connect(address).is_ok());
-        baoctl::bao::install_crypto();
-        let create = reqwest::Client::new()
+        let create = plain_client()
             .post(format!("http://{address}/"))
             .header(
                 "Authorization",
@@ -148,14 +147,13 @@ impl Drop for Seal {
 
 /// Writes to the first member during `work`, and then expects every acknowledged write.
 pub fn with_writer<T: Send>(target: &TestTarget, work: impl FnOnce() -> T + Send) -> T {
-    baoctl::bao::install_crypto();
     let (address, token) = (
         &target.platform().status().unwrap()[0].address,
         target.token(),
     );
     let (name, has_ended) = (uuid::Uuid::new_v4(), AtomicBool::new(false));
     let write = async || {
-        let (client, mut acknowledged) = (reqwest::Client::new(), Vec::new());
+        let (client, mut acknowledged) = (plain_client(), Vec::new());
         for number in (0..u32::MAX).take_while(|_| !has_ended.load(Ordering::Relaxed)) {
             let path = format!("legacy/{name}/{number}");
             let request = client

@@ -189,10 +189,9 @@ impl TestTarget {
         token: &str,
         body: &Value,
     ) -> (u16, Value) {
-        baoctl::bao::install_crypto();
         let status = self.platform().status().unwrap();
         let server = status.iter().find(|server| server.name == member).unwrap();
-        let request = reqwest::Client::new()
+        let request = plain_client()
             .request(
                 method.parse().unwrap(),
                 format!("{}/v1/{path}", server.address),
@@ -488,4 +487,13 @@ pub fn assert_back(target: &TestTarget) {
         .run(&["status"])
         .expect_code(0)
         .expect_words(&["rolled back"]);
+}
+
+/// Creates a client without the system's certificates: reading them takes longer than any call.
+pub fn plain_client() -> reqwest::Client {
+    baoctl::bao::install_crypto();
+    reqwest::Client::builder()
+        .tls_certs_only([])
+        .build()
+        .unwrap()
 }

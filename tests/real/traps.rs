@@ -4,7 +4,9 @@
 use std::fs;
 use std::time::Duration;
 
-use crate::target::{MIGRATE, RESUME, SIGKILL, TestTarget, assert_whole, files, soon, wait};
+use crate::target::{
+    MIGRATE, RESUME, SIGKILL, TestTarget, assert_whole, files, plain_client, soon, wait,
+};
 use baoctl::bao::{Health, Node};
 use baoctl::model::StorageKind;
 use baoctl::platform::SecretName;
@@ -96,8 +98,7 @@ fn follower_that_took_a_key_written_back_is_replaced() {
     fs::write(&secret, data.to_string()).unwrap();
     let status = target.platform().status().unwrap();
     let follower = status.iter().find(|it| it.name == "openbao-1").unwrap();
-    baoctl::bao::install_crypto();
-    let hook = reqwest::Client::new()
+    let hook = plain_client()
         .put(format!("{}/v1/sys/unseal", follower.address))
         .json(&json!({"key": old.shares[0].expose_secret()}))
         .timeout(Duration::from_secs(3));

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 
 use crate::behaviour::armed;
 use crate::exact::{call, wrapped_source};
-use crate::target::{CommandOutput, MIGRATE, TestTarget, WORD, wait};
+use crate::target::{CommandOutput, MIGRATE, TestTarget, WORD, plain_client, wait};
 use crate::work;
 
 const YES: [&str; 3] = ["--yes", "--confirm-outage", WORD];
@@ -103,9 +103,8 @@ fn write_during(
         .map(|it| &*it.address)
         .collect();
     let (token, name, has_ended) = (target.token(), uuid::Uuid::new_v4(), AtomicBool::new(false));
-    baoctl::bao::install_crypto();
     let write = async || {
-        let (client, mut acknowledged) = (reqwest::Client::new(), Vec::new());
+        let (client, mut acknowledged) = (plain_client(), Vec::new());
         let turns = addresses.iter().cycle().enumerate();
         for (number, address) in turns.take_while(|_| !has_ended.load(Ordering::Relaxed)) {
             let request = client
