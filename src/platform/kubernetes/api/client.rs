@@ -281,6 +281,23 @@ pub(crate) fn ignore_existing<T>(answer: Result<T>) -> Result<()> {
     }
 }
 
+/// Repeats a read and its write while another writer comes between them.
+///
+/// The status that a controller writes changes an object's version, too.
+pub(crate) async fn retry_on_conflict<F>(read_and_write: impl Fn() -> F) -> Result<()>
+where
+    F: Future<Output = Result<()>>,
+{
+    for pause in [50, 100, 200, 400, 800, 1600] {
+        match read_and_write().await {
+            Err(error) if error.status() == Some(409) => {}
+            done => return done,
+        }
+        tokio::time::sleep(Duration::from_millis(pause)).await;
+    }
+    read_and_write().await
+}
+
 /// Turns a failed call into an error that says what to do.
 pub(crate) fn api_error(doing: &str, error: &kube::Error) -> Error {
     use kube::client::UpgradeConnectionError::ProtocolSwitch;
@@ -435,6 +452,29 @@ mod tests {
         }
         assert!(ignore_missing::<()>(Err(answer(404))).unwrap().is_none());
         assert!(ignore_missing::<()>(Err(answer(403))).is_err());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_conflict_is_repeated_and_not_for_ever() {
+        for (code, failures, tries, end) in [
+            (409, 2, 3, None),
+            (409, 9, 7, Some(409)),
+            (403, 2, 1, Some(403)),
+        ] {
+            let count = std::cell::Cell::new(0);
+            let write = || async {
+                if count.replace(count.get() + 1) == failures {
+                    return Ok(());
+                }
+                let (doing, why, status) = (String::new(), String::new(), Some(code));
+                Err(Error::Cluster { doing, why, status })
+            };
+            let found = retry_on_conflict(write)
+                .await
+                .err()
+                .and_then(|it| it.status());
+            assert_eq!((count.get(), found), (tries, end));
+        }
     }
 
     #[tokio::test(start_paused = true)]

@@ -25,7 +25,7 @@ use crate::platform::config::hcl::Object;
 use crate::platform::config::{ServerConfig, seal};
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::apply::MANAGER;
-use crate::platform::kubernetes::api::client::call;
+use crate::platform::kubernetes::api::client::{call, retry_on_conflict};
 use crate::platform::kubernetes::api::exec::Shell;
 use crate::platform::kubernetes::inspect::inspect_rolling;
 use crate::platform::kubernetes::pods::members::wanted_replicas;
@@ -145,7 +145,7 @@ impl ServerSettings for KubernetesPlatform {
                 let (upgrade, _) = Box::pin(self.render_change(before, change, &plan)).await?;
                 calls.insert(0, self.helm.upgrade_command(&upgrade));
             }
-            DriverKind::Manifests => self.patch_objects(&plan, None).await?,
+            DriverKind::Manifests => self.patch_objects(before, change, None).await?,
             DriverKind::Manual => {}
         }
         let names = ["server configuration (now)", "server configuration (then)"];
@@ -175,7 +175,7 @@ impl ServerSettings for KubernetesPlatform {
         let plan = self.plan_change(before, change).await?;
         keep(self.run_dir(), &json!(plan.before).to_string())?;
         if self.driver == DriverKind::Manifests {
-            return self.patch_objects(&plan, Some(armed)).await;
+            return self.patch_objects(before, change, Some(armed)).await;
         }
         let missing = || async { self.read_settings().await?.1.list_changes(&plan.then) };
         await_change(meter, "the change of the release", "resume", missing).await
@@ -327,9 +327,23 @@ impl KubernetesPlatform {
     }
 
     /// Writes the container and the configuration; as a dry run without `armed`.
+    async fn patch_objects(
+        &self,
+        before: &str,
+        change: &ServerChange,
+        armed: Option<&Armed>,
+    ) -> Result<()> {
+        let write = || async {
+            self.write_plan(&self.plan_change(before, change).await?, armed)
+                .await
+        };
+        Box::pin(retry_on_conflict(write)).await
+    }
+
+    /// Fails with a conflict if the StatefulSet has changed since the plan read it.
     ///
     /// A server needs its credentials with the new configuration, so the container comes first.
-    async fn patch_objects(&self, plan: &PlannedChange, armed: Option<&Armed>) -> Result<()> {
+    async fn write_plan(&self, plan: &PlannedChange, armed: Option<&Armed>) -> Result<()> {
         let params = PatchParams {
             dry_run: armed.is_none(),
             ..PatchParams::apply(MANAGER)
