@@ -330,8 +330,14 @@ fn parse_status(status: Option<&Status>) -> std::result::Result<i32, String> {
     match code {
         Some(code) => Ok(code),
         None if no_shell.iter().any(|words| message.contains(words)) => Ok(NOT_FOUND),
-        None => Err(message),
+        None => Err(without_script(&message)),
     }
+}
+
+/// Drops the query from a quoted address of the kubelet: it is the whole script, and hides the cause.
+fn without_script(message: &str) -> String {
+    let (start, query) = message.split_once("?command=").unwrap_or((message, ""));
+    format!("{start}{}", query.trim_start_matches(|it| it != '"'))
 }
 
 /// The end of the output, held back because it may be the mark.
@@ -421,5 +427,15 @@ mod tests {
             Ok(NOT_FOUND)
         );
         assert!(parse_status(None).is_err());
+    }
+
+    #[test]
+    fn kubelet_that_is_down_is_named_without_the_script() {
+        let failed = |message| status(serde_json::json!({"status": "Failure", "message": message}));
+        assert_eq!(
+            failed(r#"Post "https://node/exec/pod?command=sh&command=%22x%22": refused"#),
+            Err(r#"Post "https://node/exec/pod": refused"#.to_owned())
+        );
+        assert_eq!(failed("no pod"), Err("no pod".to_owned()));
     }
 }
