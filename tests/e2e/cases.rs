@@ -67,9 +67,6 @@ pub const SHARED: &[Case] = cases![
     faults::full_process_that_slept_changes_nothing,
     faults::full_run_finishes_without_its_terminal,
     faults::full_second_operator_is_refused,
-    flux::full_flux_keeps_the_release_after_a_rollback,
-    flux::full_flux_takes_the_release_back_after_the_merge,
-    flux_operations::full_flux_follows_raft_seal_keys_and_upgrade,
     helm::full_refused_write_is_found_or_rolled_back,
     helm::full_rollback_serves_clients_while_helm_fails,
     max_outage::full_server_that_keeps_exiting_is_rolled_back_at_once,
@@ -115,7 +112,7 @@ pub const SHARED: &[Case] = cases![
     whole_way::file_storage_becomes_three_voters_on_2_7_whose_snapshot_restores,
 ];
 
-/// Cases that change the whole cluster. Each runs alone.
+/// Cases that change the whole cluster, or whose controllers keep it busy. Each runs alone.
 pub const EXCLUSIVE: &[Case] = cases![
     automation::full_automation_is_suspended_during_the_run,
     automation::full_backup_by_velero_is_awaited,
@@ -123,6 +120,9 @@ pub const EXCLUSIVE: &[Case] = cases![
     faults::full_rollback_with_a_dead_node,
     faults::full_run_finishes_after_a_minute_without_apiserver,
     faults::full_run_survives_a_stopped_kubelet,
+    flux::full_flux_keeps_the_release_after_a_rollback,
+    flux::full_flux_takes_the_release_back_after_the_merge,
+    flux_operations::full_flux_follows_raft_seal_keys_and_upgrade,
     hindered::full_blocked_ports_missing_nodes_and_a_dead_ingress_are_named,
     max_outage::full_custom_runbook_rolls_back_after_max_outage,
     other_systems::full_velero_backup_needs_the_volume_of_the_source,

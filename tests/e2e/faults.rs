@@ -17,12 +17,12 @@ use crate::rollback::expect_rolled_back;
 /// Migrates during `fault`, and resumes as often as an operator would.
 fn migrate_during(release: &Release, fault: impl FnOnce() + Send) -> Figures {
     let output = std::thread::scope(|scope| {
-        scope.spawn(fault);
+        let fault = scope.spawn(fault);
         let mut output = release.run(&release.with_consent(&MIGRATE));
-        for _ in 0..5 {
-            if output.code == 0 {
-                break;
-            }
+        let mut after_fault = 0;
+        while output.code != 0 && after_fault < 2 {
+            // While the fault lasts, each resume may fail.
+            after_fault += u32::from(fault.is_finished());
             println!("    it ended with {}: {}", output.code, why(&output));
             // Time to read the message.
             std::thread::sleep(Duration::from_secs(5));

@@ -10,7 +10,7 @@ import json
 import tarfile
 from pathlib import Path
 
-from . import cluster, pki, processes, settings, tools
+from . import pki, processes, settings, tools
 from .control_plane import kubectl
 from .shell import run, wait
 
@@ -46,7 +46,6 @@ def flux():
     start(without="external-secrets")
 
 
-@cluster.alone()
 def start(without: str = ""):
     """Starts the controllers, unless they run. Builds them the first time."""
     tools.install_from_conda(settings.SOPS_TOOL, [f"go-sops=={settings.SOPS}"])

@@ -8,7 +8,7 @@ from . import settings
 from .control_plane import apply, kubectl
 from .settings import NODES, Node
 
-# One server uses two, for data and audit. Four cases run at once, some with two releases.
+# One server uses two, for data and audit. Three cases run at once, some with two releases.
 FREE_PER_NODE = 14
 
 CLASS = {
