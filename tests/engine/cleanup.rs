@@ -173,3 +173,21 @@ fn declined_cleanup_changes_nothing() {
         }
     });
 }
+
+/// Without its manifest, only an unchanged data directory shows which files are the source's.
+#[test]
+fn cleanup_without_the_manifest_removes_nothing_of_a_changed_data_directory() {
+    in_virtual_time(async {
+        let lab = ended().await;
+        std::fs::remove_file(lab.path("run/final.manifest")).unwrap();
+        let late = lab.path("data/logical/_late");
+        std::fs::write(&late, r#"{"Value":""}"#).unwrap();
+        let output = run_process(&lab).await.message();
+        assert!(output.contains("cannot tell which files"), "{output}");
+        std::fs::remove_file(late).unwrap();
+        lab.check_source();
+        let ended = run_process(&lab).await;
+        assert!(is_cleaned_up(&ended), "{}", ended.message());
+        lab.check_cleaned_up();
+    });
+}

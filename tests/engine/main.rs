@@ -17,6 +17,7 @@ mod exact;
 #[path = "../journal/common.rs"]
 mod journal;
 mod journal_copy;
+mod key_files;
 mod lasting_faults;
 mod migrate_seal;
 mod migrate_vault;
@@ -28,6 +29,7 @@ mod released;
 mod reseed;
 mod restore_snapshot;
 mod rollback;
+mod rollback_consent;
 mod rotate_keys;
 mod scale;
 mod scenario;

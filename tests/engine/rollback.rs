@@ -18,7 +18,7 @@ const RUNBOOKS: [&str; 4] = [
 const ONE: Shares = (1, 1);
 
 /// Options that accept the loss of what clients wrote.
-const LOSE: RollbackOptions = RollbackOptions {
+pub const LOSE: RollbackOptions = RollbackOptions {
     dry_run: false,
     lose_writes: true,
     export: None,
@@ -30,7 +30,7 @@ async fn run_process(lab: &Lab) -> ProcessEnd {
 }
 
 /// Ends a run after `step`, and prepares its rollback.
-async fn after(runbook: &'static str, step: &str) -> Lab {
+pub async fn after(runbook: &'static str, step: &str) -> Lab {
     after_in(Scenario::of(runbook, ONE), step).await
 }
 
@@ -46,7 +46,7 @@ async fn after_in(scenario: Scenario, step: &str) -> Lab {
     lab
 }
 
-fn is_rolled_back(ended: &ProcessEnd) -> bool {
+pub fn is_rolled_back(ended: &ProcessEnd) -> bool {
     matches!(ended, ProcessEnd::Returned(Ok(RunOutcome::RolledBack)))
 }
 

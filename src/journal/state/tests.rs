@@ -639,3 +639,95 @@ fn changed_runbook_is_in_force_after_resume() {
     assert_eq!(state.ended_at(), None);
     assert_eq!(state.action("a", 0).unwrap().kind, "init");
 }
+
+/// A resumed run decides by these whether it restores, exports or removes something again.
+#[test]
+fn each_flag_is_set_by_its_record_alone() {
+    let flags = |records: &[Record]| {
+        let it = fold(records).unwrap();
+        let flags = [
+            ("restored", it.is_restore_received()),
+            ("namespaces", it.has_moved_namespaces()),
+            ("landing", it.has_started_landing()),
+            ("ended", it.has_ended_before()),
+            ("cleanup", it.is_cleaning_up()),
+            ("undo", it.has_started_undo()),
+            ("source", it.is_source_serving_again()),
+        ];
+        let set: Vec<_> = flags.iter().filter(|it| it.1).map(|it| it.0).collect();
+        set.join(" ")
+    };
+    let (restored, moved) = (
+        || mark(Mark::RestoreReceived),
+        || mark(Mark::NamespacesMoved),
+    );
+    let back = || Record::RollingBack {
+        lost_writes: None,
+        why: String::new(),
+    };
+    let undoing = Record::Undoing {
+        action: ActionId::new("a", 0, "k"),
+        calls: Vec::new(),
+    };
+    assert_eq!(flags(&[intent("a", "k"), back()]), "");
+    assert_eq!(flags(&[restored()]), "restored");
+    assert_eq!(flags(&[moved()]), "namespaces");
+    assert_eq!(flags(&[restored(), moved(), rewound("a", &["a"])]), "");
+    assert_eq!(flags(&[intent("a", RETURN_TO_SOURCE)]), "landing");
+    assert_eq!(flags(&[Record::Finished, resumed(None)]), "ended");
+    assert_eq!(flags(&[Record::resumed(None, None, true)]), "cleanup");
+    assert_eq!(flags(&[back(), undoing]), "undo");
+    assert_eq!(
+        flags(&[mark(Mark::OutageStarted), back(), mark(Mark::OutageEnded)]),
+        "source"
+    );
+}
+
+#[test]
+fn resumed_run_knows_what_earlier_processes_did_and_agreed_to() {
+    let state = fold(&[
+        Record::Confirmed {
+            step: "a".into(),
+            question: "seal?".into(),
+            approved_by: String::new(),
+        },
+        intent("a", "back-up"),
+        intent("a", "back-up"),
+        done("a", "back-up", 1),
+        Record::Resumed {
+            baoctl: String::new(),
+            pid: 1,
+            runbook: None,
+            max_outage_ms: Some(3000),
+            cleanup: false,
+        },
+        resumed(None),
+        intent("b", "init"),
+        done("b", "init", 2),
+    ])
+    .unwrap();
+    let kinds = ["back-up", "init", "restore"];
+    assert_eq!(
+        kinds.map(|it| state.was_done_earlier(it)),
+        [true, false, false]
+    );
+    assert_eq!(kinds.map(|it| state.count_intents(it)), [2, 1, 0]);
+    assert!(state.is_confirmed("a", "seal?") && !state.is_confirmed("a", "remove?"));
+    assert_eq!(state.max_outage(), Some(Duration::from_secs(3)));
+    let facts: Vec<_> = state.facts().map(|(name, it)| (name, &it.value)).collect();
+    assert_eq!(facts, [("found", &json!(2))]);
+    assert_eq!(state.records(), 9);
+}
+
+#[test]
+fn record_of_another_action_or_direction_is_refused() {
+    assert_eq!(fold(&[Record::RolledBack]), Err(OrderError::Direction));
+    let refused = Record::Refused {
+        action: ActionId::new("a", 0, "join"),
+        why: String::new(),
+    };
+    for record in [failed("a", "join"), refused] {
+        let found = fold(&[intent("a", "init"), record]);
+        assert!(matches!(found, Err(OrderError::Kind { .. })), "{found:?}");
+    }
+}

@@ -291,3 +291,28 @@ fn data_of_child_namespaces_is_compared_like_that_of_the_root() {
         options.served = false;
     }
 }
+
+#[test]
+fn only_the_new_name_of_the_root_key_stands_for_the_old_one() {
+    let lost = plain(&["core/master"], &["core/other"]);
+    assert_eq!(lost.missing.first, ["core/master"]);
+    assert_eq!(plain(&[], &["core/root-key"]).unexplained.total, 1);
+}
+
+#[test]
+fn lockouts_and_cubbyholes_change_without_clients() {
+    let options = ParityOptions {
+        cubbyholes: vec![format!("logical/{ROW}/")],
+        ..ParityOptions::default()
+    };
+    let found = compare(&["core/login/lockedUsers/x"], &["logical/ROW/x"], &options);
+    assert_eq!((found.volatile.total, found.passed()), (2, true));
+}
+
+#[test]
+fn name_of_the_right_length_is_neither_a_mount_nor_a_token() {
+    let row = format!("core/mounts/{}", "x".repeat(36));
+    assert_eq!(plain(&["core/mounts"], &[&row]).missing.total, 1);
+    let lease = format!("sys/expire/id/pki/issue/h{}", "x".repeat(64));
+    assert_eq!(plain(&[&lease], &[]).expired.total, 1);
+}

@@ -395,6 +395,8 @@ impl Node for ScriptedNode {
             .query("GET snapshot", |world| world.snapshot(&self.name, token))
             .await?;
         self.handle.faults.point("before a snapshot is saved");
+        let directory = to.parent().unwrap().metadata();
+        directory.map_err(baoctl::files::file_error("create", to))?;
         // Only a real keyring, which begins with its term, has a key that seals the checksums.
         match entries.get("core/keyring").and_then(|it| it.first()) {
             Some(0) => super::native::pack(&entries, to),
