@@ -1,5 +1,5 @@
 # Two commands do all the set-up: `make rehearse` and `make test`.
-.PHONY: explore myhostname encryption moto etcd postgresql conda kustomize helm install dist fuzz rehearse check nextest test test-full test-tools e2e-tools draw draw-e2e lint deny bench generated picture bao e2e e2e-full cluster-up cluster-down clean
+.PHONY: api mutants explore myhostname encryption moto etcd postgresql conda kustomize helm install dist fuzz rehearse check nextest test test-full test-tools e2e-tools draw draw-e2e lint deny bench generated picture bao e2e e2e-full cluster-up cluster-down clean
 
 BAO := .cache/bao/2.6.2/bao
 # Serves from `pebbledb`, which 2.6 does not have, and not from `file`.
@@ -16,6 +16,8 @@ DENY_VERSION := 0.19.0
 DENY := .cache/tools/cargo-deny-$(DENY_VERSION)/bin/cargo-deny
 SCRIPT_LINTERS := .cache/tools/script-linters/bin
 NEXTEST := .cache/tools/cargo-nextest-0.9.132/bin/cargo-nextest
+SEMVER_CHECKS := .cache/tools/cargo-semver-checks-0.51.0/bin/cargo-semver-checks
+MUTANTS := .cache/tools/cargo-mutants-27.1.0/bin/cargo-mutants
 # Programs of tests/ but for the long ones and those that need a cluster.
 TESTS := $(patsubst tests/%.rs,%,$(wildcard tests/*.rs)) $(patsubst tests/%/main.rs,%,$(wildcard tests/*/main.rs))
 QUICK_TESTS := $(filter-out engine real e2e host kubernetes_%,$(TESTS))
@@ -82,22 +84,23 @@ endif
 	python3 -m pip install --quiet --only-binary :all: --target .cache/cryptography/$* cryptography==$*
 
 ## Format, clippy, unit tests, and the crash tests at each eighth point: for each change.
-check: kustomize helm sops
+check: kustomize helm sops encryption
 	cargo fmt --check
 	cargo clippy --locked --all-targets -- -D warnings
-	$(call CRASH_POINTS,8) cargo test --locked --lib --bins $(QUICK_TESTS:%=--test %) --test engine $(ARGS)
+	$(TEST_PATH) $(call CRASH_POINTS,8) cargo test --locked --lib --bins $(QUICK_TESTS:%=--test %) --test engine $(ARGS)
 
 ## The tests that need neither a cluster nor root, but for the long ones. ARGS is for nextest: `make test ARGS=rolling::`.
 test: test-tools
-	$(call CRASH_POINTS,16) $(RUN_TESTS) -E 'not $(LONG)' $(ARGS)
-	@echo "Skipped: tests named full_*, and all but one in $(or $(BAOCTL_CRASH_STRIDE),16) points of a crash (make test-full);"
+	$(call CRASH_POINTS,32) $(RUN_TESTS) -E 'not $(LONG)' $(ARGS)
+	@echo "Skipped: tests named full_*, and all but one in $(or $(BAOCTL_CRASH_STRIDE),32) points of a crash (make test-full);"
 	@echo "the tests on Kubernetes and on hosts, which need root (make e2e)."
 
 ## With the long ones, and at every point of a crash.
 test-full: test-tools
 	$(call CRASH_POINTS,1) $(RUN_TESTS) $(ARGS)
 
-RUN_TESTS = PATH="$$PATH:$(abspath $(dir $(ENCRYPTION)))" $(NEXTEST) nextest run --locked
+TEST_PATH = PATH="$$PATH:$(abspath $(dir $(ENCRYPTION)))"
+RUN_TESTS = $(TEST_PATH) $(NEXTEST) nextest run --locked
 test-tools: nextest bao kustomize helm postgresql etcd moto encryption sops
 
 ## The core of what runs on a real Kubernetes cluster, and on hosts. Starts the cluster of tests/cluster, unless BAOCTL_E2E_KUBECONFIG
@@ -107,22 +110,24 @@ e2e: e2e-tools
 
 ## Every case.
 e2e-full:
+	$(if $(ARGS)$(BAOCTL_E2E_KUBECONFIG),,tests/cluster/cluster build-controllers)
 	BAOCTL_E2E_FULL=1 $(MAKE) e2e
 
-## One of PARTS equal parts of the long tests on real servers. The commit chooses it, or PART does.
-draw: PARTS ?= 4
+## One of PARTS equal parts of the long tests on real servers. The commit chooses it, or PART does. ROUND=1 takes the next.
+draw: PARTS ?= 6
 draw: test-tools
-	$(RUN_TESTS) --test real -E '$(LONG)' $(SLICE) $(ARGS)
+	$(RUN_TESTS) $(SLICE) $(ARGS)
 
-## The same on hosts and on the cluster, but for the cases that first build Flux or Velero: that takes too long.
-draw-e2e: PARTS ?= 20
+## The same on hosts and on the cluster, but for the cases of Flux: its build would take CI beyond 70 minutes.
+draw-e2e: PARTS ?= 24
 draw-e2e: e2e-tools
-	$(RUN_E2E) -E '$(LONG) - test(/full_flux_|full_real_velero_/)' $(SLICE) $(ARGS)
+	$(RUN_E2E) $(SLICE) $(ARGS)
 
-SLICE = --partition slice:$(or $(PART),$(shell echo $$(($(BAOCTL_CRASH_OFFSET) % $(PARTS) + 1))))/$(PARTS)
+SLICE = -E '$(LONG) - test(full_flux_)' --partition slice:$(or $(PART),$(shell echo $$((($(BAOCTL_CRASH_OFFSET) + $(or $(ROUND),0)) % $(PARTS) + 1))))/$(PARTS)
 
 # Another chart may give its objects outside the namespace the same names in each case.
-RUN_E2E = BAOCTL_HELM=$(abspath $(HELM)) $(RUN_TESTS) --profile e2e $(if $(BAOCTL_E2E_CHART),-j1) --test e2e --test host --test kubernetes_lock
+# GOGC is for helm and kubectl, which end before they need a garbage collector.
+RUN_E2E = GOGC=800 BAOCTL_HELM=$(abspath $(HELM)) $(RUN_TESTS) --profile e2e $(if $(BAOCTL_E2E_CHART),-j1) --test e2e --test host --test kubernetes_lock
 e2e-tools: nextest bao helm myhostname
 	tests/host/image
 ifndef BAOCTL_E2E_KUBECONFIG
@@ -143,6 +148,22 @@ lint: deny $(SCRIPT_LINTERS)/actionlint
 
 deny: $(DENY)
 	$(DENY) check bans licenses sources
+
+## Fails if the library breaks a caller of the last release, or of the commit FROM. TO names a commit instead of the checkout.
+api: $(SEMVER_CHECKS)
+	.ci/api $(SEMVER_CHECKS) $(or $(FROM),7e6908ac) $(TO)
+
+## Changes the code that decides whether data or keys are lost, one expression at a time, and lists the changes that no
+## test notices. IN chooses among the groups, and ARGS is for cargo-mutants: `make mutants IN=keys ARGS=--shard=0/4`.
+mutants: $(MUTANTS) encryption
+	failed=0; for group in $(or $(IN),journal parity rollback cleanup keys); do \
+	  $(TEST_PATH) $(call CRASH_POINTS,64) .ci/mutants $(MUTANTS) $$group $(ARGS) || failed=1; \
+	done; exit $$failed
+
+# No distribution has these two. Optimising them takes longer than it saves.
+$(SEMVER_CHECKS) $(MUTANTS):
+	CARGO_PROFILE_RELEASE_OPT_LEVEL=0 CARGO_PROFILE_RELEASE_LTO=off CARGO_PROFILE_RELEASE_CODEGEN_UNITS=16 \
+	  cargo install --quiet --locked --root $(@D:/bin=) $(@F) --version $(@D:.cache/tools/$(@F)-%/bin=%)
 
 ## Conversion, start-up, journal and outage, each beside what a user would use instead; `BIG=1` adds larger trees.
 bench: bao

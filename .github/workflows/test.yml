@@ -1,4 +1,4 @@
-# The lints, and the tests that need neither a cluster nor root.
+# The lints, the promise of the library, and the tests that need neither a cluster nor root.
 name: test
 
 on:
@@ -26,3 +26,13 @@ jobs:
       # The tests of a full disk mount one in a user namespace.
       - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: make lint test
+
+  api:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+          fetch-depth: 0
+      - run: make api
