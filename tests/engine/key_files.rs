@@ -23,7 +23,7 @@ fn request(lab: &mut Lab) -> &mut KeyRequest {
     }
 }
 
-/// Kills the run of this lab at the point with this text.
+/// Kills the run of such a lab at the point with this text.
 fn kill_at(text: &str, lab: impl Fn() -> Lab, then: impl AsyncFn(Lab)) {
     in_virtual_time(async {
         let faults = Arc::new(Faults::none());

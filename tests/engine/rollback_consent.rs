@@ -159,8 +159,9 @@ fn missing_answer_in_the_outage_counts_as_yes_only_if_nothing_is_lost() {
 
         let mut lab = killed_at("started: resume-automation").await;
         lab.consent = Consent::UntilOutage;
-        let waited = tokio::time::timeout(Duration::from_hours(1), run_process(&lab));
+        let faults = Arc::new(Faults::none());
+        let waited = tokio::time::timeout(Duration::from_hours(1), lab.process(&faults));
         assert!(waited.await.is_err(), "it waits for the answer");
-        assert!(!lab.state().has_started_undo());
+        assert_eq!(faults.calls(), [""; 0]);
     });
 }
