@@ -99,23 +99,21 @@ impl KubernetesPlatform {
         switch: &RaftSwitch,
         installed: &Chart,
     ) -> Result<(Upgrade, Rendered)> {
-        let register = self.has_leader_service().await?;
         let maker = self.find_maker().await?;
         let set = self.stateful_set().await?;
         let mut upgrade = Upgrade {
             chart: self.find_chart(installed).await?,
             version: self.published(installed).version,
-            values: self.raft_values(switch, register).await?,
+            values: self.raft_values(switch, true).await?,
             patches: maker.map_or_else(Vec::new, |it| find_patches(&it.spec, set.labels())),
         };
         let mut rendered = self.helm.dry_run(&upgrade).await?;
-        // Some charts have the leader's Service with several replicas only: the rendered upgrade
-        // shows it.
+        // Members register for the leader's Service. Some charts have none, or only with several replicas.
         let services = rendered.objects.iter().filter(|it| it["kind"] == "Service");
         let mut services = services.filter_map(|it| serde_json::from_value(it.clone()).ok());
         let selected = services.any(|it| self.is_leader_service(&it));
-        if self.options.values.is_none() && selected != register {
-            upgrade.values = self.raft_values(switch, selected).await?;
+        if self.options.values.is_none() && !selected {
+            upgrade.values = self.raft_values(switch, false).await?;
             rendered = self.helm.dry_run(&upgrade).await?;
         }
         Ok((upgrade, rendered))
