@@ -125,8 +125,8 @@ draw-e2e: e2e-tools
 
 SLICE = -E '$(LONG) - test(full_flux_)' --partition slice:$(or $(PART),$(shell echo $$((($(BAOCTL_CRASH_OFFSET) + $(or $(ROUND),0)) % $(PARTS) + 1))))/$(PARTS)
 
-# Another chart may give its objects outside the namespace the same names in each case.
-RUN_E2E = BAOCTL_HELM=$(abspath $(HELM)) $(RUN_TESTS) --profile e2e$(if $(BAOCTL_E2E_FULL),-full) $(if $(BAOCTL_E2E_CHART),-j1) --test e2e --test host --test kubernetes_lock
+# Another chart may give its objects outside the namespace the same names in each case. GOGC saves helm a quarter of its time.
+RUN_E2E = GOGC=400 BAOCTL_HELM=$(abspath $(HELM)) $(RUN_TESTS) --profile e2e$(if $(BAOCTL_E2E_FULL),-full) $(if $(BAOCTL_E2E_CHART),-j1) --test e2e --test host --test kubernetes_lock
 e2e-tools: nextest bao helm myhostname
 	tests/host/image
 ifndef BAOCTL_E2E_KUBECONFIG

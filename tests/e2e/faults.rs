@@ -19,8 +19,9 @@ fn migrate_during(release: &Release, fault: impl FnOnce() + Send) -> Figures {
     let output = std::thread::scope(|scope| {
         let fault = scope.spawn(fault);
         let mut output = release.run(&release.with_consent(&MIGRATE));
-        let mut after_fault = 0;
-        while output.code != 0 && after_fault < 2 {
+        let (mut resumes, mut after_fault) = (0, 0);
+        while output.code != 0 && after_fault < 2 && resumes < 20 {
+            resumes += 1;
             // While the fault lasts, each resume may fail.
             after_fault += u32::from(fault.is_finished());
             println!("    it ended with {}: {}", output.code, why(&output));
@@ -42,14 +43,19 @@ fn why(output: &CommandOutput) -> String {
 /// Waits until the journal has the intent of an action.
 fn await_intent(release: &Release, kind: &str) {
     let journal = release.work().join("journal.jsonl");
-    let intent = format!(r#""kind":"{kind}","calls""#);
-    // Followers that have joined by themselves leave that action nothing to intend.
-    let is_there = |text: String| {
-        text.contains(&intent) || kind == "join" && text.contains(r#""step":"join""#)
-    };
+    // An action that finds its work done, as `join` may, has only a result.
+    let records = ["calls", "status"].map(|field| format!(r#""kind":"{kind}","{field}""#));
+    let is_there = |text: String| records.iter().any(|it| text.contains(it));
     wait_for(&format!("the intent of {kind}"), || {
         std::fs::read_to_string(&journal).is_ok_and(is_there)
     });
+}
+
+/// Sends a signal to the command that runs in the release's work directory. False if none does.
+fn signal(release: &Release, name: &str) -> bool {
+    let mut kill = Command::new("pkill");
+    kill.args([name, "-f"]).arg(release.work());
+    kill.status().unwrap().success()
 }
 
 /// Restarts the API server during backup, restore and comparison. That cuts every stream.
@@ -76,7 +82,7 @@ pub fn full_run_finishes_after_a_minute_without_apiserver() -> Figures {
     verify_run(&release, output)
 }
 
-/// Deletes a follower's pod in the steps `join`, `unseal` and `restore`.
+/// Deletes a follower's pod in the steps `join`, `unseal` and `restore`. The run is held until the pod has ended.
 pub fn full_pod_is_deleted_in_three_steps() -> Figures {
     let release = Release::install("deleted", PLAIN);
     migrate_during(&release, || {
@@ -87,7 +93,14 @@ pub fn full_pod_is_deleted_in_three_steps() -> Figures {
                 let args = ["-n", &release.namespace, "get", "pod", &pod];
                 cluster().try_kubectl(&args).is_some()
             });
+            signal(&release, "-STOP");
             release.kubectl(&["delete", "pod", &pod, "--grace-period=1"]);
+            let journal = std::fs::read_to_string(release.work().join("journal.jsonl")).unwrap();
+            signal(&release, "-CONT");
+            assert!(
+                !journal.contains(r#""step":"verify""#),
+                "too late for {kind}"
+            );
         }
     })
 }
@@ -158,20 +171,14 @@ pub fn full_run_finishes_without_its_terminal() -> Figures {
 pub fn full_process_that_slept_changes_nothing() -> Figures {
     let release = Release::install("slept", PLAIN);
     let other = release.directory.path().join("other");
-    let work = release.work();
-    let signal = |signal: &str| {
-        let mut kill = Command::new("pkill");
-        let sent = kill.args([signal, "-f", work.to_str().unwrap()]).status();
-        assert!(sent.unwrap().success());
-    };
     std::thread::scope(|scope| {
         let first = scope.spawn(|| release.run(&release.with_consent(&MIGRATE)));
         await_intent(&release, "init");
-        signal("-STOP");
+        assert!(signal(&release, "-STOP"));
         let back = release.with_consent(&["rollback", "--from-cluster"]);
         release.run_in(&back, &other).expect(0);
         expect_rolled_back(&release);
-        signal("-CONT");
+        assert!(signal(&release, "-CONT"));
         first.join().unwrap().expect(6);
     });
     expect_rolled_back(&release);
@@ -207,8 +214,7 @@ pub fn full_follower_that_took_a_key_written_back_is_replaced() -> Figures {
 }
 
 /// Refuses a second operator on another machine while the first run holds the lock.
-pub fn full_second_operator_is_refused() -> Figures {
-    let release = Release::install("two-operators", PLAIN);
+pub fn migrate_beside_second_operator(release: &Release) -> Figures {
     let other = release.directory.path().join("other");
     std::thread::scope(|scope| {
         let first = scope.spawn(|| {
@@ -217,7 +223,7 @@ pub fn full_second_operator_is_refused() -> Figures {
                 in_step("switch", Duration::from_secs(3)),
             )
         });
-        await_intent(&release, "back-up");
+        await_intent(release, "back-up");
         let second = release
             .run_in(&release.with_consent(&MIGRATE), &other)
             .expect(6);
@@ -241,7 +247,7 @@ pub fn full_second_operator_is_refused() -> Figures {
     );
     assert_eq!(killed.code, -1, "{}", killed.text);
     let output = release.run(&release.with_consent(&RESUME));
-    let figures = verify_run(&release, output);
+    let figures = verify_run(release, output);
     // Rollback needs the journal of a finished run: the next run does not replace it.
     let third = release.directory.path().join("third");
     let refused = release

@@ -9,7 +9,7 @@ use crate::behaviour::armed;
 use crate::cluster::{cluster, expect_success};
 use crate::figures::Figures;
 use crate::platform::open_platform;
-use crate::release::{Kind, PLAIN, Release};
+use crate::release::{PLAIN, Release};
 
 fn get(release: &Release, object: &str) -> Value {
     serde_json::from_str(&release.kubectl(&["get", object, "-o", "json"])).unwrap()
@@ -115,16 +115,5 @@ pub fn full_velero_backup_needs_the_volume_of_the_source() -> Figures {
         "spec": {"operationTimeout": "10m", "snapshotType": "CSI", "sourceNamespace": namespace, "sourcePVC": "data-openbao-0"}}),
     );
     assert_eq!(moved, JobState::Complete);
-    Figures::default()
-}
-
-pub fn full_image_without_tar_is_refused_by_the_checks() -> Figures {
-    let overlays = &["minimal"];
-    let mut release = Release::install("no-tar", Kind { overlays, ..PLAIN });
-    release.run(&["check"]).expect(0);
-    // Commands on a plain release have no helper image.
-    release.kind = PLAIN;
-    let refused = release.run(&["check"]).expect(5);
-    assert!(refused.text.contains("--helper-image"), "{}", refused.text);
     Figures::default()
 }

@@ -13,8 +13,9 @@ use crate::operator::{in_action, in_step};
 use crate::release::{Kind, PLAIN, Release};
 
 /// Kills the migration, rolls back to file storage, and migrates again.
-pub fn full_operator_migrate_rolls_back_after_a_kill() -> Figures {
-    let release = Release::install("offline-killed", PLAIN);
+pub fn full_operator_migrate_with_image_without_shell_rolls_back_after_a_kill() -> Figures {
+    let overlays = &["minimal"];
+    let release = Release::install("offline-killed", Kind { overlays, ..PLAIN });
     let in_it = || in_action("operator-migrate", Duration::from_secs(4));
     let killed = release.run_and_kill(&release.with_consent(&OFFLINE), in_it());
     assert_eq!(killed.code, -1, "{}", killed.text);
@@ -127,9 +128,10 @@ pub fn full_rollback_after_the_last_step_with_hook_that_runs_once() -> Figures {
 
 /// Rolls back after one voter has served and the followers were started: the release was changed
 /// twice. Then it migrates to the end.
-pub fn full_migrate_raft_fast_with_exec_probe_is_rolled_back_from_one_voter() -> Figures {
+pub fn full_migrate_raft_fast_from_pebbledb_with_exec_probe_is_rolled_back_from_one_voter()
+-> Figures {
     let kind = Kind {
-        overlays: &["exec-probe"],
+        overlays: &["pebbledb", "exec-probe"],
         ..PLAIN
     };
     let release = Release::install("rolled-back-from-one", kind);
@@ -178,7 +180,13 @@ pub fn full_image_without_shell_moves_and_is_cleaned_up() -> Figures {
         overlays: &["minimal"],
         ..PLAIN
     };
-    let release = Release::install("cleaned-up", kind);
+    let mut release = Release::install("cleaned-up", kind);
+    // Commands on a plain release have no helper image.
+    release.kind = PLAIN;
+    let refused = release.run(&["check"]).expect(5);
+    assert!(refused.text.contains("--helper-image"), "{}", refused.text);
+    release.kind = kind;
+    release.run(&["check"]).expect(0);
     migrate(&release, &MIGRATE);
     let clean = ["cleanup", "--grace", "0s"];
     release.run(&release.with_consent(&clean)).expect(0);

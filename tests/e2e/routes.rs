@@ -9,7 +9,7 @@ use crate::client::Client;
 use crate::cluster::{cluster, wait_for};
 use crate::figures::Figures;
 use crate::migration::{FAST, MIGRATE, OFFLINE, RESUME, random_delay, verify_migration};
-use crate::operator::{in_action, in_step};
+use crate::operator::in_step;
 use crate::release::{Kind, PLAIN, Release};
 
 const STEPS: [&str; 9] = [
@@ -189,19 +189,4 @@ pub fn full_operator_migrate_with_path_probe() -> Figures {
         client: Some(client),
         ..figures
     }
-}
-
-/// Resumes from another machine during the outage, with the journal copy in the cluster.
-pub fn full_resume_from_another_machine_during_the_outage() -> Figures {
-    let release = Release::install("taken-over", PLAIN);
-    let killed = release.run_and_kill(
-        &release.with_consent(&MIGRATE),
-        in_action("restore", Duration::ZERO),
-    );
-    assert_eq!(killed.code, -1, "{}", killed.text);
-    std::fs::remove_dir_all(release.work()).unwrap();
-    let output = release
-        .run(&release.with_consent(&["resume", "--from-cluster"]))
-        .expect(0);
-    verify_migration(&release, &output)
 }

@@ -1,12 +1,17 @@
 //! Releases of other shapes. Each has several differences that do not depend on each other.
 
+use std::time::Duration;
+
 use serde_json::json;
 
+use crate::faults::migrate_beside_second_operator;
 use crate::figures::Figures;
-use crate::migration::{FAST, MIGRATE, OFFLINE, migrate, verify_migration};
+use crate::migration::{MIGRATE, verify_migration};
+use crate::operator::in_action;
 use crate::release::{Kind, PLAIN, Release};
 
-pub fn full_migrate_raft_with_custom_names_and_hook_that_retries_forever() -> Figures {
+/// The run dies during the outage. Another machine resumes it from the journal copy in the cluster.
+pub fn full_another_machine_resumes_with_custom_names_and_hook_that_retries_forever() -> Figures {
     let kind = Kind {
         overlays: &["other-names", "hook-endless"],
         name: "vault",
@@ -15,25 +20,23 @@ pub fn full_migrate_raft_with_custom_names_and_hook_that_retries_forever() -> Fi
         unseal_field: "first",
         ..PLAIN
     };
-    migrate(&Release::install("names-of-another-kind", kind), &MIGRATE)
-}
-
-pub fn full_migrate_raft_fast_from_pebbledb() -> Figures {
-    let kind = Kind {
-        overlays: &["pebbledb"],
-        ..PLAIN
-    };
-    migrate(&Release::install("fast-pebbledb", kind), &FAST)
+    let release = Release::install("names-of-another-kind", kind);
+    let at = in_action("restore", Duration::ZERO);
+    let killed = release.run_and_kill(&release.with_consent(&MIGRATE), at);
+    assert_eq!(killed.code, -1, "{}", killed.text);
+    std::fs::remove_dir_all(release.work()).unwrap();
+    let resume = release.with_consent(&["resume", "--from-cluster"]);
+    verify_migration(&release, &release.run(&resume).expect(0))
 }
 
 /// The kubelet would restart sealed servers by the chart's liveness probe. The hook ends at an empty server.
-pub fn full_liveness_probe_restarts_no_server() -> Figures {
+pub fn full_liveness_probe_restarts_no_server_and_second_operator_is_refused() -> Figures {
     let kind = Kind {
         overlays: &["liveness-probe", "hook-gives-up"],
         ..PLAIN
     };
     let release = Release::install("liveness", kind);
-    let figures = migrate(&release, &MIGRATE);
+    let figures = migrate_beside_second_operator(&release);
     let lines = r#"jsonpath={range .items[*]}{.involvedObject.name} {.message}{"\n"}{end}"#;
     let events = release.kubectl(&["get", "events", "-o", lines]);
     assert!(events.contains(&release.member(1)), "{events}");
@@ -68,12 +71,4 @@ pub fn full_migrate_raft_with_exec_probe_and_limited_token() -> Figures {
     release.expect_hook_unseals();
     release.verify();
     figures
-}
-
-pub fn full_operator_migrate_with_image_without_shell() -> Figures {
-    let kind = Kind {
-        overlays: &["minimal"],
-        ..PLAIN
-    };
-    migrate(&Release::install("offline-minimal", kind), &OFFLINE)
 }

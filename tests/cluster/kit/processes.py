@@ -62,8 +62,8 @@ def start(name: str, *command):
             stdout=log,
             stderr=log,
             start_new_session=True,
-            # Memory is cheaper than the time of Go's garbage collector.
-            env={"GOGC": "300"} | os.environ | {MARK: name},
+            # Some twenty programs in Go share few cores and much memory.
+            env={"GOGC": "300", "GOMAXPROCS": "1"} | os.environ | {MARK: name},
             cwd="/",
         )
     save(pids=record().get("pids", {}) | {name: process.pid})

@@ -46,7 +46,7 @@ server:
     - -c
     - |
       cat > /tmp/unseal.sh <<'END'
-      until bao status; do
+      until [ -s "$UNSEAL_KEY_FILE" ] && bao status; do
         while read -r share || [ -n "$share" ]; do
           [ -z "$share" ] || bao operator unseal "$share"
         done < "$UNSEAL_KEY_FILE"
