@@ -45,6 +45,7 @@ mod vault;
 mod velero;
 mod whole_way;
 
+use std::panic::{catch_unwind, resume_unwind};
 use std::sync::RwLock;
 
 use libtest_mimic::{Arguments, Trial};
@@ -64,7 +65,11 @@ fn main() {
                 // A lock that a failed case has poisoned is held all the same.
                 let _alone = is_exclusive.then(|| CLUSTER.write());
                 let _shared = (!is_exclusive).then(|| CLUSTER.read());
-                println!("    {}", case());
+                let figures = catch_unwind(case);
+                if is_exclusive {
+                    cluster::cluster().fault(&["recover"]);
+                }
+                println!("    {}", figures.unwrap_or_else(|it| resume_unwind(it)));
                 commands::assert_ran(cases::COVERAGE, name);
                 Ok(())
             };
