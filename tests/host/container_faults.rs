@@ -155,7 +155,8 @@ fn configuration_that_was_set_back_is_named_with_commands_that_lose_nothing() {
 #[test]
 fn full_anonymous_volume_is_refused_with_the_option_that_keeps_it() {
     let files = Files::new();
-    let start = |volume: &str| files.start_without_data(unique("anonymous"), &[volume, &image()]);
+    let name = unique("anonymous");
+    let start = |volume: &str| files.start_without_data(name.clone(), &[volume, &image()]);
     let server = start("--volume=/openbao/file");
     files.fill(&server);
     let format = "--format={{range .Mounts}}{{.Name}}{{end}}";
