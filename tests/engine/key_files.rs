@@ -170,3 +170,20 @@ fn cleanup_keeps_the_snapshot_unless_the_cluster_gives_one() {
         });
     }
 }
+
+/// Members that run need their seal only at their next start.
+#[test]
+fn cleanup_keeps_the_snapshot_while_the_new_seal_opens_no_server() {
+    in_virtual_time(async {
+        let case = Case::of(Change::Seal("transit"));
+        let mut lab = case.lab();
+        case.resume(&lab).await.unwrap();
+        lab.cleanup = true;
+        for is_down in [true, false] {
+            lab.world().serving_mut().is_transit_down = is_down;
+            let output = run_process(&lab).await.message();
+            assert_eq!(output.contains("Repair the seal"), is_down, "{output}");
+            assert_eq!(lab.path("run/backup.snap").exists(), is_down, "{output}");
+        }
+    });
+}

@@ -7,9 +7,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baoctl::context::{KeyRequest, Request};
-use baoctl::engine::{Error, RollbackOptions, RunOutcome};
+use baoctl::engine::{Error, RollbackOptions};
 use baoctl::platform::NewSeal;
 
+use crate::rollback::is_rolled_back;
 use crate::scenario::ONE;
 use crate::scripted::{
     Fault, Faults, Lab, Loss, NEW_VERSION, OLD_VERSION, ProcessEnd, SHAMIR, Settings, Shares,
@@ -54,10 +55,6 @@ pub struct Case {
 
 pub async fn run_process(lab: &Lab) -> ProcessEnd {
     lab.process(&Arc::new(Faults::none())).await
-}
-
-fn is_rolled_back(ended: &ProcessEnd) -> bool {
-    matches!(ended, ProcessEnd::Returned(Ok(RunOutcome::RolledBack)))
 }
 
 /// Lets the cluster run by itself until it has unsealed what it can, and has held its election.
