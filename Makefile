@@ -114,16 +114,16 @@ e2e-full:
 	BAOCTL_E2E_FULL=1 $(MAKE) e2e
 
 ## One of PARTS equal parts of the long tests on real servers. The commit chooses it, or PART does. ROUND=1 takes the next.
-draw: PARTS ?= 6
+draw: PARTS ?= 12
 draw: test-tools
 	$(RUN_TESTS) $(SLICE) $(ARGS)
 
-## The same on hosts and on the cluster, but for the cases of Flux: its build would take CI beyond 70 minutes.
-draw-e2e: PARTS ?= 24
+## The same on hosts and on the cluster. A case builds the controllers that it needs.
+draw-e2e: PARTS ?= 64
 draw-e2e: e2e-tools
 	$(RUN_E2E) $(SLICE) $(ARGS)
 
-SLICE = -E '$(LONG) - test(full_flux_)' --partition slice:$(or $(PART),$(shell echo $$((($(BAOCTL_CRASH_OFFSET) + $(or $(ROUND),0)) % $(PARTS) + 1))))/$(PARTS)
+SLICE = -E '$(LONG)' --partition slice:$(or $(PART),$(shell echo $$((($(BAOCTL_CRASH_OFFSET) + $(or $(ROUND),0)) % $(PARTS) + 1))))/$(PARTS)
 
 # Another chart may give its objects outside the namespace the same names in each case. GOGC saves helm a quarter of its time.
 RUN_E2E = GOGC=400 BAOCTL_HELM=$(abspath $(HELM)) $(RUN_TESTS) --profile e2e$(if $(BAOCTL_E2E_FULL),-full) $(if $(BAOCTL_E2E_CHART),-j1) --test e2e --test host --test kubernetes_lock
