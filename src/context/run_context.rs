@@ -366,7 +366,7 @@ impl Context {
         }
     }
 
-    /// Observes until the condition holds, or nothing new is seen for `limit`. `pause` is the shortest one.
+    /// Observes every `pause` until the condition holds, or nothing new is seen for `limit`.
     ///
     /// Each state that was not seen before prolongs the wait, for example a higher Raft index. So
     /// does the time without an API server. A transient failure counts as [`Readiness::NotYet`].
@@ -414,28 +414,8 @@ impl Context {
                 });
             }
             self.meter.waiting(&format!("{what}: {last}"));
-            tokio::time::sleep(lengthen_pause(pause, started.elapsed())).await;
+            tokio::time::sleep(pause).await;
         }
-    }
-}
-
-/// Returns the pause of a wait that has lasted so long: a twentieth of that, up to a second.
-///
-/// On Kubernetes each observation opens a port-forward, which loads the API server and the node.
-fn lengthen_pause(shortest: Duration, waited: Duration) -> Duration {
-    shortest.max((waited / 20).min(Duration::from_secs(1)))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn pause_grows_with_the_wait_up_to_a_second() {
-        let ms = Duration::from_millis;
-        let pauses = [0, 1000, 6000, 60_000].map(|it| lengthen_pause(ms(50), ms(it)));
-        assert_eq!(pauses, [50, 50, 300, 1000].map(ms));
-        assert_eq!(lengthen_pause(ms(2000), ms(60_000)), ms(2000));
     }
 }
 
