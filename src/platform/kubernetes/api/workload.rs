@@ -88,9 +88,11 @@ impl Cluster {
             dry_run: armed.is_none(),
             ..PatchParams::apply(MANAGER)
         };
+        let replicas = patch.pointer("/spec/replicas");
+        let to = replicas.map_or_else(String::new, |it| format!(" to {it}"));
         let (scales, patch) = (patch.get("spec").is_some(), Patch::Merge(patch));
         let (doing, sets) = (
-            format!("{doing} {} {name}", self.workload_kind()),
+            format!("{doing} {} {name}{to}", self.workload_kind()),
             self.api::<StatefulSet>(),
         );
         if self.has_deployment() {
