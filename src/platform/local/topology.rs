@@ -273,10 +273,10 @@ mod tests {
 
     #[test]
     fn work_directory_without_servers_keeps_its_ports_until_it_is_removed() {
-        // No server gets this one, and the other tests neither.
-        let first = 1;
         let [theirs, ours] = [(); 2].map(|()| tempfile::tempdir().unwrap());
-        assert!(reserve_ports(first, theirs.path()));
+        // No server gets these. Another user's reservation stays, since only its owner may remove it.
+        let first = (1..1_000).find(|first| reserve_ports(*first, theirs.path()));
+        let first = first.unwrap();
         assert!(!reserve_ports(first, ours.path()));
         drop(theirs);
         assert!(reserve_ports(first, ours.path()));
