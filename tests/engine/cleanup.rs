@@ -191,3 +191,30 @@ fn cleanup_without_the_manifest_removes_nothing_of_a_changed_data_directory() {
         lab.check_cleaned_up();
     });
 }
+
+/// Half a data directory gives no manifest, so the cleanup saves one before it removes a file.
+#[test]
+fn cleanup_without_the_manifest_resumes_in_a_half_removed_data_directory() {
+    let without_manifest = || async {
+        let lab = ended().await;
+        std::fs::remove_file(lab.path("run/final.manifest")).unwrap();
+        lab
+    };
+    let faults = Arc::new(Faults::none());
+    in_virtual_time(async { without_manifest().await.process(&faults).await });
+    let points = faults.points();
+    let removals: Vec<usize> = (0..points.len())
+        .filter(|point| points[*point].contains("remove files of the data directory"))
+        .collect();
+    assert!(removals.len() > 2, "{points:?}");
+    for point in removals {
+        in_virtual_time(async {
+            let lab = without_manifest().await;
+            let crash = Arc::new(Faults::at(point, Fault::Crash));
+            assert!(matches!(lab.process(&crash).await, ProcessEnd::Killed));
+            let ended = run_process(&lab).await;
+            assert!(is_cleaned_up(&ended), "{point}: {}", ended.message());
+            lab.check_cleaned_up();
+        });
+    }
+}

@@ -120,6 +120,19 @@ fn export_survives_a_rollback_that_is_killed_after_the_cluster_has_stopped() {
     }
 }
 
+/// The rollback would bring the secret back.
+#[test]
+fn stopped_rollback_asks_again_if_a_client_deleted_a_secret_meanwhile() {
+    in_virtual_time(async {
+        let mut lab = killed_at("started: resume-automation").await;
+        let secret = "logical/11111111-2222-3333-4444-555555555555/versions/0ab/1";
+        lab.world().delete_from_cluster(secret);
+        lab.rollback = Some(RollbackOptions::default());
+        let output = run_without_effect(&lab).await.message();
+        assert!(output.contains("clients wrote more since"), "{output}");
+    });
+}
+
 /// The cluster still serves, so it is the only good copy.
 #[test]
 fn repeated_rollback_checks_the_old_data_again() {

@@ -431,12 +431,21 @@ impl World {
 
     /// Writes an entry as a client of the new cluster.
     pub fn write_to_cluster(&mut self, key: &str) {
-        for member in self.members.values_mut() {
-            if let Some(files) = &mut member.raft {
-                let entries = Arc::make_mut(&mut files.entries);
-                entries.insert(key.to_owned(), b"written".to_vec());
-            }
+        for entries in self.cluster_entries() {
+            entries.insert(key.to_owned(), b"written".to_vec());
         }
+    }
+
+    /// Deletes an entry as a client of the new cluster.
+    pub fn delete_from_cluster(&mut self, key: &str) {
+        for entries in self.cluster_entries() {
+            entries.remove(key);
+        }
+    }
+
+    fn cluster_entries(&mut self) -> impl Iterator<Item = &mut Entries> {
+        let stores = self.members.values_mut().filter_map(|it| it.raft.as_mut());
+        stores.map(|files| Arc::make_mut(&mut files.entries))
     }
 
     /// True when the source's data directory is as its server left it.
