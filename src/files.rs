@@ -17,6 +17,9 @@ pub use ownership::{copy_owner, replace_content};
 pub(crate) use scratch::{create_scratch, remove_scratch};
 pub(crate) use volatile::{is_in_memory, is_volatile};
 
+/// The place in a run directory where each run but the newest has a directory of its own.
+pub(crate) const EARLIER_RUNS: &str = "runs";
+
 /// The result of a file operation.
 pub type Result<T> = std::result::Result<T, FileError>;
 
@@ -182,6 +185,12 @@ pub fn remove_file(path: &Path) -> Result<()> {
         Ok(false) => Ok(()),
         Err(error) => Err(file_error("remove", path)(error)),
     }
+}
+
+/// Gives a file another name, durably.
+pub(crate) fn rename(from: &Path, to: &Path) -> Result<()> {
+    fs::rename(from, to).map_err(file_error("rename", from))?;
+    sync_parent(to)
 }
 
 /// Removes a directory with its contents; succeeds if it does not exist.

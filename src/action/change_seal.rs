@@ -183,7 +183,7 @@ impl Action for ChangeSeal {
         ensure!(
             !has_remote_voters(ctx) || !read_seal_of_data(ctx).await.is_ok_and(|it| it != old),
             "the cluster has migrated, and returns by another migration on all machines, which loses nothing: \
-             finish this run, clean up, then run `baoctl migrate-seal` with the `{old}` seal"
+             finish this run, then run `baoctl migrate-seal` with the `{old}` seal"
         );
         Ok(None)
     }

@@ -5,9 +5,10 @@
 mod last_snapshot;
 mod source_data;
 
+pub(crate) use self::last_snapshot::KeepSnapshot;
 pub use self::source_data::RemoveSourceData;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use indicatif::HumanBytes;
 use uuid::Uuid;
@@ -236,20 +237,28 @@ impl Action for RemoveLeftovers {
 }
 
 fn list_copies(ctx: &Context) -> Vec<PathBuf> {
+    list_copies_in(&ctx.run_dir())
+}
+
+/// Lists the files of a run that its cleanup removes.
+pub(crate) fn list_copies_in(directory: &Path) -> Vec<PathBuf> {
     let names = COPIES
         .into_iter()
         .chain(STORES)
         .chain(OF_REQUESTS)
         .chain(LISTS);
-    let paths = names.flat_map(|name| [ctx.file(name), ctx.file(&format!("{name}.temp"))]);
+    let paths =
+        names.flat_map(|name| [directory.join(name), directory.join(format!("{name}.temp"))]);
     paths.filter(|path| path.is_file()).collect()
 }
 
 #[async_trait]
 impl Action for RemoveDataCopies {
     fn title(&self, ctx: &Context) -> String {
-        let directory = ctx.platform.run_dir().display();
-        format!("remove the copies of the data in {directory}")
+        format!(
+            "remove the copies of the data in {}",
+            ctx.run_dir().display()
+        )
     }
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
@@ -257,11 +266,7 @@ impl Action for RemoveDataCopies {
             let bytes = path.metadata().map_or(0, |meta| meta.len());
             format!("remove {}, {}", path.display(), HumanBytes(bytes))
         };
-        let test =
-            "open a snapshot with today's shares or seal; if that fails, the run's snapshot stays";
-        let test = last_snapshot::needs_test(ctx).then(|| test.to_owned());
-        let removals = list_copies(ctx).into_iter().map(describe);
-        Ok(test.into_iter().chain(removals).collect())
+        Ok(list_copies(ctx).into_iter().map(describe).collect())
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
@@ -269,10 +274,7 @@ impl Action for RemoveDataCopies {
         Ok(Observation::done_if(list_copies(ctx).is_empty(), summary))
     }
 
-    async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
-        if last_snapshot::needs_test(ctx) {
-            last_snapshot::test_or_keep(ctx, &armed).await?;
-        }
+    async fn apply(&self, ctx: &Context, _: Armed) -> Result<Outcome> {
         let copies = list_copies(ctx);
         for path in &copies {
             remove_file(path)?;

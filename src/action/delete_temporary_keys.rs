@@ -89,6 +89,30 @@ impl Action for DeleteTemporaryKeys {
     }
 }
 
+/// Deletes the same Secrets after a later run, which has stored the keys in force.
+pub(crate) struct DeleteRetiredKeys;
+
+#[async_trait]
+impl Action for DeleteRetiredKeys {
+    fn title(&self, ctx: &Context) -> String {
+        DeleteTemporaryKeys.title(ctx)
+    }
+
+    async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
+        DeleteTemporaryKeys.describe(ctx).await
+    }
+
+    async fn observe(&self, ctx: &Context) -> Result<Observation> {
+        let temporary = ctx.platform.secret(SecretName::Temporary).await?;
+        let left = temporary.or(ctx.platform.secret(SecretName::Stash).await?);
+        Ok(Observation::done_if(left.is_none(), DELETED))
+    }
+
+    async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
+        DeleteTemporaryKeys.apply(ctx, armed).await
+    }
+}
+
 /// Returns true if the stashed copy stays until the cleanup.
 ///
 /// It may have the only key of another cluster, whose data was saved.

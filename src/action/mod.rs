@@ -61,6 +61,7 @@ mod write_store;
 use std::time::Duration;
 
 pub use contract::{Action, Evidence, Observation, Outcome};
+pub(crate) use delete_temporary_keys::DeleteRetiredKeys;
 pub use return_to_source::ReturnToSource;
 pub use spec::{
     ADD_MEMBERS, ActionSpec, DeclaredImpact, JOIN_CLUSTER, Key, Members, RollTo, STOP_SOURCE,

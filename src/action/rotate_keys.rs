@@ -140,7 +140,7 @@ impl Action for MakeKeys {
         let out = key_request(ctx)?.out.display();
         ensure!(
             ctx.find::<Achievement>().is_none(),
-            "the shares in {out} are in force, and the old ones never will be again. For the old numbers, clean up and \
+            "the shares in {out} are in force, and the old ones never will be again. For the old numbers, \
              run `baoctl rotate-keys --shares {shares} --threshold {threshold}`"
         );
         let is_sent = ctx.state.count_intents("activate-keys") > 0 && !ctx.state.is_rolling_back();

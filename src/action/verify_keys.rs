@@ -207,7 +207,7 @@ impl<'a> Verification<'a> {
             SealedSums::Match | SealedSums::OfRetiredKey => {}
         }
         if opened.has_retired_key {
-            self.add_task(&RETIRED_KEY.join(". After the cleanup, "));
+            self.add_task(&RETIRED_KEY.join(". "));
         }
         if self.opened.is_empty() && !self.fits_unseal_secret(&file).await? {
             self.add_task(

@@ -80,6 +80,9 @@ pub(super) async fn check_leftovers(
     }
     if leftovers.is_empty() {
         findings.pass("release-leftover-secrets", "no keys of an earlier run");
+    } else if !ctx.uses_stash() {
+        let kept = "the keys of an earlier run stay until its cleanup";
+        findings.pass("release-leftover-secrets", kept);
     } else {
         findings.fail(
             "release-leftover-secrets",

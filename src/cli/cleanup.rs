@@ -1,9 +1,13 @@
 //! `baoctl cleanup`.
 
+use std::time::SystemTime;
+
 use jiff::SignedDuration;
 
 use super::run::ReopenArgs;
-use crate::session::{Exit, Result, RunCommand, RunOptions};
+use crate::session::{
+    CleanupOptions, CommandError, Exit, Result, RunCommand, RunOptions, check_command,
+};
 
 /// Remove the old data and everything else that an ended run left behind
 ///
@@ -12,14 +16,28 @@ use crate::session::{Exit, Result, RunCommand, RunOptions};
 /// run's own copies of data and keys. Your unseal keys stay, and so does the old data directory after a rollback. You can
 /// stop it at any time: the same command continues.
 ///
-/// After `rotate-keys` or `migrate-seal`, the run's snapshot stays unless today's shares or seal open the data.
+/// First it saves `latest.snap`, a snapshot for today's shares or seal. If that fails, the run's own copy stays. No other
+/// command needs a cleanup before it.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
   # List what it would remove, then remove it
   baoctl cleanup --context prod -n vault --dry-run
-  baoctl cleanup --context prod -n vault")]
+  baoctl cleanup --context prod -n vault
+
+  # The old storage alone, or what any run has left
+  baoctl cleanup migrate-raft --context prod -n vault
+  baoctl cleanup --all --context prod -n vault")]
 pub struct Args {
+    /// Run from `baoctl history`: its id, or its command [default: the newest]
+    #[arg(value_name = "RUN")]
+    name: Option<String>,
+    /// Clean up each run that has ended, the oldest first
+    #[arg(long, conflicts_with = "name")]
+    all: bool,
+    /// Keep no snapshot of the cluster, and do not test today's keys
+    #[arg(long)]
+    no_snapshot: bool,
     /// List what would be removed, and change nothing
     #[arg(long)]
     pub(super) dry_run: bool,
@@ -30,10 +48,35 @@ pub struct Args {
     pub(super) run: ReopenArgs,
 }
 
-pub(super) async fn run(args: Args) -> Result<Exit> {
+pub(super) async fn run(mut args: Args) -> Result<Exit> {
     let command = RunCommand::CleanUp {
         dry_run: args.dry_run,
         grace: args.grace,
     };
-    args.run.reopen(command, RunOptions::default()).await
+    let cleanup = CleanupOptions {
+        drops_snapshot: args.no_snapshot,
+        all_since: args.all.then(SystemTime::now),
+    };
+    let mut names = Vec::from_iter(args.name);
+    if args.all {
+        let (target, chain) = Box::pin(args.run.target.open_run(true, |_| true)).await?;
+        for run in chain.list_uncleaned() {
+            // No run is cleaned up while another is too young.
+            check_command(&command, &run.state, &target).map_err(|error| CommandError {
+                message: format!("{run}: {}", error.message),
+                next: ["cleanup --all --grace 0s    # without waiting", "history"]
+                    .map(|it| target.flags.command(it))
+                    .into(),
+                ..error
+            })?;
+            names.push(run.id.to_string());
+        }
+    }
+    args.run.target.choice.name = names.first().cloned();
+    let others = names.get(1..).unwrap_or_default();
+    Box::pin(
+        args.run
+            .reopen_each(command, RunOptions::default(), cleanup, others),
+    )
+    .await
 }

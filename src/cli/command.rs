@@ -8,9 +8,9 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use super::args::OutputArgs;
 use super::target::RELEASE;
 use super::{
-    attach, check, cleanup, completions, docs, earlier, hosts, join, land, man, migrate_raft,
-    migrate_seal, migrate_vault, rehearse, report, reseed, restore, resume, rollback, rotate_keys,
-    runbook, scale, snapshot, status, upgrade, watch,
+    attach, check, cleanup, completions, docs, earlier, history, hosts, join, land, man,
+    migrate_raft, migrate_seal, migrate_vault, rehearse, report, reseed, restore, resume, rollback,
+    rotate_keys, runbook, scale, snapshot, status, upgrade, watch,
 };
 use crate::attach::{can_ask, is_run_process};
 use crate::session::{Exit, OrExit, Result, stop_on_signal};
@@ -62,7 +62,7 @@ fn is_useless(command: &str, flag: &str) -> bool {
         }
         "platform" => ["join", "migrate-vault", "land"].contains(&command),
         "keys_file" | "keys_command" | "keys_fd" | "ask_keys" => {
-            ["status", "report", "attach", "watch"].contains(&command)
+            ["status", "history", "report", "attach", "watch"].contains(&command)
         }
         "max_outage" => ["join", "scale"].contains(&command),
         "context" | "namespace" | "kubeconfig" | "voters" => command == "join",
@@ -85,7 +85,7 @@ const TASKS: [(&str, &[&str]); 8] = [
         ],
     ),
     ("During a run", &["status", "attach", "resume", "rollback"]),
-    ("After it", &["report", "land", "cleanup"]),
+    ("After it", &["history", "report", "land", "cleanup"]),
     (
         "Change a cluster on Raft",
         &["scale", "migrate-seal", "rotate-keys", "upgrade"],
@@ -117,6 +117,7 @@ enum Command {
     Attach(attach::Args),
     Resume(resume::Args),
     Rollback(rollback::Args),
+    History(history::Args),
     Report(report::Args),
     Land(land::Args),
     Cleanup(cleanup::Args),
@@ -163,7 +164,7 @@ pub fn main() -> ExitCode {
 /// Returns the command line, with the commands by task in the help.
 fn command_line() -> clap::Command {
     let mut command = Cli::command();
-    for reader in ["status", "report"] {
+    for reader in ["status", "history", "report"] {
         // They accept the flags of other commands on the same target, but need none of them.
         command = command.mut_subcommand(reader, |reader| {
             reader.mut_args(|arg| {
@@ -230,7 +231,8 @@ fn run(command: Command) -> Result<Exit> {
         Command::Docs(args) => docs::run(&args),
         Command::Runbook(args) => runbook::run(args),
         Command::Snapshot(args) => snapshot::run(&args),
-        Command::Report(args) => report::run(&args),
+        Command::Report(args) => report::run(args),
+        Command::History(args) => wait_for(history::run(args)),
         Command::Land(args) => wait_for(land::run(args)),
         Command::MigrateRaft(args) => wait_for(migrate_raft::run(args)),
         Command::MigrateVault(args) => wait_for(migrate_vault::run(args)),

@@ -12,7 +12,7 @@ macro_rules! topics {
 }
 
 /// The pages by the names that messages use.
-const TOPICS: [(&str, &str); 25] = topics![
+const TOPICS: [(&str, &str); 26] = topics![
     "rehearse" "guide/rehearse.md",
     "kubernetes" "guide/migrate-on-kubernetes.md",
     "hosts" "guide/migrate-on-a-host.md",
@@ -23,6 +23,7 @@ const TOPICS: [(&str, &str); 25] = topics![
     "when-it-stops" "guide/when-it-stops.md",
     "roll-back" "guide/roll-back.md",
     "roll-back-by-hand" "guide/roll-back-by-hand.md",
+    "several-runs" "guide/several-runs.md",
     "clean-up" "guide/clean-up.md",
     "scale" "guide/scale.md",
     "migrate-seal" "guide/migrate-seal.md",

@@ -23,7 +23,8 @@ use crate::ui;
 /// The flag that names the machines.
 pub(super) const HOST: &str = "host";
 /// The commands that have this flag.
-pub(super) const COMMANDS: [&str; 8] = [
+pub(super) const COMMANDS: [&str; 9] = [
+    "history",
     "check",
     "upgrade",
     "migrate-seal",
@@ -44,7 +45,9 @@ const OWN: [&str; 6] = [
     "ask-keys",
 ];
 /// Flags that also hold for machines that join.
-const SHARED: [&str; 9] = [
+const SHARED: [&str; 11] = [
+    "all",
+    "no-snapshot",
     "yes",
     "confirm-outage",
     "json",
@@ -67,6 +70,8 @@ struct Hosts<'a> {
     shared: Vec<String>,
     /// Those that name the server.
     server: Vec<String>,
+    /// The run that the command names.
+    run: Option<&'a String>,
     keys: Option<Keys>,
     /// A space and the flag that gave the keys.
     keys_flag: String,
@@ -92,6 +97,7 @@ pub(super) async fn run(matches: ArgMatches, root: clap::Command) -> Result<Exit
         flags: flags(&|flag| !OWN.contains(&flag)),
         shared: flags(&|flag| SHARED.contains(&flag)),
         server: flags(&|flag| ["unit", "container"].contains(&flag)),
+        run: given.try_get_one("name").ok().flatten(),
         keys: None,
         keys_flag: String::new(),
     };
@@ -105,7 +111,15 @@ pub(super) async fn run(matches: ArgMatches, root: clap::Command) -> Result<Exit
         };
         return Err(CommandError::new(Exit::Usage, why).hint(next));
     }
-    if name != "status" {
+    if let Some(run) = hosts.run {
+        if !COMMANDS.contains(&run.as_str()) && hosts.machines.len() > 1 {
+            let why = "each machine has ids of its own: name the run as migrate-raft, migrate-seal or upgrade";
+            return Err(CommandError::new(Exit::Usage, why).hint(hosts.again("history")));
+        }
+        hosts.flags.push(run.clone());
+        hosts.shared.push(run.clone());
+    }
+    if !["status", "history"].contains(&name) {
         let keys = KeysArgs::from_arg_matches(given).or_exit(Exit::Usage, &[])?;
         let file = keys.lasting_file().map(|it| it.display().to_string());
         hosts.keys_flag = match (file, keys.flag_to_repeat()) {
@@ -123,7 +137,7 @@ pub(super) async fn run(matches: ArgMatches, root: clap::Command) -> Result<Exit
     let rolling = hosts.find_rolling()?;
     let exit = match name {
         _ if let Some(rolling) = rolling => hosts.roll(rolling, given),
-        "status" | "cleanup" => hosts.each(),
+        "status" | "history" | "cleanup" => hosts.each(),
         "rollback" => hosts.roll_back(given),
         "check" => hosts.check(),
         _ => hosts.migrate(),
@@ -179,7 +193,7 @@ impl Hosts<'_> {
     /// Returns a command on the same machines.
     fn again(&self, command: &str) -> String {
         let machines: Vec<&str> = self.machines.iter().map(|it| it.0.as_str()).collect();
-        let keys = if command == "status" {
+        let keys = if ["status", "history"].contains(&command) {
             ""
         } else {
             &self.keys_flag
@@ -297,8 +311,7 @@ impl Hosts<'_> {
     fn roll_back(&self, given: &ArgMatches) -> Result<Exit> {
         let first = &self.machines[0];
         // The others must stay if the first server cannot return.
-        let words = ["rollback", "--dry-run", "--platform=host"].map(str::to_owned);
-        first.read(&[&words[..], &self.server].concat(), self.keys.as_ref())?;
+        self.try_rollback(first)?;
         let accepts = given.get_flag("lose_writes") || given.contains_id("export");
         let accepts = accepts || self.is_dry_run();
         if self.status(first)?.next() == Next::Nothing && !accepts {
@@ -307,21 +320,40 @@ impl Hosts<'_> {
                 .hint("the same command with --export FILE    # a file on the first machine")
                 .hint("the same command with --lose-writes"));
         }
+        let mut joined = Vec::new();
         for machine in self.machines[1..].iter().rev() {
             let run = self.status(machine)?.run;
-            let has_joined = run.is_some_and(|run| {
-                run.runbook == RunKind::Join.default_runbook()
-                    && !(run.finished && run.rolling_back)
-            });
-            if !has_joined {
+            let Some(run) = run.filter(|it| !(it.finished && it.rolling_back)) else {
                 continue;
+            };
+            if run.runbook != RunKind::Join.default_runbook() {
+                let why = format!(
+                    "the newest run of {} is one of `{}`: name the run to roll back",
+                    machine.0, run.runbook
+                );
+                return Err(CommandError::new(Exit::Preflight, why).hint(self.again("history")));
             }
+            if self.run.is_some() {
+                self.try_rollback(machine)?;
+            }
+            joined.push(machine);
+        }
+        for machine in joined {
             let exit = self.run(machine, &["rollback".to_owned()])?;
             if exit.code() != 0 {
                 return Ok(exit);
             }
         }
         self.run(first, &["rollback".to_owned()])
+    }
+
+    /// Fails unless a machine accepts the dry run of the rollback.
+    fn try_rollback(&self, machine: &Machine) -> Result<()> {
+        let mut words = ["rollback", DRY_RUN, "--platform=host"]
+            .map(str::to_owned)
+            .to_vec();
+        words.extend(self.server.iter().chain(self.run).cloned());
+        machine.read(&words, self.keys.as_ref()).map(drop)
     }
 
     fn is_dry_run(&self) -> bool {
@@ -339,7 +371,8 @@ impl Hosts<'_> {
 
     fn status(&self, machine: &Machine) -> Result<Status> {
         let words = ["status", "--json", "--platform=host"].map(str::to_owned);
-        let text = machine.read(&[&words[..], &self.server].concat(), None)?;
+        let run = Vec::from_iter(self.run.map(|it| format!("--run={it}")));
+        let text = machine.read(&[&words[..], &self.server, &run].concat(), None)?;
         let status = serde_json::from_str(&text);
         let what = || format!("{}: cannot read its status", machine.0);
         status.with_context(what).or_exit(Exit::Failed, &[])

@@ -14,7 +14,9 @@ use crate::context::{FormerShares, RepositorySource, Source};
 use crate::engine::fact;
 use crate::gitops::{self, Branch, Change, Release, Update};
 use crate::journal::{self, State};
-use crate::session::{Exit, OrExit, Result, RunCommand, RunOptions, find_request, recorded_voters};
+use crate::session::{
+    Exit, OrExit, Purpose, Result, RunCommand, RunOptions, find_request, recorded_voters,
+};
 use crate::ui;
 
 /// Write the change of the last run to Git, then let Flux or Argo CD manage the release again
@@ -77,7 +79,8 @@ pub struct Args {
     run: ReopenArgs,
 }
 
-pub(super) async fn run(args: Args) -> Result<Exit> {
+pub(super) async fn run(mut args: Args) -> Result<Exit> {
+    args.run.target.choice.purpose = Purpose::Land;
     if land_in_git(&args).await? {
         return Ok(Exit::Done);
     }
@@ -175,7 +178,7 @@ async fn publish(args: &Args, change: &Change, branch: Branch) -> Result<()> {
         && !gitops::has_branch(&args.repo, &branch.name).or_exit(Exit::Usage, &[])?
     {
         // Merged into the directory of another cluster, the change would start an empty server there.
-        let target = args.run.target().open_run(true, |_| true).await?;
+        let (target, _) = args.run.target().open_run(true, |_| true).await?;
         let maker = target.platform.find_maker().await;
         if let Some(maker) = maker.or_exit(Exit::Failed, &[])? {
             gitops::compare_maker(&args.repo, change, &maker).or_exit(Exit::Preflight, &[])?;
@@ -212,7 +215,7 @@ async fn find_update(args: &Args, state: Option<&State>) -> Result<Option<Update
         return Ok(None);
     };
     let has_new_key = state.and_then(fact::<FormerShares>).is_some();
-    let target = args.run.target().open_run(true, |_| true).await?;
+    let (target, _) = args.run.target().open_run(true, |_| true).await?;
     let update = wanted_update(target.platform.as_ref(), &request, has_new_key).await;
     update.map(Some).or_exit(Exit::Failed, &[])
 }
@@ -222,7 +225,7 @@ async fn find_version(args: &Args, downgrade: Option<String>) -> Result<Option<S
     let Some(version) = downgrade else {
         return Ok(None);
     };
-    let target = args.run.target().open_run(true, |_| true).await?;
+    let (target, _) = args.run.target().open_run(true, |_| true).await?;
     let release = target.platform.release().await.or_exit(Exit::Failed, &[])?;
     Ok((release.version == version).then_some(version))
 }
@@ -262,6 +265,6 @@ fn find_run(args: &Args) -> Result<Option<State>> {
     if args.run.target().context.is_none() {
         return Ok(None);
     }
-    let (journal, _) = args.run.target().find_journal()?;
-    Ok(journal::read(&journal).ok())
+    let (chain, _) = args.run.target().find_chain()?;
+    Ok(journal::read(chain.selected_journal()).ok())
 }

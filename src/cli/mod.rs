@@ -8,6 +8,7 @@ mod command;
 mod completions;
 mod docs;
 mod earlier;
+mod history;
 mod hosts;
 mod join;
 mod keys;

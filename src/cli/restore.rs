@@ -58,7 +58,7 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
             ..RunOptions::default()
         })
     };
-    args.start.start_with(RunKind::Restore, options).await
+    Box::pin(args.start.start_with(RunKind::Restore, options)).await
 }
 
 /// Converts a data directory to a snapshot among the files of the run.

@@ -7,11 +7,13 @@ use super::run::ReopenArgs;
 use crate::engine::RollbackOptions;
 use crate::session::{Exit, Result, RunCommand, RunOptions};
 
-/// Return to the old storage
+/// Undo the newest run: return to the old storage, members, seal or version
 ///
-/// It works after every step until `baoctl cleanup`. The old server lacks what clients wrote to the
-/// new cluster: baoctl counts these writes, and asks you for --export or --lose-writes. Raft files
+/// It works after every step until `baoctl cleanup`. The old storage or version lacks what clients
+/// wrote since: baoctl counts these writes, and asks you for --export or --lose-writes. Raft files
 /// are moved aside and kept. You can stop a rollback at any time: the same command continues it.
+///
+/// A repeated command never goes further back: name an earlier run, once the later ones are undone.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
@@ -19,8 +21,14 @@ Examples:
   baoctl rollback --context prod -n vault
 
   # Clients used the new cluster: save it first
-  baoctl rollback --context prod -n vault --export before-rollback.snap")]
+  baoctl rollback --context prod -n vault --export before-rollback.snap
+
+  # After the rollback of `scale`, that of the migration before it
+  baoctl rollback migrate-raft --context prod -n vault --export last.snap")]
 pub struct Args {
+    /// Run from `baoctl history`: its id, or its command [default: the newest]
+    #[arg(value_name = "RUN")]
+    name: Option<String>,
     /// Print each call and change nothing
     #[arg(long)]
     pub(super) dry_run: bool,
@@ -36,6 +44,7 @@ pub struct Args {
 }
 
 pub(super) async fn run(mut args: Args) -> Result<Exit> {
+    args.run.target.choice.name = args.name;
     args.run.target.accepts_set_back = args.lose_writes;
     let command = RunCommand::RollBack(RollbackOptions {
         dry_run: args.dry_run,

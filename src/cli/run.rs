@@ -4,12 +4,13 @@ use super::args::{
     OutputArgs, RepositoryArgs, RunArgs, RunbookArgs, StepArgs, add_cluster_id, parse_voters,
 };
 use super::target::{PlatformKind, TargetArgs};
+use crate::attach::Host;
 use crate::context::Request;
 use crate::journal::State;
 use crate::model::Mode;
 use crate::session::{
-    CommandError, Exit, OpenTarget, OrExit, Result, RunCommand, RunKind, RunOptions, RunSession,
-    check_range,
+    CleanupOptions, CommandError, Exit, OpenTarget, OrExit, Result, RunCommand, RunKind,
+    RunOptions, RunSession, check_range, show_error,
 };
 
 /// Flags of every command that starts a run.
@@ -149,13 +150,47 @@ impl ReopenArgs {
 
     /// Reopens the run and carries out the command. `own` has the options of the command itself.
     pub(super) async fn reopen(self, command: RunCommand, own: RunOptions) -> Result<Exit> {
-        let is_resumed = command == RunCommand::Resume;
+        Box::pin(self.reopen_each(command, own, CleanupOptions::default(), &[])).await
+    }
+
+    /// Carries out the command on the chosen run, then on each of the `others`, until one fails.
+    pub(super) async fn reopen_each(
+        mut self,
+        command: RunCommand,
+        own: RunOptions,
+        cleanup: CleanupOptions,
+        others: &[String],
+    ) -> Result<Exit> {
+        self.target.choice.purpose = command.purpose().0;
+        let (is_resumed, is_dry_run) = (command == RunCommand::Resume, command.is_dry_run());
         let continues = |state: &State| !is_resumed || state.ended_at().is_none();
-        let target = self.target.open_run(command.is_dry_run(), continues);
-        let target = target.await?;
-        let options = self.run.options(&target, own).await?;
-        let session = RunSession::open(target, command, options, self.from_cluster).await?;
-        let output = self.run.output;
-        output.host(async |host| Ok(session.run(host).await)).await
+        let found = self.target.open_run(is_dry_run, continues).await?;
+        let options = self.run.options(&found.0, own).await?;
+        let open = async |found, from_cluster| -> Result<RunSession> {
+            let opened =
+                RunSession::open_selected(found, command.clone(), options.clone(), from_cluster);
+            let mut session = Box::pin(opened).await?;
+            session.cleanup = cleanup;
+            Ok(session)
+        };
+        let session = open(found, self.from_cluster).await?;
+        let mut target = self.target.clone();
+        let run_all = async |host: &Host| {
+            let mut exit = Box::pin(session.run(host)).await;
+            for name in others {
+                if exit != Exit::Done {
+                    break;
+                }
+                target.choice.name = Some(name.clone());
+                let next =
+                    async { open(target.open_run(is_dry_run, continues).await?, false).await };
+                exit = match next.await {
+                    Ok(session) => Box::pin(session.run_connected(host)).await,
+                    Err(error) => show_error(host, error),
+                };
+            }
+            Ok(exit)
+        };
+        self.run.output.host(run_all).await
     }
 }

@@ -15,7 +15,7 @@ use crate::model::Mode;
 use crate::platform::kubernetes;
 use crate::runbook::Loaded;
 use crate::session::{
-    Exit, KEEP, MemberStatus, OpenTarget, Result, STOPPED, copied_state, describe_max_outage,
+    Exit, KEEP, MemberStatus, OpenTarget, Result, STOPPED, blocks_new_run, describe_max_outage,
     describe_service, find_leader, find_serving, observe_members,
 };
 use crate::ui;
@@ -25,6 +25,9 @@ use crate::ui;
 /// It also shows which process runs the migration, and changes nothing.
 #[derive(Debug, clap::Args)]
 pub struct Args {
+    /// With --host, `rollback RUN` asks each machine about that run
+    #[arg(long = "run", hide = true)]
+    run: Option<String>,
     #[command(flatten)]
     target: TargetArgs,
     #[command(flatten)]
@@ -51,14 +54,14 @@ struct Status {
 
 pub(super) async fn run(mut args: Args) -> Result<Exit> {
     args.target.accepts_set_back = true;
-    let target = args.target.open(true, None).await?;
+    args.target.choice.name = args.run;
+    let (target, chain) = args.target.open_run(true, blocks_new_run).await?;
     let (state, journal_error) = match journal::read(&target.journal) {
         Ok(state) => (Some(state), None),
-        Err(journal::Error::Missing { .. } | journal::Error::Empty { .. }) => {
-            (copied_state(&target.journal_copy), None)
-        }
-        Err(error) => (copied_state(&target.journal_copy), Some(error.to_string())),
+        Err(journal::Error::Missing { .. } | journal::Error::Empty { .. }) => (None, None),
+        Err(error) => (None, Some(error.to_string())),
     };
+    let state = chain.selected().map(|it| it.state.clone()).or(state);
     let (state, journal_error) = match state.as_ref().map(check_facts) {
         Some(Err(error)) => (None, Some(error.to_string())),
         _ => (state, journal_error),
@@ -89,6 +92,10 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
         print_json(&target, &status);
     } else {
         print_text(&target, &status);
+        if chain.runs.len() > 1 {
+            let (count, history) = (chain.runs.len(), target.command("history"));
+            ui::print_line(&format!("\n`{history}` lists all {count} runs"));
+        }
     }
     Ok(Exit::Done)
 }
@@ -191,6 +198,9 @@ fn describe_phase(target: &OpenTarget, status: &Status, state: &State) -> String
         None if status.locked_by.is_some() => "running".to_owned(),
         None if state.is_cleaning_up() => stopped(" during the cleanup", "cleanup"),
         None if state.is_rolling_back() => stopped(" during the rollback", "rollback"),
+        None if state.is_refused() => {
+            stopped(" by its checks, and blocks no other command", "resume")
+        }
         None if is_source_unsealed(state, &status.members) => stopped("", "rollback"),
         None => stopped("", "resume"),
     }
@@ -286,7 +296,7 @@ fn print_json(target: &OpenTarget, status: &Status) {
             "runbook": header.runbook.name,
             "finished": state.ended_at().is_some(),
             "rolling_back": state.is_rolling_back(),
-            "blocks_new_run": crate::session::blocks_new_run(state),
+            "blocks_new_run": blocks_new_run(state),
             "running": status.locked_by.is_some(),
             "progress": describe_progress(target, status, state),
             "in_outage": state.is_in_outage(),

@@ -1,6 +1,7 @@
 //! Flags that name the server, and how it is opened.
 
 mod host;
+mod runs;
 
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -10,14 +11,14 @@ use clap::builder::PossibleValue;
 use clap::{Args, ValueEnum};
 
 use crate::files::FileError;
-use crate::journal::{self, State};
+use crate::journal::State;
 use crate::model::quote;
-use crate::platform::kubernetes::{self, Cluster, DriverKind, KubernetesPlatform, read_copy};
+use crate::platform::kubernetes::{self, Cluster, DriverKind, KubernetesPlatform};
 use crate::platform::{self, Platform, local::LocalPlatform};
 use crate::runbook::Loaded;
 use crate::session::{
-    CommandError, DRIVER, Exit, Inputs, JOURNAL, OpenTarget, OrExit, Result, RunKind, TargetFlags,
-    VAULT, blocks_new_run, copied_state, join_flags, recorded_voters,
+    Chain, Choice, CommandError, DRIVER, Exit, Inputs, OpenTarget, OrExit, Result, RunKind,
+    TargetFlags, VAULT, blocks_new_run, join_flags,
 };
 
 /// Kind of platform that the server runs on.
@@ -52,7 +53,7 @@ pub struct TargetArgs {
     )]
     pub container: Option<String>,
     /// Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check,
-    /// migrate-raft, migrate-seal, upgrade, status, resume, rollback and cleanup
+    /// migrate-raft, migrate-seal, upgrade, status, history, resume, rollback and cleanup
     #[arg(
         long,
         value_name = "USER@HOST,…",
@@ -108,6 +109,9 @@ pub struct TargetArgs {
     /// True if a host's configuration that was set back to its old storage only causes a warning.
     #[arg(skip)]
     pub(super) accepts_set_back: bool,
+    /// The run that the command acts on.
+    #[arg(skip)]
+    pub(super) choice: Choice,
 }
 
 impl ValueEnum for DriverKind {
@@ -152,19 +156,9 @@ impl TargetArgs {
         named.or(is_on_host.then_some(HOST_RUNBOOK))
     }
 
-    /// Returns the journal and the flags of the target, without connecting to it.
-    pub(super) fn find_journal(&self) -> Result<(PathBuf, TargetFlags)> {
-        if let Some(target) = self.open_machine(None, true)? {
-            return Ok((target.journal, target.flags));
-        }
-        let own = self.run_dir()?.join(JOURNAL);
-        let flags = self.cluster_flags()?;
-        Ok((self.journal.clone().unwrap_or(own), flags))
-    }
-
     /// Returns the run directory and the flags of the target, without connecting to it.
     pub(super) fn find_run_dir(&self) -> Result<(PathBuf, TargetFlags)> {
-        if let Some(target) = self.open_machine(None, true)? {
+        if let Some((target, _)) = self.open_machine(None, true)? {
             return Ok((target.platform.run_dir().to_owned(), target.flags));
         }
         Ok((self.run_dir()?, self.cluster_flags()?))
@@ -180,7 +174,10 @@ impl TargetArgs {
         new: Option<&Loaded>,
     ) -> Result<OpenTarget> {
         let voters = new.map(|it| it.runbook.replicas);
-        self.open_with(observe_only, blocks_new_run, voters).await
+        Ok(self
+            .open_with(observe_only, blocks_new_run, voters)
+            .await?
+            .0)
     }
 
     /// Opens the target of a run. Omitted flags are as they were when it started, if it is `wanted`.
@@ -188,7 +185,7 @@ impl TargetArgs {
         &self,
         observe_only: bool,
         wanted: impl Fn(&State) -> bool,
-    ) -> Result<OpenTarget> {
+    ) -> Result<(OpenTarget, Chain)> {
         self.open_with(observe_only, wanted, None).await
     }
 
@@ -197,7 +194,7 @@ impl TargetArgs {
         observe_only: bool,
         wanted: impl Fn(&State) -> bool,
         voters: Option<u32>,
-    ) -> Result<OpenTarget> {
+    ) -> Result<(OpenTarget, Chain)> {
         match self.open_machine(voters, self.accepts_set_back)? {
             Some(_) if self.vault.is_some() => {
                 let why = "baoctl finds a release of HashiCorp Vault only on Kubernetes";
@@ -215,15 +212,15 @@ impl TargetArgs {
         &self,
         voters: Option<u32>,
         accepts_set_back: bool,
-    ) -> Result<Option<OpenTarget>> {
+    ) -> Result<Option<(OpenTarget, Chain)>> {
         Ok(match self.kind() {
             PlatformKind::Kubernetes => None,
-            PlatformKind::Host => Some(self.open_host(accepts_set_back)?),
+            PlatformKind::Host => Some(self.open_host(voters.is_some(), accepts_set_back)?),
             PlatformKind::Local => Some(self.open_local(voters)?),
         })
     }
 
-    fn open_local(&self, voters: Option<u32>) -> Result<OpenTarget> {
+    fn open_local(&self, voters: Option<u32>) -> Result<(OpenTarget, Chain)> {
         let work_dir = self.work_dir.as_deref();
         let work_dir = work_dir.unwrap_or(Path::new(DEFAULT_LOCAL));
         let platform = LocalPlatform::open(work_dir).map_err(|error| {
@@ -242,11 +239,12 @@ impl TargetArgs {
                 .hint("baoctl check --context NAME --namespace NAME    # a release on Kubernetes")
         })?;
         let journal = self.journal.as_deref();
-        let own = platform.run_dir().join(JOURNAL);
-        let run = journal::read(journal.unwrap_or(&own)).ok();
-        let voters = voters.or_else(|| recorded_voters(run.as_ref()?));
-        let platform = platform.with_members(voters);
-        Ok(OpenTarget::local(Arc::new(platform), journal))
+        let flags = TargetFlags::local(platform.work_dir(), journal);
+        let chain = self.read_chain(platform.run_dir(), Vec::new(), voters.is_some(), &flags)?;
+        let platform = platform.with_members(voters.or(chain.count_voters(self.choice.purpose)));
+        let mut target = OpenTarget::local(Arc::new(platform), journal);
+        chain.selected_journal().clone_into(&mut target.journal);
+        Ok((target, chain))
     }
 
     async fn open_cluster(
@@ -254,8 +252,8 @@ impl TargetArgs {
         observe_only: bool,
         wanted: impl Fn(&State) -> bool,
         voters: Option<u32>,
-    ) -> Result<OpenTarget> {
-        let (journal, flags) = self.find_journal()?;
+    ) -> Result<(OpenTarget, Chain)> {
+        let (run_dir, flags) = self.find_run_dir()?;
         let (context, namespace) = self.context_and_namespace()?;
         let cluster = Cluster::connect(self.kubeconfig.as_deref(), Some(context), namespace).await;
         let cluster = cluster.map_err(|error| {
@@ -266,13 +264,14 @@ impl TargetArgs {
             };
             cluster_error(&error, vec![next])
         })?;
-        let journal_copy = read_copy(&cluster, &self.release_name()).await;
+        let (journal_copy, copies) = runs::read_copies(&cluster, &self.release_name()).await;
+        let chain = self.read_chain(&run_dir, copies, voters.is_some(), &flags)?;
+        let voters = voters.or(chain.count_voters(self.choice.purpose));
         // A run from another machine can be taken over without its flags.
-        let runs = [journal::read(&journal).ok(), copied_state(&journal_copy)];
-        let mut runs = runs.into_iter().flatten().peekable();
-        let voters = voters.or_else(|| runs.peek().and_then(recorded_voters));
-        let recorded = runs.find(&wanted);
-        let header = recorded.as_ref().and_then(State::header);
+        let run = chain.selected().or_else(|| chain.find_current());
+        let header = run
+            .filter(|it| wanted(&it.state))
+            .and_then(|it| it.state.header());
         let mut inputs = header.map_or_else(Inputs::new, |header| header.inputs.clone());
         let options = self.cluster_options(&mut inputs, observe_only, voters)?;
         let platform = KubernetesPlatform::find(cluster, options).await;
@@ -306,16 +305,17 @@ impl TargetArgs {
                 ))
             }
         };
-        Ok(OpenTarget {
+        let target = OpenTarget {
             platform: platform.clone(),
             source,
             local: None,
             kubernetes: Some(platform),
             flags,
-            journal,
+            journal: chain.selected_journal().to_owned(),
             inputs,
             journal_copy,
-        })
+        };
+        Ok((target, chain))
     }
 
     /// Returns the options of the platform, and adds the given flags to the inputs of the run.

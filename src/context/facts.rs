@@ -112,8 +112,13 @@ facts! {
     FormerShares: "former-shares" from "update-unseal-secret",
     RetiredShares: "retired-shares" from "update-unseal-secret",
     VerifiedKeys: "verified-keys" from "verify-keys",
+    KeptSnapshot: "kept-snapshot" from "keep-snapshot",
     Achievement: "achievement" from "roll-members` or `activate-keys",
 }
+
+/// Says which copy of the data a cleanup has kept.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct KeptSnapshot(pub(crate) String);
 
 /// The source, a server or a snapshot of one, as preflight found it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -44,7 +44,8 @@ impl Keys {
             keys.as_ref()
                 .is_ok_and(|keys| Some(keys.fingerprint(ctx.run)) == read)
         };
-        for name in [SecretName::Stash, SecretName::Unseal] {
+        let names = [SecretName::Stash, SecretName::Unseal].into_iter();
+        for name in names.skip(usize::from(!ctx.uses_stash())) {
             // With the operator's keys, a rollback does not depend on the Secrets.
             if found.iter().any(is_known) {
                 break;

@@ -210,6 +210,11 @@ impl Context {
         self.kinds.contains(&kind)
     }
 
+    /// False if a stashed key can only be that of an earlier run, and of its old data.
+    pub(crate) fn uses_stash(&self) -> bool {
+        self.planned_origin != DataOrigin::Cluster || self.has_action("stash-unseal-key")
+    }
+
     /// Counts earlier intents of the running action whose effect is unknown.
     ///
     /// A rewind resets it to 0.
@@ -288,7 +293,16 @@ impl Context {
 
     /// Returns the path of a file in the run's directory.
     pub fn file(&self, name: &str) -> PathBuf {
-        self.platform.run_dir().join(name)
+        self.run_dir().join(name)
+    }
+
+    /// Returns the run's directory: that of the target, until a later run starts.
+    pub(crate) fn run_dir(&self) -> PathBuf {
+        let shared = self.platform.run_dir();
+        let own = shared
+            .join(crate::files::EARLIER_RUNS)
+            .join(self.run.to_string());
+        if own.is_dir() { own } else { shared.to_owned() }
     }
 
     /// Returns a fact, or an error that names the action that records it.

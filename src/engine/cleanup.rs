@@ -3,40 +3,68 @@
 use super::execution_plan::{ExecutionPlan, Step, number_actions};
 use super::{Engine, Result, RunOutcome};
 use crate::action::cleanup::{
-    CheckNewCluster, RemoveDataCopies, RemoveLeftovers, RemoveMovedRaftFiles, RemoveSourceData,
+    CheckNewCluster, KeepSnapshot, RemoveDataCopies, RemoveLeftovers, RemoveMovedRaftFiles,
+    RemoveSourceData,
 };
-use crate::action::{Action, ActionSpec, Observation};
+use crate::action::{Action, ActionSpec, DeleteRetiredKeys, Observation};
 use crate::event::{Confirmation, Level, Question};
 use crate::journal::{CLEANUP, Record};
 use crate::model::Impact;
 
+/// The parts of a cleanup.
+pub(crate) struct CleanupScope {
+    /// True if the source's data stays, or there is none.
+    pub(crate) keeps_data: bool,
+    /// `None` if the run has left no cluster.
+    pub(crate) snapshot: Option<KeepSnapshot>,
+    pub(crate) secrets: RunSecrets,
+    /// True if another run may need what the platform counts as leftovers.
+    pub(crate) keeps_leftovers: bool,
+}
+
+/// The owner of the Secrets with stashed and temporary keys.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum RunSecrets {
+    Own,
+    /// The run's own, and a later run has changed the keys.
+    Retired,
+    OfOtherRun,
+}
+
 impl ExecutionPlan {
     /// Creates the plan that removes the leftovers of a run, with the source's data unless it has to stay.
     pub fn cleanup(keeps_data: bool) -> Self {
+        Self::cleanup_of(CleanupScope {
+            keeps_data,
+            snapshot: Some(KeepSnapshot::default()),
+            secrets: RunSecrets::Own,
+            keeps_leftovers: false,
+        })
+    }
+
+    pub(crate) fn cleanup_of(scope: CleanupScope) -> Self {
         let keys = ActionSpec::DeleteTemporaryKeys {};
-        let mut actions: Vec<(&str, Impact, Box<dyn Action>)> = vec![
-            ("still-serves", Impact::Read, Box::new(CheckNewCluster)),
-            (
-                "remove-source-data",
-                Impact::Change,
-                Box::new(RemoveSourceData),
-            ),
-            (
-                "remove-aside",
-                Impact::Change,
-                Box::new(RemoveMovedRaftFiles),
-            ),
-            (keys.kind(), keys.impact(), keys.build(1)),
-            (
-                "remove-leftovers",
-                Impact::Change,
-                Box::new(RemoveLeftovers),
-            ),
-            ("remove-copies", Impact::Change, Box::new(RemoveDataCopies)),
-        ];
-        if keeps_data {
-            actions.drain(..2);
+        let mut actions: Vec<(&str, Impact, Box<dyn Action>)> = Vec::new();
+        if !scope.keeps_data {
+            actions.push(("still-serves", Impact::Read, Box::new(CheckNewCluster)));
         }
+        let mut add = |kind, action: Box<dyn Action>| actions.push((kind, Impact::Change, action));
+        if let Some(snapshot) = scope.snapshot {
+            add("keep-snapshot", Box::new(snapshot));
+        }
+        if !scope.keeps_data {
+            add("remove-source-data", Box::new(RemoveSourceData));
+        }
+        add("remove-aside", Box::new(RemoveMovedRaftFiles));
+        match scope.secrets {
+            RunSecrets::Own => add(keys.kind(), keys.build(1)),
+            RunSecrets::Retired => add(keys.kind(), Box::new(DeleteRetiredKeys)),
+            RunSecrets::OfOtherRun => {}
+        }
+        if !scope.keeps_leftovers {
+            add("remove-leftovers", Box::new(RemoveLeftovers));
+        }
+        add("remove-copies", Box::new(RemoveDataCopies));
         Self {
             name: CLEANUP.to_owned(),
             steps: vec![Step {
@@ -83,8 +111,11 @@ impl Engine {
         }
         let state = self.state();
         if remaining.is_empty() {
-            if state.is_cleaning_up() && state.ended_at().is_none() {
-                // Killed between the last removal and its last record.
+            if !state.is_cleaning_up() {
+                self.record(Record::resumed(None, None, true))?;
+            }
+            // Also after a kill between the last removal and its last record.
+            if self.state().ended_at().is_none() {
                 self.record(Record::Finished)?;
             }
             return Ok(RunOutcome::CleanedUp);
@@ -97,7 +128,7 @@ impl Engine {
             } else {
                 "remove the leftovers of the run: a rollback is impossible after that".to_owned()
             },
-            consequences: vec!["everything listed above is deleted for good".to_owned()],
+            consequences: vec!["what it removes is deleted for good".to_owned()],
             confirmation: Confirmation::TypeName(self.confirmation_name.clone()),
         };
         let by = self.ask_operator(&question, Some(CLEANUP)).await?;

@@ -12,6 +12,9 @@ use crate::event::{Answer, ApprovedBy, Confirmation, Question};
 use crate::journal::{self, Record, State};
 use crate::model::{CheckStatus, Impact};
 
+/// Input that says what a run does to the rollbacks of earlier ones.
+pub(crate) const EARLIER_ROLLBACKS: &str = "earlier-rollbacks";
+
 /// Describes who agreed, and how.
 pub(super) fn describe_approval(by: ApprovedBy) -> String {
     format!("{} {by}", journal::user_and_host())
@@ -108,6 +111,8 @@ impl Engine {
             rollback = &steps[until].rollback;
         }
         consequences.push(format!("rollback: {rollback}"));
+        let header = state.header().filter(|_| asks_consent);
+        consequences.extend(header.and_then(|it| it.inputs.get(EARLIER_ROLLBACKS).cloned()));
         self.ask(Question {
             step: step.id.clone(),
             impact,

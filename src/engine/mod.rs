@@ -18,6 +18,8 @@ mod verify_keys;
 
 pub use crate::context::fact;
 pub use crate::operation::{had_no_clients, has_joined, has_other_cluster};
+pub(crate) use cleanup::{CleanupScope, RunSecrets};
+pub(crate) use confirm::EARLIER_ROLLBACKS;
 pub use describe_plan::describe_plan;
 pub use error::{Error, Result};
 pub use execution_plan::{ExecutionPlan, Step, StepAction, StepRange};

@@ -214,7 +214,7 @@ pub enum Record {
         /// Why.
         why: String,
     },
-    /// A process of the run failed, with what it printed last. It changes no state.
+    /// A process of the run failed, with what it printed last.
     Stopped(Failure),
     /// The last step is done.
     Finished,

@@ -69,6 +69,34 @@ pub(crate) struct Profile {
     pub(crate) old_data: OldData,
 }
 
+impl Profile {
+    /// True if the target has other data afterwards.
+    pub(crate) fn replaces_data(&self) -> bool {
+        self.old_data != OldData::Kept
+    }
+
+    /// True if the rollback of a finished run loses what clients wrote since.
+    pub(crate) fn loses_writes(&self) -> bool {
+        matches!(self.old_data, OldData::Replaced | OldData::Abandoned)
+            || self.command.kind == RunKind::Upgrade
+    }
+
+    /// Returns why a finished run has no rollback, if it has none.
+    pub(crate) const fn explain_no_rollback(&self) -> Option<&'static str> {
+        match self.command.kind {
+            RunKind::RotateKeys => Some("the old shares never become valid again"),
+            RunKind::Restore => Some("a restore has no old storage to return to"),
+            RunKind::Migrate
+            | RunKind::Vault
+            | RunKind::Reseed
+            | RunKind::Scale
+            | RunKind::Join
+            | RunKind::MigrateSeal
+            | RunKind::Upgrade => None,
+        }
+    }
+}
+
 /// The fate of the data that a target had before the run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum OldData {
@@ -78,7 +106,7 @@ pub(crate) enum OldData {
     Abandoned,
     /// It had none, and gets none of its own: there is nothing to remove.
     Absent,
-    /// It stays in use. A new run must not end the rollback of the last one unasked.
+    /// It stays in use.
     Kept,
 }
 

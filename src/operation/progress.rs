@@ -65,7 +65,7 @@ impl Progress<'_> {
 
     /// Describes a run that has changed no server.
     pub(super) fn describe_no_change(&self) -> &'static str {
-        if platform_of(self.state) == "kubernetes" {
+        if platform_of(self.state) == "kubernetes" && self.state.spans().iter().any(|it| it.ok) {
             "nothing on the server; the run has a journal, with a copy and a Lease in the namespace"
         } else {
             "nothing on the server; the run has a journal"

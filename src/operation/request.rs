@@ -72,5 +72,5 @@ pub(super) fn suggest_next(state: &State) -> Option<String> {
         ),
     ];
     let next: Vec<&str> = next.into_iter().filter(|it| it.0).map(|it| it.1).collect();
-    (!next.is_empty()).then(|| format!("next, after the cleanup: {}", next.join("; ")))
+    (!next.is_empty()).then(|| format!("next, with no cleanup before: {}", next.join("; ")))
 }

@@ -78,8 +78,8 @@ impl Operation for MigrateSeal {
         let request = fact::<CheckedCluster>(state)?.request;
         let is_to_shares = matches!(request, Request::Seal(seal, _) if seal.stanza.is_empty());
         (is_to_shares && fact::<VerifiedKeys>(state).is_none()).then_some(
-            "to do: if the recovery keys were ever rotated, the leader works with the key of retired shares. After the \
-             cleanup `baoctl rotate-keys` finds out, and repairs it. Until then do not call `sys/rotate/root`",
+            "to do: if the recovery keys were ever rotated, the leader works with the key of retired shares. \
+             `baoctl rotate-keys` finds out, and repairs it. Until then do not call `sys/rotate/root`",
         )
     }
 }

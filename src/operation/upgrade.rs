@@ -70,10 +70,9 @@ impl Operation for Upgrade {
 
     fn list_leftovers(&self, state: &State) -> Vec<String> {
         let snapshot = fact::<ReturnPoint>(state).map(|it| {
-            format!(
-                "the snapshot that a rollback restores: {}",
-                it.0.path.display()
-            )
+            // The list of the run's copies has their directory, which a later run changes.
+            let name = it.0.path.file_name().unwrap_or_default().display();
+            format!("the snapshot that a rollback restores: {name}")
         });
         request::list_leftovers(state)
             .into_iter()

@@ -136,8 +136,14 @@ pub(super) fn recall(run_dir: &Path, before: &str, live: &str) -> Result<String>
         return Ok(live.to_owned());
     }
     let file = run_dir.join(KEPT_SETTINGS);
-    let kept = files::read_if_exists(&file)?.and_then(|it| String::from_utf8(it).ok());
-    kept.filter(|it| name_of(it) == before).ok_or_else(|| {
+    // The copy has moved with its run, if a later one has started.
+    let earlier = std::fs::read_dir(run_dir.join(files::EARLIER_RUNS))
+        .into_iter()
+        .flatten();
+    let earlier = earlier.filter_map(|it| std::fs::read(it.ok()?.path().join(KEPT_SETTINGS)).ok());
+    let kept = files::read_if_exists(&file)?.into_iter().chain(earlier);
+    let mut kept = kept.filter_map(|it| String::from_utf8(it).ok());
+    kept.find(|it| name_of(it) == before).ok_or_else(|| {
         Error::Refused(format!(
             "the servers' settings are not those that the run checked, and {} has no copy of them. If the run has \
              changed them from another machine, copy that file from there. Otherwise start a new run",

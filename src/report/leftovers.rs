@@ -4,8 +4,8 @@ use std::path::Path;
 
 use crate::action::{OUTPUT_DIRECTORY, RETURN_POINT, cleanup::COPIES, last_writes::last_export};
 use crate::context::{
-    BackupJobs, LostData, Source, StoppedCluster, SuspendedReconcilers, SyncedClients,
-    VerifiedBackups, VerifiedKeys, fact,
+    BackupJobs, KeptSnapshot, LostData, Source, StoppedCluster, SuspendedReconcilers,
+    SyncedClients, VerifiedBackups, VerifiedKeys, fact,
 };
 use crate::event::RolledBack;
 use crate::journal::State;
@@ -83,6 +83,7 @@ pub(super) fn list_leftovers(state: &State, journal: &Path) -> Vec<String> {
             format!("to do: read the lost writes from {last}, which has more than the export"),
         );
     }
+    leftovers.extend(fact::<KeptSnapshot>(state).map(|it| it.0));
     if !copies.is_empty() {
         let (directory, copies) = (directory.display(), copies.join(", "));
         leftovers.push(format!(

@@ -6,8 +6,9 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
-use super::guard::check_copied_run;
-use super::{CommandError, Exit, OpenTarget, Result};
+use super::chain_guard::check_others_have_ended;
+use super::guard::parse_copy;
+use super::{Chain, CommandError, Exit, OpenTarget, Result};
 use crate::attach::can_ask;
 use crate::engine::JournalReplicator;
 use crate::event::{Answer, Confirmation, Question};
@@ -29,26 +30,32 @@ pub struct ClusterLock {
 impl ClusterLock {
     /// Locks the release for a run; `None` for local servers.
     ///
-    /// [`Earlier::Replace`] is for a new run: it replaces the journal copy of an ended run, and refuses if that run has to
-    /// end first. The copy is read once, under the lock, so that no other process can start a run in between.
-    pub async fn acquire(target: &OpenTarget, run: Uuid, earlier: Earlier) -> Result<Option<Self>> {
+    /// The journal copy becomes that of this run, unless another run has to end first.
+    pub(super) async fn acquire(
+        target: &OpenTarget,
+        chain: &Chain,
+        run: Uuid,
+    ) -> Result<Option<Self>> {
         let Some(platform) = &target.kubernetes else {
             return Ok(None);
         };
         let (cluster, release) = (platform.cluster(), platform.release_name());
         let lock = ReleaseLock::acquire(cluster, release, LockOwner::this_process(run)).await;
         let lock = lock.map_err(|error| lock_error(&error, target))?;
-        let lock = Self::open(target, platform, lock, run, earlier).await?;
+        let lock = Self::open(target, platform, lock, run, chain).await?;
         Ok(Some(lock))
     }
 
     /// Takes the run over from another process, and updates this machine's journal from the copy.
     ///
     /// It asks first if that process is active, unless `yes`.
-    pub async fn take_over(target: &OpenTarget, yes: bool) -> Result<Self> {
-        let copied = target.journal_copy.as_ref().ok().and_then(Option::as_ref);
-        let run = copied.map(|copied| Uuid::parse_str(&copied.run));
-        let (Some(platform), Some(Ok(run))) = (&target.kubernetes, run) else {
+    pub(super) async fn take_over(
+        target: &OpenTarget,
+        chain: &mut Chain,
+        run: Uuid,
+        yes: bool,
+    ) -> Result<Self> {
+        let Some(platform) = &target.kubernetes else {
             let why = "the cluster has no journal copy of a run";
             return Err(target.error(Exit::Usage, why, &["status"]));
         };
@@ -61,12 +68,14 @@ impl ClusterLock {
         ui::print_note("taking over the run: the other process stops before its next action");
         let lock = ReleaseLock::take_over(cluster, release, LockOwner::this_process(run)).await;
         let lock = lock.map_err(|error| lock_error(&error, target))?;
-        let lock = Self::open(target, platform, lock, run, Earlier::Keep).await?;
+        let lock = Self::open(target, platform, lock, run, chain).await?;
         let bytes = lock.copy.read_back().await;
         let bytes = bytes.map_err(|error| copy_error(&error, target))?;
-        // Creates the directory: this may be the first command on this machine.
-        target.platform.run_dir();
-        journal::restore_from_copy(&target.journal, &bytes).map_err(|error| {
+        let mut restored = chain.import();
+        if restored.is_ok() && !bytes.is_empty() {
+            restored = journal::restore_from_copy(chain.selected_journal(), &bytes);
+        }
+        restored.map_err(|error| {
             let next = "the same command with --work-dir and an empty directory";
             CommandError::new(Exit::Failed, error).hint(next)
         })?;
@@ -78,20 +87,22 @@ impl ClusterLock {
         platform: &Arc<KubernetesPlatform>,
         lock: ReleaseLock,
         run: Uuid,
-        earlier: Earlier,
+        chain: &Chain,
     ) -> Result<Self> {
         let lock = Arc::new(lock);
         let failed = |error: JournalCopyError| copy_error(&error, target);
         let (cluster, release) = (platform.cluster(), platform.release_name());
         let copy = ClusterJournalCopy::read(cluster, release, lock.clone()).await;
         let copy = copy.map_err(failed)?;
-        if earlier == Earlier::Replace {
-            let bytes = copy.read_back().await.map_err(failed)?;
-            check_copied_run(target, &bytes)?;
+        // Read under the lock, so that no other process can start a run in between.
+        let bytes = copy.read_back().await.map_err(failed)?;
+        if let Err(error) = make_room(target, platform, chain, run, &bytes).await {
+            let _ = lock.release().await;
+            return Err(error);
         }
         Ok(Self {
             platform: platform.clone(),
-            copy: Arc::new(copy.assign(run, earlier).await.map_err(failed)?),
+            copy: Arc::new(copy.assign(run, Earlier::Replace).await.map_err(failed)?),
             lock,
         })
     }
@@ -101,12 +112,22 @@ impl ClusterLock {
         JournalReplicator::new(self.copy.clone())
     }
 
-    /// Removes the journal copy and the Lease after a cleanup. Returns why that failed; the next cleanup tries again.
-    pub async fn remove(self) -> std::result::Result<(), String> {
-        let removed = match self.copy.remove().await {
-            Ok(()) => self.lock.remove().await.map_err(|error| error.to_string()),
-            Err(error) => Err(error.to_string()),
+    /// Removes the journal copy and the Lease, and with `all` the journals of earlier runs.
+    ///
+    /// Returns why that failed; the next cleanup tries again.
+    pub async fn remove(self, all: bool) -> std::result::Result<(), String> {
+        let (cluster, release) = (self.platform.cluster(), self.platform.release_name());
+        let remove = async || -> std::result::Result<(), JournalCopyError> {
+            self.lock.check().await?;
+            if all {
+                kubernetes::remove_earlier_copies(cluster, release).await?;
+            } else {
+                self.platform.remove_source_helper().await?;
+            }
+            self.copy.remove().await?;
+            Ok(self.lock.remove().await?)
         };
+        let removed = remove().await;
         if removed.is_err() {
             let _ = self.lock.release().await;
         }
@@ -128,6 +149,41 @@ impl ClusterLock {
         let _ = self.lock.release().await;
         removed.map_err(|error| error.to_string())
     }
+}
+
+/// Saves the journal copy of another run that has ended. Refuses one that must end first.
+async fn make_room(
+    target: &OpenTarget,
+    platform: &KubernetesPlatform,
+    chain: &Chain,
+    run: Uuid,
+    copy: &[u8],
+) -> Result<()> {
+    check_others_have_ended(target, chain)?;
+    let state = parse_copy(target, copy)?.unwrap_or_default();
+    let Some(other) = state.header().map(|it| it.run).filter(|it| *it != run) else {
+        return Ok(());
+    };
+    let Some(known) = chain.find(other).filter(|_| chain.has_records(&state)) else {
+        let why = "another process has just worked on this release; nothing was changed";
+        return Err(target.error(Exit::Preflight, why, &["status", "history"]));
+    };
+    if !known.owns_copies() {
+        return Ok(());
+    }
+    // The last records may not have reached the copy.
+    let is_ahead = known.newer_copy.is_none() && known.state.records() > state.records();
+    let own = is_ahead
+        .then(|| std::fs::read(&known.journal))
+        .transpose()?;
+    let journal = own
+        .as_deref()
+        .or(known.newer_copy.as_deref())
+        .unwrap_or(copy);
+    let saved =
+        kubernetes::save_earlier_copy(platform.cluster(), platform.release_name(), other, journal)
+            .await;
+    saved.map_err(|error| lock_error(&error.into(), target))
 }
 
 /// Asks before a run is taken from a process that renewed its lock a moment ago.

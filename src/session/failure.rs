@@ -76,7 +76,7 @@ fn next_commands(
     error: &Error,
     exit: Exit,
 ) -> Vec<String> {
-    let command = |words: &str| session.target.flags.command(words);
+    let command = |words: &str| session.complete_command(words);
     let (inputs, unrecorded) = (
         session.current_inputs(state),
         session.unrecorded_inputs(state),

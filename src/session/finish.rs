@@ -12,7 +12,7 @@ use super::next_command::{OTHER_KEYS, continue_command};
 use super::rehearsal::finish_rehearsal;
 use super::run::lock_journal;
 use super::signals::count_signals;
-use super::{Exit, OrExit, Result, RunCommand, RunIo, RunSession};
+use super::{ChainRun, CommandError, Exit, OrExit, Result, RunCommand, RunIo, RunSession};
 use crate::attach::{self, FlagAnswers, Host};
 use crate::context::{Marker, RestartFindings};
 use crate::engine::{self, Engine, Error, RunOutcome, SharedJournal};
@@ -28,28 +28,31 @@ impl RunSession {
     ///
     /// Every failure is an event, so that each terminal, JSON and the log have it.
     pub async fn run(self, host: &Host) -> Exit {
-        let shown = host.clone();
-        self.try_run(host).await.unwrap_or_else(|error| {
-            let exit = error.exit;
-            shown.observe(&Event::Failed(Failure {
-                step: None,
-                message: error.message,
-                checks: Vec::new(),
-                changed: String::new(),
-                next: error.next,
-                exit_code: exit.code(),
-            }));
-            exit
-        })
+        match self.connect(host) {
+            Ok(()) => self.run_connected(host).await,
+            Err(error) => show_error(host, error),
+        }
     }
 
-    async fn try_run(mut self, host: &Host) -> Result<Exit> {
+    /// Leaves the terminal, and opens the log and the socket. A process does that once.
+    fn connect(&self, host: &Host) -> Result<()> {
         if attach::is_run_process() {
             attach::leave_terminal()?;
         }
         if self.journal.is_some() {
             host.open(self.target.platform.run_dir())?;
         }
+        count_signals(host);
+        Ok(())
+    }
+
+    /// Carries out a further command of a process.
+    pub(crate) async fn run_connected(self, host: &Host) -> Exit {
+        let exit = self.try_run(host).await;
+        exit.unwrap_or_else(|error| show_error(host, error))
+    }
+
+    async fn try_run(mut self, host: &Host) -> Result<Exit> {
         let observer: Arc<dyn Observer> = Arc::new(host.clone());
         let operator: Arc<dyn Operator> = if self.mode == Mode::Rehearsal {
             Arc::new(AutoApprove)
@@ -59,7 +62,6 @@ impl RunSession {
                 confirm_outage: self.options.confirm_outage.clone(),
             })
         };
-        count_signals(host);
         let mut engine = self.engine(&RunIo {
             interrupt: host.interrupt(),
             observer: observer.clone(),
@@ -69,6 +71,10 @@ impl RunSession {
             engine.ctx.marker = show_marks(engine.ctx.marker, journal.clone(), observer.clone());
         }
         self.show_plan(&engine, self.describe_keys().await);
+        if let Some(message) = self.describe_chain() {
+            let level = Level::Warn;
+            observer.observe(&Event::Note { level, message });
+        }
         let outcome = self.execute(&mut engine).await;
         let is_cleaned_up = matches!(outcome, Ok(RunOutcome::CleanedUp));
         let exit = match outcome {
@@ -83,8 +89,10 @@ impl RunSession {
             let _ = write_report(lock_journal(journal).path());
         }
         if let Some(lock) = self.locks.cluster.take() {
-            let left = if is_cleaned_up {
-                lock.remove().await
+            let is_needed = |it: &ChainRun| it.id != self.run && it.has_finished();
+            let is_last = is_cleaned_up && !self.chain.list_uncleaned().any(is_needed);
+            let left = if is_last || self.read_state(State::is_refused) {
+                lock.remove(is_last).await
             } else {
                 lock.release(self.read_state(State::is_in_outage)).await
             };
@@ -94,6 +102,24 @@ impl RunSession {
             }
         }
         exit
+    }
+
+    /// Says what the command means for the other runs of the target.
+    fn describe_chain(&self) -> Option<String> {
+        match self.command {
+            RunCommand::Resume => {
+                let said = self.target.inputs.get(engine::EARLIER_ROLLBACKS);
+                said.filter(|_| !self.is_resumed).cloned()
+            }
+            RunCommand::CleanUp { .. } => self.describe_cleanup_of_chain(),
+            RunCommand::RollBack(_) => {
+                let run = self.chain.selected().filter(|it| !it.is_newest)?;
+                Some(format!(
+                    "this rolls back {run}: no later run has left a change"
+                ))
+            }
+            RunCommand::Land(_) => None,
+        }
     }
 
     fn show_plan(&self, engine: &Engine, keys: String) {
@@ -167,6 +193,9 @@ impl RunSession {
             }
             RunOutcome::CleanedUp => {
                 self.read_state(|state| note(Level::Info, describe_cleanup(state)));
+                if let Some(message) = self.describe_other_leftovers() {
+                    note(Level::Info, message);
+                }
             }
             RunOutcome::Landed => {}
             RunOutcome::Planned => {
@@ -227,6 +256,19 @@ impl RunSession {
         )
         .await
     }
+}
+
+/// Shows an error as an event, and returns its exit code.
+pub(crate) fn show_error(host: &Host, error: CommandError) -> Exit {
+    host.observe(&Event::Failed(Failure {
+        step: None,
+        message: error.message,
+        checks: Vec::new(),
+        changed: String::new(),
+        next: error.next,
+        exit_code: error.exit.code(),
+    }));
+    error.exit
 }
 
 /// Says from when on a cleanup is accepted, if that is not yet.

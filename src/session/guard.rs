@@ -1,21 +1,17 @@
 //! Checks before a run starts or continues. Each refuses with the command to type next; none changes anything.
 
-use std::fmt::Display;
 use std::fs::{File, TryLockError};
 use std::path::PathBuf;
 
-use super::next_command::{continue_command, start_command};
+use super::chain::{Chain, ChainRun};
+use super::next_command::start_command;
 use super::runbook::load_recorded;
-use super::serving::blocks_new_run;
 use super::{CommandError, Exit, OpenTarget, Result, RunCommand, RunOptions};
-use crate::check;
-use crate::context::SnapshotSource;
 use crate::engine::{self, ExecutionPlan, StepRange};
 use crate::files::file_error;
 use crate::journal::{self, Header, State};
-use crate::model::{StorageKind, quote};
+use crate::model::quote;
 use crate::operation::{self, OldData};
-use crate::platform::SecretName;
 use crate::platform::kubernetes::DriverKind;
 use crate::runbook::Loaded;
 
@@ -100,97 +96,15 @@ pub(super) fn check_target(
     Ok(())
 }
 
-/// Refuses a new run that does not fit the end of the last one.
-pub(super) async fn check_last_run(
-    target: &OpenTarget,
-    runbook: &Loaded,
-    options: &RunOptions,
-) -> Result<()> {
-    match operation::of(&runbook.runbook).profile().old_data {
-        OldData::Kept => check_needs_no_journal(target, options),
-        OldData::Replaced | OldData::Abandoned | OldData::Absent => {
-            check_not_migrated(target, options.snapshot.as_ref()).await
-        }
-    }
-}
-
-/// True for a finished run that has changed the servers.
-fn has_finished(state: &State) -> bool {
-    let has_ended = state.ended_at().is_some() && !state.is_rolling_back();
-    has_ended && operation::of_run(state).profile().marker.is_some()
-}
-
-/// Refuses a new run on a release that a run has already moved to Raft.
-///
-/// The journal of that run is needed to roll it back, from this machine or another one. A snapshot may be restored once
-/// the members have lost their data.
-async fn check_not_migrated(target: &OpenTarget, snapshot: Option<&SnapshotSource>) -> Result<()> {
-    let is_same_target = |state: &State| {
-        let header = state.header();
-        header.is_some_and(|header| header.target.is_same(&target.platform.target()))
-    };
-    let copied = copied_run(target)?;
-    let own = target.state().filter(has_finished).filter(is_same_target);
-    if own.is_none() && !copied.as_ref().is_some_and(has_finished) {
-        return Ok(());
-    }
-    if let Some(snapshot) = snapshot {
-        let cluster_id = snapshot.cluster_id.as_deref().unwrap_or_default();
-        // A member that does not answer may have data.
-        let data = check::find_existing_data(target.platform.as_ref(), cluster_id).await;
-        let data = data.unwrap_or_else(|error| vec![error.to_string()]);
-        if data.is_empty() {
-            return Ok(());
-        }
-        let why = format!(
-            "baoctl restores a snapshot only into members without data, and the cluster of the \
-             last run still exists: {}",
-            data.join("; ")
-        );
-        return Err(target.error(Exit::Preflight, why, &["status"]));
-    }
-    let release = target.platform.release().await;
-    if !release.is_ok_and(|release| release.storage == StorageKind::Raft) {
-        return Ok(());
-    }
-    if own.is_some() {
-        let why = "this release is already migrated: it runs on Raft";
-        return Err(target.error(Exit::Preflight, why, &["report", "status"]));
-    }
-    let why = "another machine or work directory has already migrated this release. baoctl keeps \
-               the journal of that run, because a rollback needs it";
-    let next = [
-        "status",
-        "rollback --from-cluster",
-        "cleanup --from-cluster",
-    ];
-    Err(target.error(Exit::Preflight, why, &next))
-}
-
-/// Refuses a new run while the last run could be rolled back: it would replace its journal.
-fn check_needs_no_journal(target: &OpenTarget, options: &RunOptions) -> Result<()> {
-    let can_return = |state: &State| has_finished(state) && !state.is_cleaning_up();
-    let own = target.state().is_some_and(|state| can_return(&state));
-    let from_cluster = if own { "" } else { " --from-cluster" };
-    if !own && !copied_run(target)?.as_ref().is_some_and(can_return) {
-        return Ok(());
-    }
-    let why = "a new run would replace the journal of the last one, by which its changes can still be rolled back or \
-               written to Git: clean up first";
-    // The keys that the last run has recorded may have moved since.
-    let keys = options.inputs(&super::Inputs::new());
-    let cleanup = continue_command(&format!("cleanup --grace 0s{from_cluster}"), &keys);
-    let next = [&*format!("{cleanup} --dry-run"), &cleanup];
-    Err(target.error(Exit::Preflight, why, &next))
-}
-
 /// Returns the run to take over from the cluster.
-pub(super) fn find_copied_run(target: &OpenTarget) -> Result<State> {
+pub(super) fn find_copied_run<'a>(target: &OpenTarget, chain: &'a Chain) -> Result<&'a ChainRun> {
     if target.kubernetes.is_none() {
         let why = "--from-cluster is only for Kubernetes; local servers have no journal copy";
         return Err(target.error(Exit::Usage, why, &["resume"]));
     }
-    copied_run(target)?.ok_or_else(|| {
+    copied_run(target)?;
+    let has_copies = chain.copies.iter().any(|it| !it.is_empty());
+    chain.selected().filter(|_| has_copies).ok_or_else(|| {
         let why = "the cluster has no journal copy of a run";
         target.error(Exit::Usage, why, &["status"])
     })
@@ -199,7 +113,7 @@ pub(super) fn find_copied_run(target: &OpenTarget) -> Result<State> {
 /// Returns the run in the cluster's journal copy.
 ///
 /// A copy that cannot be read is an error: a new run would replace it, and it may belong to a run that must be resumed.
-fn copied_run(target: &OpenTarget) -> Result<Option<State>> {
+pub(super) fn copied_run(target: &OpenTarget) -> Result<Option<State>> {
     match &target.journal_copy {
         Ok(None) => Ok(None),
         Ok(Some(copied)) => parse_copy(target, &copied.bytes),
@@ -212,7 +126,7 @@ fn copied_run(target: &OpenTarget) -> Result<Option<State>> {
     }
 }
 
-fn parse_copy(target: &OpenTarget, bytes: &[u8]) -> Result<Option<State>> {
+pub(super) fn parse_copy(target: &OpenTarget, bytes: &[u8]) -> Result<Option<State>> {
     match journal::parse_copy(bytes) {
         Ok(state) => Ok(Some(state)),
         // Its process ended before the first record: that run changed nothing.
@@ -224,65 +138,6 @@ fn parse_copy(target: &OpenTarget, bytes: &[u8]) -> Result<Option<State>> {
             Err(target.error(Exit::Preflight, why, &["status"]))
         }
     }
-}
-
-/// Refuses a new run if that of the journal copy has to end first.
-pub(super) fn check_copied_run(target: &OpenTarget, copy: &[u8]) -> Result<()> {
-    let Some(state) = parse_copy(target, copy)? else {
-        return Ok(());
-    };
-    let next = ["resume --from-cluster", "status"];
-    check_has_ended(target, &state, "the cluster", &next)
-}
-
-/// Refuses a new run while an earlier one has changes that must be finished or undone.
-fn check_has_ended(
-    target: &OpenTarget,
-    state: &State,
-    location: impl Display,
-    next: &[&str],
-) -> Result<()> {
-    if !blocks_new_run(state) {
-        return Ok(());
-    }
-    let runbook = state.header().map_or("", |header| &header.runbook.name);
-    let why = format!(
-        "an unfinished run of `{runbook}` has its journal in {location}; a second run could destroy data"
-    );
-    Err(target.error(Exit::Preflight, why, next))
-}
-
-/// Refuses a new run while Secrets of the last one exist.
-///
-/// Only the journal of that run tells which servers their keys open.
-pub(super) async fn check_no_leftover_keys(target: &OpenTarget) -> Result<()> {
-    if target.state().and_then(|state| state.ended_at()).is_none() {
-        return Ok(());
-    }
-    for name in [SecretName::Stash, SecretName::Temporary] {
-        if matches!(target.platform.secret(name).await, Ok(Some(_))) {
-            let why = "the last run left Secrets with keys; clean up before you start a new run";
-            let next = ["cleanup --grace 0s --dry-run", "cleanup --grace 0s"];
-            return Err(target.error(Exit::Preflight, why, &next));
-        }
-    }
-    Ok(())
-}
-
-/// Refuses to continue from a journal that is behind the copy in the cluster.
-pub(super) fn check_journal_is_current(target: &OpenTarget) -> Result<()> {
-    let copied = target.journal_copy.as_ref().ok().and_then(Option::as_ref);
-    let (Some(copied), Ok(own)) = (copied, std::fs::read(&target.journal)) else {
-        return Ok(());
-    };
-    if copied.bytes.len() <= own.len() || !copied.bytes.starts_with(&own) {
-        return Ok(());
-    }
-    let why = format!(
-        "this run was resumed on another machine: {} is behind the journal copy in the cluster",
-        target.journal.display()
-    );
-    Err(target.error(Exit::Preflight, why, &["resume --from-cluster", "status"]))
 }
 
 /// Refuses to observe a source that a run has sealed: what that shows would mislead.
@@ -314,7 +169,10 @@ pub(super) fn lock_run_dir(target: &OpenTarget) -> Result<File> {
 
 /// Refuses a journal that another process writes to.
 pub fn check_unlocked(target: &OpenTarget) -> Result<()> {
-    let path = target.journal.clone();
+    check_journal_unlocked(target, target.journal.clone())
+}
+
+pub(super) fn check_journal_unlocked(target: &OpenTarget, path: PathBuf) -> Result<()> {
     match journal::is_locked(&path) {
         Ok(false) => Ok(()),
         Ok(true) => {
@@ -323,68 +181,6 @@ pub fn check_unlocked(target: &OpenTarget) -> Result<()> {
             Err(journal_error(&error, target))
         }
         Err(error) => Err(target.error(Exit::Failed, error, &["resume"])),
-    }
-}
-
-/// An earlier run whose journal a new run archives: one that ended, or changed nothing.
-pub(super) struct PreviousRun {
-    archive: PathBuf,
-    /// Describes the run if it could still be resumed.
-    resumable: Option<String>,
-}
-
-impl PreviousRun {
-    /// Finds the run that the journal belongs to. Refuses a new run if that one has to end first.
-    pub(super) fn find(target: &OpenTarget) -> Result<Option<Self>> {
-        check_unlocked(target)?;
-        let path = &target.journal;
-        let state = match journal::read(path) {
-            Ok(state) => state,
-            Err(journal::Error::Missing { .. } | journal::Error::Empty { .. }) => return Ok(None),
-            Err(error) => return Err(target.error(Exit::Preflight, error, &["status"])),
-        };
-        let Some(header) = state.header() else {
-            return Ok(None);
-        };
-        let next: &[&str] = if state.is_cleaning_up() {
-            &["cleanup", "status"]
-        } else if state.is_rolling_back() {
-            &["rollback", "status"]
-        } else {
-            &["resume", "rollback", "status"]
-        };
-        check_has_ended(target, &state, path.display(), next)?;
-        let last = state.spans().iter().rfind(|span| span.ok);
-        let resumable = last.filter(|_| state.ended_at().is_none()).map(|last| {
-            let (run, runbook, step) = (header.run, &header.runbook.name, &last.action.step);
-            format!("run {run} of `{runbook}` reached step {step}")
-        });
-        Ok(Some(Self {
-            archive: path.with_file_name(format!("journal-{}.jsonl", header.run)),
-            resumable,
-        }))
-    }
-
-    /// True if the run could still be resumed.
-    pub(super) const fn is_resumable(&self) -> bool {
-        self.resumable.is_some()
-    }
-
-    /// Says what a new run does to this one, if it could still be resumed.
-    pub(super) fn describe(&self, target: &OpenTarget, dry_run: bool) -> Option<String> {
-        let (run, archive) = (self.resumable.as_ref()?, self.archive.display());
-        Some(if dry_run {
-            let resume = target.command("resume");
-            format!("{run}; `{resume}` continues it. A new run archives its journal as {archive}")
-        } else {
-            format!("{run}; its journal is archived as {archive}")
-        })
-    }
-
-    /// Renames the journal after its run.
-    pub(super) fn archive(&self, target: &OpenTarget) -> Result<()> {
-        let renamed = std::fs::rename(&target.journal, &self.archive);
-        Ok(renamed.map_err(file_error("archive the journal as", &self.archive))?)
     }
 }
 
@@ -403,7 +199,7 @@ pub(super) fn journal_error(error: &journal::Error, target: &OpenTarget) -> Comm
 }
 
 /// Refuses a command that does not fit the state of the run.
-pub(super) fn check_command(
+pub(crate) fn check_command(
     command: &RunCommand,
     state: &State,
     target: &OpenTarget,
@@ -425,8 +221,10 @@ pub(super) fn check_command(
             }
             let kept = if rolling_back {
                 "the Raft files that the rollback moved aside, and their keys"
-            } else {
+            } else if operation::of_run(state).profile().replaces_data() {
                 "the old data directory, which a rollback needs"
+            } else {
+                "its snapshot from before the change"
             };
             let why = format!(
                 "the run ended at {ended:.0}, less than {grace:#} ago: baoctl still keeps {kept}"
@@ -451,10 +249,9 @@ pub(super) fn check_command(
             let runbook = state.runbook().map(load_recorded).transpose()?;
             let again = runbook.zip(state.header());
             let again = again.map(|(runbook, header)| start_command(&runbook, &header.inputs));
-            refuse(
-                "this run has ended with a rollback: start a new one",
-                again.as_deref().unwrap_or("migrate-raft"),
-            )
+            let next = [again.as_deref().unwrap_or("migrate-raft"), "history"];
+            let why = "this run has ended with a rollback: start a new one, or name an earlier run";
+            Err(target.error(Exit::Preflight, why, &next))
         }
         _ => Ok(()),
     }

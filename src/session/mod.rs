@@ -2,6 +2,9 @@
 //!
 //! The command line and the crash tests both drive a [`RunSession`].
 
+mod chain;
+mod chain_guard;
+mod cleanup;
 mod cluster_lock;
 mod error;
 mod failure;
@@ -21,8 +24,12 @@ mod target;
 mod token;
 
 pub use crate::operation::RunKind;
+pub(crate) use chain::{Chain, ChainRun, Choice, Purpose, RollbackObstacle};
+pub(crate) use cleanup::CleanupOptions;
 pub use error::{CommandError, Exit, OrExit, Result};
 pub use finish::describe_max_outage;
+pub(crate) use finish::show_error;
+pub(crate) use guard::check_command;
 pub use guard::{DRIVER, check_no_outage, check_range, check_unlocked};
 pub(crate) use inputs::find_request;
 pub use inputs::{CLUSTER_ID, VAULT};

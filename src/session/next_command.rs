@@ -155,6 +155,20 @@ impl RunSession {
         inputs
     }
 
+    /// Adds the target to a command, and the run or runs that this process acts on.
+    pub(super) fn complete_command(&self, words: &str) -> String {
+        let (target, cleanup) = (&self.target, self.cleanup);
+        let is_cleanup = words.starts_with("cleanup");
+        let mut words = match cleanup.all_since {
+            Some(_) if is_cleanup => format!("{words} --all"),
+            _ => super::target::name_run(&target.journal, words),
+        };
+        if is_cleanup && cleanup.drops_snapshot {
+            words.push_str(" --no-snapshot");
+        }
+        target.flags.command(&words)
+    }
+
     /// Returns the command of this process with its own flags, without the inputs.
     pub(super) fn repeat_command(&self) -> String {
         let no_sops = if self.options.no_sops_file {

@@ -7,8 +7,8 @@ use std::time::Duration;
 use jiff::SignedDuration;
 use uuid::Uuid;
 
-use super::OpenTarget;
 use super::start::Locks;
+use super::{Chain, CleanupOptions, OpenTarget};
 use crate::context::{ClusterAddress, Context, Keys, Marker, RepositorySource, SnapshotSource};
 use crate::engine::{
     self, Engine, ExecutionPlan, Interrupt, JournalReplicator, RollbackOptions, RunOutcome,
@@ -17,7 +17,7 @@ use crate::engine::{
 use crate::event::{Observer, Operator};
 use crate::journal::{self, Header, Journal, Record, RunbookText, State};
 use crate::model::Mode;
-use crate::operation::{self, OldData};
+use crate::operation;
 use crate::runbook::Loaded;
 
 /// Options of a run, as the operator gave them to this process.
@@ -125,6 +125,9 @@ pub struct RunSession {
     /// True if an earlier process started the run.
     pub(super) is_resumed: bool,
     pub(super) locks: Locks,
+    /// The runs of the target when this process got the locks.
+    pub(super) chain: Chain,
+    pub(crate) cleanup: CleanupOptions,
 }
 
 impl RunSession {
@@ -141,6 +144,8 @@ impl RunSession {
             replicator: None,
             is_resumed: false,
             locks: Locks::default(),
+            chain: Chain::default(),
+            cleanup: CleanupOptions::default(),
         }
     }
 
@@ -158,7 +163,14 @@ impl RunSession {
             inputs: self.options.inputs(&self.target.inputs),
             max_outage_ms: self.options.max_outage.map(journal::millis),
         };
-        let journal = Journal::create(&self.target.journal, header)?;
+        let path = &self.target.journal;
+        let journal = if self.chain.runs.is_empty() {
+            Journal::create(path, header)?
+        } else {
+            self.chain
+                .push(|next| Journal::create(next, header).map(drop))?;
+            Journal::open(path)?
+        };
         self.journal = Some(Arc::new(Mutex::new(journal)));
         Ok(())
     }
@@ -211,7 +223,7 @@ impl RunSession {
                 self.target.platform.clone(),
                 observer,
                 self.run,
-                self.runbook.runbook.replicas,
+                self.count_voters(),
             )
         };
         operation::inform(&self.runbook.runbook, ctx)
@@ -232,14 +244,7 @@ impl RunSession {
     pub fn engine(&self, io: &RunIo) -> Engine {
         let ctx = self.context(io.observer.clone());
         let plan = match self.command {
-            RunCommand::CleanUp { .. } => {
-                let old_data = operation::of(&self.runbook.runbook).profile().old_data;
-                // After a rollback the source serves it again.
-                let is_in_use = self.read_state(State::is_rolling_back);
-                ExecutionPlan::cleanup(
-                    is_in_use || matches!(old_data, OldData::Absent | OldData::Kept),
-                )
-            }
+            RunCommand::CleanUp { .. } => self.plan_cleanup(),
             RunCommand::Land(watch) => {
                 let mut plan = ExecutionPlan::landing(watch);
                 // Its action follows those of a step of the runbook with the same name.

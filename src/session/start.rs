@@ -3,12 +3,15 @@
 use std::fs::File;
 use std::sync::Arc;
 
+use super::chain::{Chain, ChainRun, Choice, PARENT, Purpose};
+use super::chain_guard::{
+    check_is_current, check_new_run, check_others_have_ended, check_selected,
+};
 use super::cluster_lock::ClusterLock;
 use super::failure::describe_failure;
 use super::guard::{
-    PreviousRun, check_command, check_copied_run, check_journal_is_current, check_last_run,
-    check_max_outage, check_no_leftover_keys, check_range, check_reseed_flags, check_target,
-    find_copied_run, journal_error, lock_run_dir,
+    check_command, check_journal_unlocked, check_max_outage, check_range, check_reseed_flags,
+    check_target, copied_run, find_copied_run, journal_error, lock_run_dir,
 };
 use super::last_keys;
 use super::runbook::{load_for_resume, load_recorded};
@@ -16,12 +19,11 @@ use super::{
     CommandError, Exit, OpenTarget, OrExit, Result, RunCommand, RunIo, RunOptions, RunSession,
 };
 use crate::context::check_facts;
-use crate::engine::{ExecutionPlan, Interrupt};
+use crate::engine::{EARLIER_ROLLBACKS, ExecutionPlan, Interrupt};
 use crate::event::{AutoApprove, Fanout};
-use crate::journal::{Header, Journal, State};
+use crate::journal::{self, Header, Journal, State};
 use crate::model::Mode;
 use crate::operation;
-use crate::platform::kubernetes::Earlier;
 use crate::runbook::Loaded;
 use crate::ui;
 
@@ -40,40 +42,86 @@ impl RunSession {
         mode: Mode,
         options: RunOptions,
     ) -> Result<Self> {
-        check_last_run(&target, &runbook, &options).await?;
-        check_no_leftover_keys(&target).await?;
-        let previous = PreviousRun::find(&target)?;
-        let is_dry_run = mode == Mode::DryRun;
-        let replaced = previous.as_ref();
-        let replaced = replaced.and_then(|previous| previous.describe(&target, is_dry_run));
+        copied_run(&target)?;
+        let chain = Chain::of(&target).await?;
+        check_chain_unlocked(&target, &chain)?;
+        match journal::read(&target.journal) {
+            Ok(_) | Err(journal::Error::Missing(_) | journal::Error::Empty(_)) => {}
+            Err(error) => return Err(target.error(Exit::Preflight, error, &["status"])),
+        }
+        // A run in the cluster may have a process, which its lock tells.
+        if mode == Mode::DryRun
+            || chain
+                .find_unfinished()
+                .is_some_and(|it| it.newer_copy.is_none())
+        {
+            check_others_have_ended(&target, &chain)?;
+        }
+        let profile = operation::of(&runbook.runbook).profile();
+        check_new_run(&target, &chain, profile, &options).await?;
         let mut session = Self::new(target, runbook, mode, options);
+        (session.run, session.chain) = (chain.next_id(), chain);
         Box::pin(session.replace_refused_token()).await;
-        let target = &session.target;
-        if is_dry_run {
-            // A real run checks this under the lock.
-            if let Ok(Some(copied)) = &target.journal_copy {
-                check_copied_run(target, &copied.bytes)?;
-            }
-        } else {
-            if previous.as_ref().is_some_and(PreviousRun::is_resumable) {
+        let replaced = session.describe_replaced();
+        if mode != Mode::DryRun {
+            if replaced.is_some() {
                 session.check_requirements().await?;
             }
-            session.locks.run_dir = Some(lock_run_dir(target)?);
-            session.locks.cluster =
-                ClusterLock::acquire(target, session.run, Earlier::Replace).await?;
-            if let Some(previous) = previous {
-                previous.archive(target)?;
-            }
+            session.lock_for_start().await?;
+        }
+        let parent = session
+            .chain
+            .list_in_force()
+            .next_back()
+            .map(|it| it.id.to_string());
+        let rollbacks = session.chain.describe_new_run(profile);
+        for (name, value) in [(PARENT, parent), (EARLIER_ROLLBACKS, rollbacks)] {
+            session
+                .target
+                .inputs
+                .extend(value.map(|it| (name.to_owned(), it)));
         }
         if let Some(replaced) = replaced {
             ui::print_note(&replaced);
         }
-        if !is_dry_run {
+        if mode != Mode::DryRun {
             let created = session.create_journal();
             created.map_err(|error| journal_error(&error, &session.target))?;
+            if let Some(snapshot) = &session.options.snapshot {
+                session.chain.copy_back(&snapshot.path)?;
+            }
         }
         session.replicator = session.locks.cluster.as_ref().map(ClusterLock::replicator);
         Ok(session)
+    }
+
+    /// Takes the locks, and checks the chain again: another run may have started meanwhile.
+    async fn lock_for_start(&mut self) -> Result<()> {
+        let (target, chain) = (&self.target, &mut self.chain);
+        self.locks.run_dir = Some(lock_run_dir(target)?);
+        chain.repair().map_err(|it| journal_error(&it, target))?;
+        self.run = chain.next_id();
+        self.locks.cluster = ClusterLock::acquire(target, chain, self.run).await?;
+        check_others_have_ended(target, chain)?;
+        chain.import().map_err(|it| journal_error(&it, target))?;
+        chain.close_others(&target.platform.target());
+        Ok(())
+    }
+
+    /// Says what this run does to the one before, if that could still be resumed.
+    fn describe_replaced(&self) -> Option<String> {
+        let is_open = |it: &&ChainRun| it.is_newest && !it.has_ended() && it.newer_copy.is_none();
+        let run = self.chain.runs.last().filter(is_open)?;
+        let step = &run.state.spans().iter().rfind(|it| it.ok)?.action.step;
+        let archive = self.chain.link_of(run.id);
+        let archive = archive.display();
+        let run = format!("run {} of `{}` reached step {step}", run.id, run.runbook());
+        Some(if self.mode == Mode::DryRun {
+            let resume = self.target.command("resume");
+            format!("{run}; `{resume}` continues it. A new run archives its journal as {archive}")
+        } else {
+            format!("{run}; its journal is archived as {archive}")
+        })
     }
 
     /// Refuses a run whose actions lack a requirement, for example a program.
@@ -102,40 +150,80 @@ impl RunSession {
     pub async fn open(
         target: OpenTarget,
         command: RunCommand,
+        options: RunOptions,
+        from_cluster: bool,
+    ) -> Result<Self> {
+        let mut chain = Chain::of(&target).await?;
+        chain.select(&Choice::default()).or_exit(Exit::Usage, &[])?;
+        Self::open_selected((target, chain), command, options, from_cluster).await
+    }
+
+    /// Reopens the selected run of a chain.
+    pub(crate) async fn open_selected(
+        (mut target, mut chain): (OpenTarget, Chain),
+        command: RunCommand,
         mut options: RunOptions,
         from_cluster: bool,
     ) -> Result<Self> {
+        check_chain_unlocked(&target, &chain)?;
+        let run_dir = lock_run_dir(&target)?;
+        chain.repair().map_err(|it| journal_error(&it, &target))?;
         let mut cluster = None;
         if from_cluster {
             // The other process keeps the run if this command cannot continue it.
-            let copied = find_copied_run(&target)?;
-            choose_runbook(&target, &copied, &command, &options)?;
-            cluster = Some(ClusterLock::take_over(&target, options.yes).await?);
+            let copied = find_copied_run(&target, &chain)?;
+            check_selected(&target, &chain, &command)?;
+            choose_runbook(&target, &copied.state, &command, &options)?;
+            let run = copied.id;
+            cluster = Some(ClusterLock::take_over(&target, &mut chain, run, options.yes).await?);
         } else {
-            check_journal_is_current(&target)?;
+            check_is_current(&target, &chain, command.purpose().1)?;
+            check_selected(&target, &chain, &command)?;
         }
+        chain.selected_journal().clone_into(&mut target.journal);
         let journal = Journal::open(&target.journal);
         let journal = journal.map_err(|error| journal_error(&error, &target))?;
-        let run_dir = lock_run_dir(&target)?;
         let state = journal.state();
         let (runbook, header) = choose_runbook(&target, state, &command, &options)?;
         let is_dry_run = command.is_dry_run();
         last_keys::share(&target.journal, (state, header), &mut options, is_dry_run);
+        let has_keys_file = options.keys_file.is_some();
         options.add_recorded(header, &target)?;
         let run = header.run;
         if cluster.is_none() && !is_dry_run {
-            cluster = ClusterLock::acquire(&target, run, Earlier::Keep).await?;
+            cluster = ClusterLock::acquire(&target, &chain, run).await?;
         }
         let status = target.command("status");
         let session = Self::reopen(target, journal, runbook, command, options);
         let mut session = session.or_exit(Exit::Failed, &[&status])?;
         session.replicator = cluster.as_ref().map(ClusterLock::replicator);
+        session.chain = chain;
+        session.use_later_keys(has_keys_file);
         session.locks = Locks {
             run_dir: Some(run_dir),
             cluster,
         };
         Ok(session)
     }
+}
+
+impl RunCommand {
+    /// Returns the use that it makes of a run, and its name.
+    pub(crate) const fn purpose(&self) -> (Purpose, &'static str) {
+        match self {
+            Self::Resume => (Purpose::Continue, "resume"),
+            Self::RollBack(_) => (Purpose::RollBack, "rollback"),
+            Self::CleanUp { .. } => (Purpose::CleanUp, "cleanup"),
+            Self::Land(_) => (Purpose::Land, "land"),
+        }
+    }
+}
+
+/// Refuses a target if another process writes to any of its journals.
+fn check_chain_unlocked(target: &OpenTarget, chain: &Chain) -> Result<()> {
+    let open = chain.runs.iter().filter(|it| !it.is_closed());
+    let mut journals = open.map(|it| &it.journal).chain([&chain.journal]);
+    journals.try_for_each(|it| check_journal_unlocked(target, it.clone()))
 }
 
 /// Returns the runbook to follow, if this command may continue the run, and the run's header.

@@ -5,7 +5,7 @@ use std::fmt::Display;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::{CommandError, Exit, keys_flag, last_keys};
+use super::{ChainRun, CommandError, Exit, keys_flag, last_keys};
 use crate::journal::{self, State};
 use crate::model::quote;
 use crate::platform::kubernetes::{Copied, KubernetesPlatform};
@@ -94,16 +94,34 @@ impl OpenTarget {
     ///
     /// One that continues the run gets the flag for keys that are not stored.
     pub fn command(&self, command: &str) -> String {
-        let (verb, flags) = command.split_at(command.find(' ').unwrap_or(command.len()));
-        if !["resume", "rollback", "cleanup"].contains(&verb) {
-            return self.flags.command(command);
+        self.command_on(&self.journal, command)
+    }
+
+    fn command_on(&self, journal: &Path, command: &str) -> String {
+        let (verb, flags) = split_verb(command);
+        let mut keys = String::new();
+        if ["resume", "rollback", "cleanup"].contains(&verb) {
+            let run = journal::read(journal)
+                .ok()
+                .or_else(|| copied_state(&self.journal_copy));
+            let inputs = run.and_then(|run| {
+                last_keys::find(journal, &run).or_else(|| Some(run.header()?.inputs.clone()))
+            });
+            keys = keys_flag(&inputs.unwrap_or_default());
         }
-        let run = self.state().or_else(|| copied_state(&self.journal_copy));
-        let inputs = run.and_then(|run| {
-            last_keys::find(&self.journal, &run).or_else(|| Some(run.header()?.inputs.clone()))
-        });
-        let keys = keys_flag(&inputs.unwrap_or_default());
-        self.flags.command(&format!("{verb}{keys}{flags}"))
+        self.flags
+            .command(&name_run(journal, &format!("{verb}{keys}{flags}")))
+    }
+
+    /// Creates a refusal with the commands to type next on another run of this target.
+    pub(super) fn error_of(&self, run: &ChainRun, message: String, next: &[&str]) -> CommandError {
+        CommandError {
+            next: next
+                .iter()
+                .map(|it| self.command_on(&run.journal, it))
+                .collect(),
+            ..CommandError::new(Exit::Preflight, message)
+        }
     }
 
     /// Creates an error with the commands to type next on this target.
@@ -117,6 +135,26 @@ impl OpenTarget {
     /// Returns the state of the journal, if there is one that can be read.
     pub fn state(&self) -> Option<State> {
         journal::read(&self.journal).ok()
+    }
+}
+
+fn split_verb(command: &str) -> (&str, &str) {
+    command.split_at(command.find(' ').unwrap_or(command.len()))
+}
+
+/// Adds the id to a command that takes one, if the journal is that of an earlier run.
+pub(super) fn name_run(journal: &Path, command: &str) -> String {
+    let (verb, flags) = split_verb(command);
+    let mut parts = journal.iter().rev().skip(1);
+    let id = parts
+        .next()
+        .and_then(|it| it.to_str()?.parse::<uuid::Uuid>().ok());
+    let is_earlier = parts
+        .next()
+        .is_some_and(|it| it == crate::files::EARLIER_RUNS);
+    match id.filter(|_| is_earlier && ["rollback", "cleanup", "report"].contains(&verb)) {
+        Some(id) => format!("{verb} {id}{flags}"),
+        None => command.to_owned(),
     }
 }
 

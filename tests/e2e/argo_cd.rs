@@ -372,10 +372,13 @@ pub fn argo_cd_follows_a_migration_an_upgrade_and_a_rollback() -> Figures {
     });
     assert_eq!(policies(), on);
     expect_healing(release, || {});
-    let cleanup = release.with_consent(&["cleanup", "--grace=0s"]);
-    release.run(&cleanup).expect(0);
 
     platform.run(release, &["upgrade", "--to=2.7.2"], |_| {});
+    let said = release.run(&["scale", "--voters=5"]).expect(5).text;
+    assert!(
+        said.contains("still has to reach Git") && said.contains("baoctl land"),
+        "{said}"
+    );
     assert_eq!(policies(), off);
     assert_eq!(platform.merge(), "values/openbao.yaml\n");
     // Git then has exactly what runs, so no sync by hand is needed.

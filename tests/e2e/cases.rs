@@ -26,6 +26,7 @@ pub const COVERAGE: Coverage = &[
             "attach",
             "status",
             "report",
+            "history",
             "cleanup",
             "scale",
             "rollback",

@@ -87,13 +87,11 @@ pub fn full_flux_follows_raft_seal_keys_and_upgrade() -> Figures {
     std::fs::write(&old_keys, keys.to_string()).unwrap();
     let repository = format!("--repo={}", root.display());
     let keys = format!("--keys-file={old_keys}");
-    let cleanup = ["cleanup", "--grace=0s"];
     let client = Client::start(release);
 
     platform.baoctl(&["migrate-raft", &repository]);
     platform.merge();
     platform.land(Some(("Git to have what runs", [false, true])));
-    platform.baoctl(&cleanup);
 
     let migrate = ["migrate-seal", "--seal", &seal, "--seal-secret=transit"];
     let output = platform.baoctl(&[&migrate[..], &[&keys, &repository]].concat());
@@ -108,7 +106,6 @@ pub fn full_flux_follows_raft_seal_keys_and_upgrade() -> Figures {
     assert_eq!(platform.read_key(), "", "Flux does not write the key back");
     let copy = format!(r#"sops decrypt --extract '["data"]["unseal-key"]' {SECRET}"#);
     assert_eq!(platform.shell(&copy).trim(), "");
-    platform.baoctl(&cleanup);
 
     let rotate = [
         "rotate-keys",
@@ -119,7 +116,6 @@ pub fn full_flux_follows_raft_seal_keys_and_upgrade() -> Figures {
     ];
     platform.baoctl(&[&rotate[..], &[&keys, &repository]].concat());
     platform.land(None);
-    platform.baoctl(&cleanup);
 
     // Without --repo, `land` makes the branch.
     platform.baoctl(&["upgrade", "--to=2.7.2", "--keys-file", &new_keys]);

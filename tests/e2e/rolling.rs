@@ -14,7 +14,6 @@ use crate::release::{Kind, PLAIN, Release};
 pub const STATIC: &str =
     "seal \"static\" {\n  current_key_id = \"one\"\n  current_key = \"env://SEAL_KEY\"\n}\n";
 pub const UPGRADE: [&str; 2] = ["upgrade", "--to=2.7.2"];
-pub const CLEANUP: [&str; 2] = ["cleanup", "--grace=0s"];
 
 fn await_serving(release: &Release) {
     wait_for("three members to serve", || {
@@ -92,7 +91,6 @@ fn change_all(release: &Release) -> Figures {
     assert_ne!(share(), old);
     release.expect_hook_unseals();
     expect_each(release, "t", &json!(3));
-    run(release, &CLEANUP);
 
     kill_and_roll_back(&UPGRADE);
     expect_each(release, "version", &json!("2.6.2"));
@@ -110,7 +108,6 @@ fn change_all(release: &Release) -> Figures {
     run(release, &[&migrate[..], &["--keys-file", &keys]].concat());
     expect_each(release, "type", &json!("static"));
     assert!(share().is_empty() && !settings().1.contains("postStart"));
-    run(release, &CLEANUP);
 
     run(release, &UPGRADE);
     let gap = client.end();

@@ -51,9 +51,6 @@ pub fn scale_to_three(release: &Release) -> f64 {
     if release.kind.driver == "manifests" {
         scale.push("--force-conflicts");
     }
-    let cleanup = release.with_consent(&["cleanup", "--grace", "0s"]);
-    release.run(&cleanup).expect(0);
-
     let before = set();
     let client = Client::start(release);
     let at = in_action("await-voters", Duration::from_secs(4));

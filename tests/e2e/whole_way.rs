@@ -2,14 +2,14 @@
 
 use std::cell::Cell;
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::auto_unseal::CANARY;
 use crate::client::Client;
 use crate::figures::Figures;
 use crate::release::{PLAIN, Release};
 use crate::restore_snapshot::restore_after_loss;
-use crate::rolling::{CLEANUP, STATIC, UPGRADE, expect_each, run};
+use crate::rolling::{STATIC, UPGRADE, expect_each, run};
 use crate::scale::{expect_single, scale_to_three};
 
 /// Moves to one voter by a written store. A second terminal follows the outage.
@@ -35,21 +35,65 @@ fn migrate(release: &Release) -> Option<f64> {
     outage
 }
 
+fn list_own_objects(release: &Release) -> Vec<String> {
+    let all = release.kubectl(&["get", "lease,secret,pod", "-o", "name"]);
+    all.lines()
+        .filter(|it| it.contains("/baoctl-"))
+        .map(str::to_owned)
+        .collect()
+}
+
+/// A machine without any journal removes the old storage, and the first one the rest.
+fn clean_up_from_two_machines(release: &Release) {
+    release.run(&release.with_consent(&["scale"])).expect(5);
+    assert_eq!(list_own_objects(release), ["secret/baoctl-openbao-runs"]);
+    let other = release.directory.path().join("other");
+    let history = release
+        .run_in(&["history", "--json"], &other)
+        .expect(0)
+        .text;
+    let history: Value = serde_json::from_str(history.trim()).unwrap();
+    let runs = history["runs"].as_array().unwrap().iter();
+    let commands: Vec<_> = runs.map(|it| it["command"].as_str().unwrap()).collect();
+    assert_eq!(
+        commands,
+        [
+            "migrate-raft",
+            "scale",
+            "scale",
+            "rotate-keys",
+            "migrate-seal",
+            "upgrade"
+        ]
+    );
+
+    let first = release.with_consent(&["cleanup", "migrate-raft", "--grace=0s", "--from-cluster"]);
+    let said = release.run_in(&first, &other).expect(0).text;
+    assert!(said.contains("files of the data directory"), "{said}");
+    assert!(other.join("latest.snap").exists());
+    let all = ["cleanup", "--all", "--grace=0s"];
+    let said = release.run(&release.with_consent(&all)).expect(5).text;
+    assert!(said.contains("--from-cluster"), "{said}");
+    run(release, &[&all[..], &["--from-cluster"]].concat());
+    assert_eq!(list_own_objects(release), [""; 0]);
+    release.verify();
+}
+
 pub fn file_storage_becomes_three_voters_on_2_7_whose_snapshot_restores() -> Figures {
     let release = Release::install("whole-way", PLAIN);
     let file = |name: &str| release.directory.path().join(name).display().to_string();
     let (seal, keys) = (file("seal.hcl"), file("keys.json"));
+    release.run(&release.with_consent(&UPGRADE)).expect(5);
+    assert_eq!(list_own_objects(&release), [""; 0]);
     let client = Client::start(&release);
     let outage = migrate(&release);
     client.end();
     scale_to_three(&release);
-    run(&release, &CLEANUP);
 
     let client = Client::start(&release);
     let rotate = ["rotate-keys", "--shares=5", "--threshold=3", "--out", &keys];
     run(&release, &rotate);
     expect_each(&release, "t", &json!(3));
-    run(&release, &CLEANUP);
 
     std::fs::write(&seal, STATIC).unwrap();
     let key = format!("--from-literal=SEAL_KEY={CANARY}");
@@ -57,13 +101,12 @@ pub fn file_storage_becomes_three_voters_on_2_7_whose_snapshot_restores() -> Fig
     let migrate = ["migrate-seal", "--seal", &seal, "--seal-secret=seal"];
     run(&release, &[&migrate[..], &["--keys-file", &keys]].concat());
     expect_each(&release, "type", &json!("static"));
-    run(&release, &CLEANUP);
 
     run(&release, &UPGRADE);
     let client = Some(client.end());
     expect_each(&release, "version", &json!("2.7.2"));
-    run(&release, &CLEANUP);
 
+    clean_up_from_two_machines(&release);
     restore_after_loss(&release);
     Figures { outage, client }
 }

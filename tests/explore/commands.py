@@ -32,8 +32,9 @@ def operate(
     now = world.terminal.read_status()["run"] or {}
     is_new = now.get("run") != last.get("run")
     has_ended = is_new and now.get("finished", False)
-    if is_new:
-        world.run = run if has_ended else None
+    if has_ended:
+        run.id = now["run"]
+        world.runs.append(run)
     if has_ended and now["rolling_back"]:
         accept_rollback(world, attempt)
     elif has_ended:
@@ -136,31 +137,46 @@ def restore(world: World, step: Step) -> None:
 
 
 def rollback(world: World, step: Step) -> None:
-    if not (run := world.run) or run.is_rolled_back:
+    if not (run := world.run):
         world.transcript.add_note("there is no run to roll back")
         return
     attempt = Attempt(world, step, run)
     flags = {"export": ["--export", "FILE"], "lose": ["--lose-writes"]}.get(step.get("writes"), [])
     if step.get("keys") != "remembered":
         flags += world.holdings.make_flags(world.cluster.shares)
-    attempt.carry_out(attempt.fill_in(["rollback", *flags]))
-    is_rolled_back = world.terminal.read_status()["run"]["rolling_back"]
+    newest = world.terminal.read_history()[-1]
+    if newest["status"] == "unfinished":
+        world.terminal.type(["rollback"])
+    name = [] if newest["run"] == run.id else [run.id]
+    attempt.carry_out(attempt.fill_in(["rollback", *name, *flags]))
+    statuses = {it["run"]: it["status"] for it in world.terminal.read_history()}
+    is_rolled_back = statuses[run.id] == "rolled-back"
     if is_rolled_back:
         accept_rollback(world, attempt)
     conclude(world, attempt, is_rolled_back)
 
 
 def cleanup(world: World, step: Step) -> None:
-    if not world.run:
+    if not (runs := [it for it in world.runs if not it.is_cleaned_up]):
         world.transcript.add_note("there is no run to clean up")
         return
-    attempt = Attempt(world, step, world.run)
-    attempt.carry_out(["cleanup", "--grace", "0s"])
-    if "cleaned up" in world.terminal.show_status().text:
-        world.run = None
-    elif attempt.outputs[-1].code == 0:
-        raise Violation("summary", "exit code 0, but `baoctl status` knows of no cleanup")
+    chosen = {"all": runs, "oldest": runs[:1], "newest": runs[-1:]}[step.get("which", "newest")]
+    attempt = Attempt(world, step, chosen[-1])
+    words = ["cleanup", "--all" if step.get("which") == "all" else chosen[0].id, "--grace", "0s"]
+    attempt.carry_out(words)
     attempt.open_victim()
+    if attempt.fault.has_struck:
+        attempt.carry_out(words)
+    left = {it["run"] for it in world.terminal.read_history() if it["needs_cleanup"]}
+    for run in runs:
+        run.is_cleaned_up = run.id not in left
+        if attempt.outputs[-1].code == 0 and run.is_cleaned_up != (run in chosen):
+            raise Violation("chain", f"after the cleanup, `history` is wrong about {run.id}")
+    if kept := re.search(r"kept (\S+latest\.snap)", attempt.outputs[-1].text):
+        try:
+            read_snapshot(Path(kept[1]).read_bytes()).open(world.cluster.unwrap)
+        except Closed:
+            raise Violation("opens", f"today's keys do not open {kept[1]}") from None
 
 
 STEPS: dict[str, Callable[[World, Step], None]] = {

@@ -18,7 +18,7 @@ MOMENTS = {
     "upgrade": "try-change set-version roll-members save-return-point save-return-point",
     "migrate-seal": "try-change add-seal roll-members roll-members settle-seal",
     "rotate-keys": "back-up try-change make-keys make-keys activate-keys update-unseal-secret",
-    "cleanup": "remove-source-data remove-aside remove-copies",
+    "cleanup": "keep-snapshot remove-source-data remove-aside remove-copies",
 }
 UNDO_MOMENTS = {
     "migrate-raft": "unseal replace-source switch-to-raft write-migration-lock seal-source",
@@ -47,10 +47,11 @@ def weigh_steps(world: World, last_change: str) -> dict[str, float]:
     weights["move-keys-file"] = 1 if world.holdings.file else 0
     # A source with auto-unseal starts without recovery keys.
     weights["replace-shares"] = 1 if cluster.shares.values else 20
+    weights["cleanup"] = 0 if all(it.is_cleaned_up for it in world.runs) else 2
     if run:
-        weights["cleanup"] = 1
-        if not run.is_rolled_back:
-            weights["rollback"] = 4 if run.command in UNDO_MOMENTS else 0.5
+        # One rollback makes the next more likely, so that whole chains are undone.
+        again = 12 if world.runs[-1].is_rolled_back else 4
+        weights["rollback"] = again if run.command in UNDO_MOMENTS else 0.5
     if cluster.storage == "file":
         return weights | {"migrate-raft": 30}
     keys, seal = (14, 5) if last_change == "migrate-seal" else (4, 12)
@@ -84,6 +85,8 @@ def draw_options(random: Random, world: World, name: str, number: int) -> dict[s
         case "rollback":
             writes = random.choice(["ask", "ask", "export", "lose"])
             return {"writes": writes, "keys": random.choice(["given", "remembered"])}
+        case "cleanup":
+            return {"which": random.choice(["newest", "oldest", "all"])}
         case "restart-all":
             return {"how": random.choice(["stop", "kill"])}
     return {}

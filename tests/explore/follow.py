@@ -33,21 +33,16 @@ class Attempt:
     def carry_out(self, words: list[str]) -> None:
         """Returns when no run is left unfinished."""
         output = self.type(words)
-        cleanup = [it for it in output.list_next() if it[0] == "cleanup"]
-        if output.code == REFUSED and cleanup and words[0] not in ("cleanup", "rollback"):
-            cleaned = self.world.terminal.type(cleanup[0])
-            if cleaned.code != 0 and (offers := cleaned.list_next()):
-                cleaned = self.world.terminal.type(self.fill_in(offers[0]))
-            if cleaned.code != 0:
-                raise Violation("next", "the cleanup that was offered fails")
-            self.world.run = None
-            output = self.type(words)
+        if words[0] != "cleanup" and any(it[0] == "cleanup" for it in output.list_next()):
+            raise Violation("chain", "it asks for a cleanup first")
         if output.code == 2:
             raise Violation("usage", "baoctl does not accept a command line of its guides")
         if self.fault.has_struck and self.list_offers(output):
             self.spend_time()
             if self.step.get("then") == "rollback":
-                output = self.type(["rollback"])
+                # After a refusal, a rollback without a name would undo the run before.
+                run = self.world.terminal.read_status()["run"]["run"]
+                output = self.type(["rollback", run] if output.code == REFUSED else ["rollback"])
         failed: list[list[str]] = []
         while offers := self.list_offers(output):
             if len(failed) == TRIES:

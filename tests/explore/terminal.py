@@ -16,7 +16,7 @@ from verdicts import Violation, pause
 
 # Seconds after which a command counts as hanging. baoctl's own waits are shorter.
 LIMIT = 900
-READS = ("check", "status", "report", "attach", "runbook", "docs", "rehearse")
+READS = ("check", "status", "report", "history", "attach", "runbook", "docs", "rehearse")
 LAST_WORDS = re.compile(
     r"^(?:[\d:]{8} )?((?:error|changed|next|done|rolled back): .*)", re.MULTILINE
 )
@@ -105,6 +105,12 @@ class Terminal:
         if output.code != 0 or not lines:
             raise Violation("status", f"`baoctl status` ends with {output.code}: {output.text}")
         return json.loads(lines[-1])
+
+    def read_history(self) -> list[dict[str, Any]]:
+        output = self.run(["history", "--work-dir", "prod", "--json"])
+        if output.code != 0:
+            raise Violation("chain", f"`baoctl history` ends with {output.code}: {output.text}")
+        return json.loads(output.text)["runs"]
 
     def show_status(self) -> Output:
         return self.run(["status", "--work-dir", "prod"])

@@ -36,7 +36,9 @@ class Run:
     command: str
     before: Cluster
     kept_until: int
+    id: str = ""
     is_rolled_back: bool = False
+    is_cleaned_up: bool = False
 
 
 @dataclass(frozen=True)
@@ -65,8 +67,8 @@ class World:
         self.terminal = Terminal(binary, directory, transcript)
         self.unsealer: Servers | None = None
         self.client: Client | None = None
-        # The last run, until its cleanup.
-        self.run: Run | None = None
+        # The runs that have ended, the oldest first.
+        self.runs: list[Run] = []
         self.loss: Loss | None = None
         self.refusals = 0
         # By the number of the step after which they were saved.
@@ -108,6 +110,12 @@ class World:
 
     def install(self, version: str) -> None:
         install(Path(self.servers.program), version)
+
+    @property
+    def run(self) -> Run | None:
+        """The next run to roll back."""
+        runs = [it for it in self.runs if not it.is_rolled_back]
+        return runs[-1] if runs and not runs[-1].is_cleaned_up else None
 
     @property
     def members(self) -> list[str]:

@@ -31,6 +31,7 @@ const COVERAGE: commands::Coverage = &[
             "attach",
             "status",
             "report",
+            "history",
             "cleanup",
             "rollback",
             "rotate-keys",

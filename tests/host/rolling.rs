@@ -73,12 +73,32 @@ fn migrate_in_two_terminals(host: &Container) {
     observe(host, "report", "migrate-host");
 }
 
+/// Puts an earlier configuration back as Git does, and lets the printed repair bring the seal again.
+fn repair_old_file(host: &Container, file: &str, text: &str) {
+    host.shell(&format!("cp /root/{file} /etc/openbao/openbao.hcl"));
+    let said = assert_ends(
+        &host.command(&["baoctl", "status", "--platform=host"]),
+        0,
+        &[text],
+    );
+    host.shell(
+        said.lines()
+            .find(|it| it.trim().starts_with("cp "))
+            .unwrap(),
+    );
+    host.shell(
+        "systemctl restart openbao
+         BAO_SKIP_VERIFY=true timeout 60 sh -c 'until bao status | grep -q \"HA Mode *active\"; do sleep 0.2; done'",
+    );
+    assert_status(host, "type", "static");
+}
+
 #[test]
 fn unit_with_an_unseal_script_gets_a_seal_new_keys_and_2_7_and_returns_from_it() {
     let host = start_host("rolling");
-    let clean_up = || baoctl(&host, "cleanup --grace=0s", 0, &[]);
+    host.shell("cp /etc/openbao/openbao.hcl /root/file.hcl");
     migrate_in_two_terminals(&host);
-    clean_up();
+    host.shell("cp /etc/openbao/openbao.hcl /root/raft.hcl");
     host.shell(&format!("cat >/root/seal.hcl <<'END'\n{STATIC}END"));
     let migrate = "migrate-seal --seal /root/seal.hcl";
     baoctl(&host, migrate, 5, &["unseal-openbao` unseals the server"]);
@@ -93,12 +113,10 @@ fn unit_with_an_unseal_script_gets_a_seal_new_keys_and_2_7_and_returns_from_it()
     assert_status(&host, "type", "shamir");
     baoctl(&host, migrate, 0, &[]);
     assert_eq!(find_canary(&host), "");
-    clean_up();
     assert_status(&host, "type", "static");
 
     let rotate = "rotate-keys --shares 5 --threshold 3 --out /root/new.json";
     baoctl(&host, rotate, 0, &["3 of 5 new recovery keys"]);
-    clean_up();
 
     host.shell("cp /usr/bin/bao /root/bao");
     let upgrade = "upgrade --to 2.7.2";
@@ -109,6 +127,15 @@ fn unit_with_an_unseal_script_gets_a_seal_new_keys_and_2_7_and_returns_from_it()
     host.shell("mv /root/bao /usr/bin/bao");
     baoctl(&host, "rollback --lose-writes", 0, &[]);
     assert_status(&host, "version", "2.6.2");
+    observe(&host, "history", "the old shares never become valid again");
+    baoctl(
+        &host,
+        "cleanup --all --grace=0s",
+        0,
+        &["remove-source-data", "latest.snap"],
+    );
+    repair_old_file(&host, "file.hcl", "was set back to file storage");
+    repair_old_file(&host, "raft.hcl", "no longer has the `static` seal");
     crate::assert_commands_ran();
 }
 
@@ -117,9 +144,7 @@ fn full_three_machines_get_a_seal_and_2_7_with_the_leader_last() {
     let all = Machines::start();
     let seal = all.own.path().join("seal.hcl");
     std::fs::write(&seal, STATIC).unwrap();
-    let clean_up = || all.baoctl(&["cleanup", "--grace=0s"]);
     all.baoctl(&["migrate-raft"]);
-    clean_up();
 
     all.machines.iter().for_each(remove_hook);
     all.machines.iter().for_each(add_seal_key);
@@ -129,7 +154,6 @@ fn full_three_machines_get_a_seal_and_2_7_with_the_leader_last() {
     for host in &all.machines {
         assert_status(host, "type", "static");
     }
-    clean_up();
 
     for host in &all.machines {
         install(host, NEWER_BAO);
@@ -138,5 +162,8 @@ fn full_three_machines_get_a_seal_and_2_7_with_the_leader_last() {
     for host in &all.machines {
         assert_status(host, "version", "2.7.2");
     }
+    all.baoctl(&["history"]);
+    all.baoctl(&["cleanup", "migrate-raft", "--grace=0s"]);
+    all.baoctl(&["cleanup", "--all", "--grace=0s"]);
     all.assert_one_cluster();
 }

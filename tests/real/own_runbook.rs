@@ -202,11 +202,11 @@ fn runbook_without_a_migration_runs_before_and_after_one() {
     target.assert_data("openbao-0");
 
     target.migrate("operator-migrate", "finish").expect_code(0);
-    back_up()
-        .expect_code(5)
-        .expect_words(&["can still be rolled back"]);
-    target.run(&clean_up).expect_code(0);
     back_up().expect_code(0).expect_words(&["backup.snap"]);
+    target.run(&clean_up).expect_code(0);
+    target
+        .run(&["rollback", "migrate-raft", "--dry-run"])
+        .expect_code(0);
 }
 
 #[test]

@@ -233,6 +233,40 @@ released! {
     scale: "scale",
 }
 
+/// Lets a released run be followed by another, and both be rolled back.
+fn start_chain(name: &'static str) {
+    let run = ReleasedRun::start(name, "finished");
+    let out = format!("--out={}", run.file("unused.json"));
+    let rotate = [
+        "rotate-keys",
+        "--shares=3",
+        "--threshold=2",
+        &out,
+        "--until=backup",
+    ];
+    run.run(&rotate)
+        .expect_code(0)
+        .expect_words(&["ends the rollback of `migrate-raft`"]);
+    run.run(&["rollback"]).expect_code(0);
+    run.target
+        .run(&["report", "migrate-raft"])
+        .expect_words(&["**Done.**"]);
+    run.run(&["rollback", "migrate-raft", "--lose-writes"])
+        .expect_code(0);
+    run.assert_serves("file", "secret 1");
+}
+
+#[test]
+fn full_run_of_each_release_starts_a_chain() {
+    for name in [
+        "565e4f8/migrate-raft",
+        "migrate-raft",
+        "7e6908ac/migrate-raft-direct",
+    ] {
+        start_chain(name);
+    }
+}
+
 #[test]
 fn entry_gone_from_a_store_that_was_never_compared_is_unexplained() {
     let run = ReleasedRun::start("operator-migrate", "midway");

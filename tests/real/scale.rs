@@ -6,7 +6,6 @@ use serde_json::{Value, json};
 use crate::target::{MIGRATE, ROLLBACK, TestTarget, WORD, assert_compared, wait};
 
 const SCALE: [&str; 4] = ["scale", "--yes", "--confirm-outage", WORD];
-const CLEANUP: [&str; 5] = ["cleanup", "--grace", "0s", "--confirm-outage", WORD];
 
 /// Returns the voters, as the leader lists them.
 fn voters(target: &TestTarget) -> Vec<String> {
@@ -28,11 +27,6 @@ fn single_voter_gets_two_members_and_loses_them_in_a_rollback() {
     assert_eq!(output.summary()["compared"], json!(["openbao-0"]));
     assert_eq!(voters(&target), ["openbao-0"]);
 
-    target
-        .run(&SCALE)
-        .expect_code(5)
-        .expect_words(&["can still be rolled back", "baoctl cleanup --grace 0s"]);
-    target.run(&CLEANUP).expect_code(0);
     let refused = target.run(&["scale", "--voters", "1"]);
     refused
         .expect_code(5)
@@ -51,7 +45,7 @@ fn single_voter_gets_two_members_and_loses_them_in_a_rollback() {
     target
         .run(&SCALE)
         .expect_code(5)
-        .expect_words(&["can still be rolled back"]);
+        .expect_words(&["there is nothing to do"]);
 
     // A new member leads when the others have to go.
     while target.leader() == "openbao-0" {
@@ -66,6 +60,10 @@ fn single_voter_gets_two_members_and_loses_them_in_a_rollback() {
     );
     assert_eq!(voters(&target), ["openbao-0"]);
     target.assert_data("openbao-0");
+
+    let migration = [&ROLLBACK[..], &["migrate-raft", "--lose-writes"]].concat();
+    target.run(&migration).expect_code(0);
+    crate::target::assert_back(&target);
 }
 
 #[test]

@@ -1,32 +1,60 @@
-//! Keeps the last snapshot that the earlier keys open, until today's keys have opened the data again.
+//! Saves a snapshot that today's keys open, before a cleanup removes any other copy of the data.
 //!
 //! Days may lie between a run and its cleanup, and a running server does not miss a lost key.
 
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::SystemTime;
+
 use crate::action::prelude::*;
 use crate::action::support::change_trial::test_start;
+use crate::action::support::keys::current_keys;
 use crate::action::support::opening::{is_closed_to, save_member};
+use crate::action::support::return_point::RETURN_POINT;
 use crate::action::support::rolling::find_leader_or_first;
 use crate::action::support::rotation::find_new_shares;
 use crate::action::support::run_files::BACKUP_SNAPSHOT;
 use crate::check::SnapshotFile;
-use crate::files::{file_error, sync_parent};
+use crate::files::{remove_file, rename};
+use crate::journal::State;
 use crate::platform::ServerChange;
 
-/// True if the run has changed the keys that open the data, and its snapshot is still there.
-pub(super) fn needs_test(ctx: &Context) -> bool {
-    let changes_keys = match ctx.request {
-        Some(Request::Seal(..)) => true,
-        Some(Request::Keys(_)) => ctx.auto_seal().is_none(),
-        Some(Request::Version(_)) | None => false,
-    };
-    let has_changed = ctx.find::<Achievement>().is_some() && !ctx.state.is_rolling_back();
-    changes_keys && has_changed && ctx.file(BACKUP_SNAPSHOT).is_file()
+/// The snapshot that outlasts the runs of a target.
+const LATEST: &str = "latest.snap";
+
+/// Keeps a snapshot of the cluster.
+#[derive(Default)]
+pub(crate) struct KeepSnapshot {
+    /// The last later run that has changed the seal or the keys. The context has its request.
+    pub(crate) later_keys: Option<Arc<State>>,
+    pub(crate) has_later_seal: bool,
+    /// True if the operator wants none, nor that of an earlier cleanup.
+    pub(crate) is_unwanted: bool,
+    /// A snapshot that was kept after this time is new enough.
+    pub(crate) fresh_since: Option<SystemTime>,
+}
+
+fn path_of_latest(ctx: &Context) -> PathBuf {
+    ctx.platform.run_dir().join(LATEST)
+}
+
+/// Returns the run's newest copy that `baoctl restore` takes.
+fn find_own_copy(ctx: &Context) -> Option<PathBuf> {
+    let files = [RETURN_POINT, BACKUP_SNAPSHOT, "final.tar", "final.snap"];
+    files
+        .into_iter()
+        .map(|it| ctx.file(it))
+        .find(|it| it.is_file())
+}
+
+fn has_auto_seal(file: &SnapshotFile) -> bool {
+    file.seal().is_some_and(|it| !it.is_shamir())
 }
 
 /// Saves a snapshot of the cluster. Refuses shares that do not open it.
 async fn save_opened(ctx: &Context) -> Result<SnapshotFile> {
-    let mut keys = Keys::find_old(ctx).await?;
-    if ctx.find::<NewShares>().is_some() {
+    let mut keys = current_keys(ctx).await?;
+    if ctx.find::<NewShares>().is_some() && !ctx.state.is_rolling_back() {
         // They may have been handed out, or replaced by hand.
         keys.shares = find_new_shares(ctx)
             .await
@@ -35,42 +63,135 @@ async fn save_opened(ctx: &Context) -> Result<SnapshotFile> {
     let member = find_leader_or_first(ctx).await?;
     let file = save_member(ctx, &member, &keys).await?;
     ensure!(
-        !is_closed_to(&file, &keys),
+        has_auto_seal(&file) || !keys.shares.is_empty() && !is_closed_to(&file, &keys),
         "the shares at hand do not open the snapshot of {member}"
     );
     Ok(file)
 }
 
-/// Tests today's keys. Without them it gives the snapshot a name that no cleanup or run touches.
-///
-/// Shares may be with their holders, so only a seal that fails is an error.
-pub(super) async fn test_or_keep(ctx: &Context, armed: &Armed) -> Result<()> {
-    let backup = ctx.file(BACKUP_SNAPSHOT);
-    let why = match save_opened(ctx).await {
-        Ok(file) if file.seal().is_none_or(|it| it.is_shamir()) => return Ok(()),
-        Ok(SnapshotFile { path, sha256, .. }) => {
+/// Gives the run's own copy a name that no cleanup or run touches.
+fn keep_own_copy(ctx: &Context, why: &Error) -> Result<String> {
+    let kept = ctx.platform.run_dir().join(format!("kept-{}", ctx.run));
+    let names = ["snap", "tar"].map(|it| kept.with_extension(it));
+    let mut found = names.into_iter().find(|it| it.exists());
+    if let (None, Some(own)) = (&found, find_own_copy(ctx)) {
+        rename(
+            &own,
+            found.insert(kept.with_extension(own.extension().unwrap_or_default())),
+        )?;
+    }
+    let result = found.map_or_else(
+        || "This machine has no copy of the run to keep: save a snapshot yourself".to_owned(),
+        |it| format!(
+            "So {} stays, which the keys from before the run open: remove it once you have today's \
+             keys, and a snapshot that they open",
+            it.display()
+        ),
+    );
+    let message = format!("today's keys were not shown to open the data ({why}). {result}");
+    ctx.note(Level::Warn, &message);
+    Ok(message)
+}
+
+impl KeepSnapshot {
+    /// Shares may be with their holders, so only a seal that fails is an error.
+    async fn keep(&self, ctx: &Context, today: &Context, armed: &Armed) -> Result<String> {
+        let file = match save_opened(today).await {
+            Ok(file) => file,
+            Err(why) => return keep_own_copy(ctx, &why),
+        };
+        // Otherwise the copies that go need the same seal.
+        let has_new_seal = self.has_later_seal
+            || matches!(
+                ctx.find(),
+                Some(CheckedCluster {
+                    request: Request::Seal(..),
+                    ..
+                })
+            ) && !ctx.state.is_rolling_back();
+        if has_auto_seal(&file) && has_new_seal {
+            let (path, sha256) = (file.path.clone(), file.sha256.clone());
             let (snapshot, change) = (Snapshot { path, sha256 }, ServerChange::default());
-            return match test_start(ctx, snapshot, &change, armed).await {
+            match test_start(today, snapshot, &change, armed).await {
                 Err(error) if !error.is_transient() => bail!(
                     "a new server does not open the data with the seal, so {} stays: the keys from before the run \
                      open it. Restart no member. Repair the seal, then clean up again. Cause: {error}",
-                    backup.display()
+                    find_own_copy(ctx)
+                        .unwrap_or_else(|| "the old data".into())
+                        .display()
                 ),
-                opened => opened,
-            };
+                opened => opened?,
+            }
         }
-        Err(error) => error,
-    };
-    let kept = ctx.file(&format!("kept-{}.snap", ctx.run));
-    std::fs::rename(&backup, &kept).map_err(file_error("rename", &backup))?;
-    sync_parent(&kept)?;
-    let kept = kept.display();
-    ctx.note(
-        Level::Warn,
-        format!(
-            "today's keys were not shown to open the data ({why}). So {kept} stays, which the keys from before the \
-             run open: remove it once you have today's keys, and a snapshot that they open"
-        ),
-    );
-    Ok(())
+        let latest = path_of_latest(ctx);
+        rename(&file.path, &latest)?;
+        let keys = if has_auto_seal(&file) {
+            "needs today's seal"
+        } else {
+            "today's shares open"
+        };
+        Ok(format!("kept {}, which {keys}", latest.display()))
+    }
+}
+
+#[async_trait]
+impl Action for KeepSnapshot {
+    fn title(&self, _: &Context) -> String {
+        let title = if self.is_unwanted {
+            "keep no snapshot"
+        } else {
+            "keep a snapshot that today's keys open"
+        };
+        title.to_owned()
+    }
+
+    async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
+        let latest = path_of_latest(ctx);
+        let verb = if latest.exists() { "replace" } else { "keep" };
+        let latest = latest.display();
+        Ok(if self.is_unwanted {
+            calls!["remove {latest}"]
+        } else {
+            calls![
+                "{verb} {latest}: a new snapshot for today's shares or seal; if that fails, the run's own copy stays"
+            ]
+        })
+    }
+
+    async fn observe(&self, ctx: &Context) -> Result<Observation> {
+        let saved = path_of_latest(ctx)
+            .metadata()
+            .and_then(|it| it.modified())
+            .ok();
+        if self.is_unwanted {
+            return Ok(Observation::done_if(saved.is_none(), "no snapshot is kept"));
+        }
+        if let Some(kept) = ctx.find::<KeptSnapshot>() {
+            return Ok(Observation::Done(Evidence::new(&kept.0).with(&kept)));
+        }
+        let is_over = ctx.state.is_cleaning_up() && ctx.state.ended_at().is_some();
+        let is_fresh = self.fresh_since.is_some() && saved >= self.fresh_since;
+        let is_needless =
+            is_over || is_fresh || ctx.platform.release().await?.storage != StorageKind::Raft;
+        Ok(Observation::done_if(
+            is_needless,
+            "no new snapshot is needed",
+        ))
+    }
+
+    async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
+        if self.is_unwanted {
+            remove_file(&path_of_latest(ctx))?;
+            return Ok(Evidence::new("no snapshot is kept").into());
+        }
+        let mut today = ctx.clone();
+        if let Some(state) = &self.later_keys {
+            today.run = state.header().map_or(ctx.run, |it| it.run);
+            (today.state, today.planned_origin) = (state.clone(), DataOrigin::Cluster);
+        }
+        let kept = self.keep(ctx, &today, &armed).await;
+        remove_file(&today.file(CLUSTER_SNAPSHOT))?;
+        let kept = KeptSnapshot(kept?);
+        Ok(Evidence::new(&kept.0).with(&kept).into())
+    }
 }

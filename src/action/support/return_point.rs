@@ -61,7 +61,6 @@ pub async fn find_snapshot(ctx: &Context) -> Result<Snapshot> {
         .map_or(Snapshot { path, sha256 }, |it| it.0);
     // Another machine has its own directory.
     snapshot.path = ctx
-        .platform
         .run_dir()
         .join(snapshot.path.file_name().unwrap_or_default());
     let path = snapshot.path.clone();

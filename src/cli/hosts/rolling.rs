@@ -49,8 +49,18 @@ impl Hosts<'_> {
                 .is_some_and(|it| it.runbook == name && !(it.finished && it.rolling_back))
         };
         if self.command == "rollback" {
-            return self
-                .in_order(|status| Ok(has_run(status).then(|| vec!["rollback".to_owned()])));
+            return self.in_order(|status| {
+                // Without its id, a machine whose checks refused the run would undo the one before.
+                let id = status
+                    .run
+                    .as_ref()
+                    .filter(|_| self.run.is_none())
+                    .map(|it| it.id.clone());
+                Ok(
+                    has_run(status)
+                        .then(|| ["rollback".to_owned()].into_iter().chain(id).collect()),
+                )
+            });
         }
         let mut start = vec![name.to_owned()];
         if self.command == name {

@@ -18,6 +18,8 @@ pub(super) struct Status {
 #[serde(default)]
 #[expect(clippy::struct_excessive_bools, reason = "the fields of the JSON")]
 pub(super) struct Run {
+    #[serde(rename = "run")]
+    pub id: String,
     pub runbook: String,
     running: bool,
     pub finished: bool,

@@ -5,12 +5,14 @@ use std::sync::Arc;
 
 use super::TargetArgs;
 use crate::attach::is_run_process;
-use crate::context::Source;
+use crate::context::{Request, Source};
 use crate::engine::fact;
 use crate::journal::Phase;
 use crate::model::quote;
-use crate::platform::{Error, host::HostPlatform};
-use crate::session::{CommandError, Exit, OpenTarget, Result, TargetFlags, join_flags};
+use crate::platform::{Error, NewSeal, host::HostPlatform};
+use crate::session::{
+    Chain, ChainRun, CommandError, Exit, OpenTarget, Result, TargetFlags, join_flags,
+};
 use crate::ui;
 
 /// Commands that show the servers of this machine.
@@ -18,7 +20,11 @@ const HINTS: [&str; 2] = ["systemctl list-units --type=service", "podman ps --al
 
 impl TargetArgs {
     /// Opens the server that this machine runs as a service.
-    pub(super) fn open_host(&self, accepts_set_back: bool) -> Result<OpenTarget> {
+    pub(super) fn open_host(
+        &self,
+        is_new: bool,
+        accepts_set_back: bool,
+    ) -> Result<(OpenTarget, Chain)> {
         if !rustix::process::geteuid().is_root() {
             let why = "only root may stop the server of this machine and read its data";
             // The process of a run has a name of its own.
@@ -42,26 +48,51 @@ impl TargetArgs {
         let flags = TargetFlags(format!(" {}{}", platform.flag(), join_flags(more)));
         let platform = Arc::new(platform);
         let mut target = OpenTarget::new(platform.clone(), flags);
-        if let Some(journal) = &self.journal {
-            target.journal.clone_from(journal);
-        }
-        if let Some((why, next)) = find_set_back(&platform, &target) {
+        let chain =
+            self.read_chain(target.platform.run_dir(), Vec::new(), is_new, &target.flags)?;
+        chain.selected_journal().clone_into(&mut target.journal);
+        let seal = find_seal(&chain);
+        if let Some((why, next)) = find_set_back(&platform, &chain, seal.as_ref()) {
             if !accepts_set_back {
                 let error = CommandError::new(Exit::Preflight, why);
                 return Err(CommandError { next, ..error });
             }
             ui::print_note(&format!("warning: {why}:\n  {}", next.join("\n  ")));
+        } else if let Some(Ok(Some(why))) = seal.map(|it| platform.describe_lost_seal(&it)) {
+            // No refusal: the seal may have been migrated by hand since.
+            ui::print_note(&format!("warning: {why}"));
         }
-        Ok(target)
+        Ok((target, chain))
     }
 }
 
 /// Describes a configuration that has its old storage again after clients were served from Raft.
-fn find_set_back(platform: &HostPlatform, target: &OpenTarget) -> Option<(String, Vec<String>)> {
-    let state = target.state().filter(|it| it.phase() == Phase::Serving)?;
-    let size = fact::<Source>(&state).and_then(|it| it.max_entry_size);
+fn find_set_back(
+    platform: &HostPlatform,
+    chain: &Chain,
+    seal: Option<&NewSeal>,
+) -> Option<(String, Vec<String>)> {
+    let serving = chain
+        .find_current()
+        .filter(|it| it.state.phase() == Phase::Serving);
+    let run = chain.list_in_force().next().or(serving)?;
+    let size = fact::<Source>(&run.state).and_then(|it| it.max_entry_size);
     // The command itself reports a configuration that cannot be read.
-    platform.describe_set_back(size).ok()?
+    platform.describe_set_back(size, seal).ok()?
+}
+
+/// Returns the seal that the runs have given the server, unless one is changing it.
+fn find_seal(chain: &Chain) -> Option<NewSeal> {
+    let seal_of = |run: &ChainRun| match run.request()? {
+        Request::Seal(seal, _) => Some(seal),
+        Request::Version(_) | Request::Keys(_) => None,
+    };
+    let is_changing = chain.find_unfinished().and_then(seal_of).is_some();
+    chain
+        .list_in_force()
+        .rev()
+        .find_map(seal_of)
+        .filter(|_| !is_changing)
 }
 
 /// Returns the arguments of this process as they were typed.

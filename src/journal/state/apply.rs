@@ -10,6 +10,9 @@ use super::{ActionResult, ActionState, Fact, Span, State};
 use crate::journal::record::{ActionId, CLEANUP, Mark, RETURN_TO_SOURCE, Record, RunbookText};
 use crate::model::ActionStatus;
 
+/// The exit codes for missing rights and for failed checks.
+const REFUSALS: [u8; 2] = [4, 5];
+
 /// Why a record cannot follow those before it.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum OrderError {
@@ -112,6 +115,7 @@ impl State {
     /// Adds a record that was checked.
     pub(in crate::journal) fn add(&mut self, seq: u64, time: Timestamp, record: &Record) {
         self.records = seq;
+        self.refused = false;
         let before = self.last_at.replace(time);
         match record {
             Record::Started(header) => {
@@ -194,7 +198,12 @@ impl State {
                 self.lost_writes.clone_from(lost_writes);
             }
             Record::Undoing { .. } => self.undo_started = true,
-            Record::Stopped(_) => {}
+            Record::Stopped(failure) => {
+                let has_acted = |it: &ActionState| it.intents > 0 || it.result.is_some();
+                self.refused = REFUSALS.contains(&failure.exit_code)
+                    && !self.rolling_back
+                    && !self.actions.values().any(has_acted);
+            }
             Record::Undone { action, summary } => {
                 self.undo_summaries.push(summary.clone());
                 self.confirm_outage();

@@ -68,6 +68,7 @@ pub struct State {
     /// The outage ended during the rollback: the source serves.
     source_serves_again: bool,
     cleaning_up: bool,
+    refused: bool,
 }
 
 /// The state of one action.
@@ -248,6 +249,11 @@ impl State {
     /// True from the removal of the leftovers on; with [`State::ended_at`] they are removed.
     pub const fn is_cleaning_up(&self) -> bool {
         self.cleaning_up
+    }
+
+    /// True if its last process was refused before any action.
+    pub(crate) const fn is_refused(&self) -> bool {
+        self.refused
     }
 
     /// Every action that the journal knows.

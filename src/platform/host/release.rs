@@ -256,6 +256,7 @@ impl HostPlatform {
     pub(crate) fn describe_set_back(
         &self,
         max_entry_size: Option<u64>,
+        seal: Option<&crate::platform::NewSeal>,
     ) -> Result<Option<(String, Vec<String>)>> {
         let (config, name) = (self.configuration()?, &self.installation.name);
         let store = self.files(name)?.data().join("vault.db");
@@ -263,6 +264,12 @@ impl HostPlatform {
             return Ok(None);
         }
         let text = config.on_raft(&RaftSwitch::new(1, max_entry_size), &self.installation)?;
+        let text = match seal {
+            Some(seal) if self.find_seal_file()?.0 == config.file => {
+                super::settings::set_seal(&text, seal)?
+            }
+            _ => text,
+        };
         let repaired = self.saved("on-raft");
         files::write_private(&repaired, text.as_bytes())?;
         let why = format!(
@@ -295,7 +302,7 @@ impl HostPlatform {
     }
 
     /// Returns the copy of a configuration file that a switch replaced.
-    fn saved(&self, revision: &str) -> PathBuf {
+    pub(super) fn saved(&self, revision: &str) -> PathBuf {
         self.run_dir().join(format!("{SAVED}{revision}"))
     }
 

@@ -32,9 +32,39 @@ struct SealFile {
     then: String,
 }
 
+/// Returns a configuration with this seal alone.
+pub(super) fn set_seal(text: &str, seal: &NewSeal) -> Result<String> {
+    let seal = Some((seal.clone(), crate::platform::SealStage::Done));
+    change_seals(
+        text,
+        text,
+        &ServerChange {
+            version: None,
+            seal,
+        },
+    )
+}
+
 impl HostPlatform {
+    /// Describes a configuration that has another kind of seal than this one, with its repair.
+    pub(crate) fn describe_lost_seal(&self, seal: &NewSeal) -> Result<Option<String>> {
+        let (path, text) = self.find_seal_file()?;
+        if NewSeal::in_force(&text)?.kind == seal.kind {
+            return Ok(None);
+        }
+        let repaired = self.saved("with-seal");
+        files::write_private(&repaired, set_seal(&text, seal)?.as_bytes())?;
+        let [from, to] = [&repaired, &path].map(|it| crate::model::quote(&it.to_string_lossy()));
+        Ok(Some(format!(
+            "{to} no longer has the `{}` seal of the last `migrate-seal`. Unless you have migrated \
+             the seal since, the server stays sealed at its next start. Repair it, also in Git or \
+             whatever wrote it:\n  cp {from} {to}",
+            seal.kind
+        )))
+    }
+
     /// Returns the file with the seal, or else that with the storage, and its text.
-    fn find_seal_file(&self) -> Result<(PathBuf, String)> {
+    pub(super) fn find_seal_file(&self) -> Result<(PathBuf, String)> {
         let config = self.configuration()?;
         let mut with_seal = config.texts();
         with_seal.retain(|_, text| list_seals(text).is_ok_and(|it| !it.is_empty()));

@@ -17,6 +17,9 @@ mod volume;
 pub use api::client::Cluster;
 pub(crate) use api::client::list_contexts;
 pub(crate) use automation::makes_release;
+pub(crate) use lock::earlier_copies::{
+    read_earlier_copies, remove_earlier_copies, save_earlier_copy,
+};
 pub use lock::holder::Holder;
 pub use lock::journal_copy::{ClusterJournalCopy, Copied, Earlier, read_copy};
 pub use lock::lease::{ReleaseLock, ReleaseLockError, holder, lease_name};

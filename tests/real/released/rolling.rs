@@ -179,7 +179,11 @@ fn released_cluster_with_a_retired_key_is_recognised_and_cured() {
     .expect_code(0)
     .expect_words(&["today's shares open a snapshot of openbao-0"]);
     let report = run.target.run(&["report"]);
-    assert!(!report.out.contains("After the cleanup"), "{}", report.out);
+    assert!(
+        !report.out.contains("Until then keep the retired shares"),
+        "{}",
+        report.out
+    );
 }
 
 #[test]

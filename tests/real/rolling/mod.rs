@@ -1,5 +1,6 @@
 //! A cluster on Raft gets another version, seal or keys, while a client writes.
 
+mod chain;
 mod keys;
 mod mounts;
 mod seal;
@@ -40,7 +41,6 @@ fn cluster(voters: &str) -> TestTarget {
         "baoctl rotate-keys",
         "baoctl upgrade",
     ]);
-    clean_up(&target);
     target
 }
 

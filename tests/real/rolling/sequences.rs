@@ -257,8 +257,10 @@ fn upgrade_whose_keys_file_has_moved_and_whose_only_voter_has_died_ends_by_its_p
         &path(&target, "new.json"),
         &["--keys-file", &moved],
     )
-    .expect_code(5)
-    .expect_words(&[&format!("baoctl cleanup --grace 0s --keys-file {moved}")]);
+    .expect_code(0);
+    run(&target, &["cleanup", "upgrade", "--grace=0s"])
+        .expect_code(0)
+        .expect_words(&["today's shares open"]);
 }
 
 /// Replaces the shares by hand, in the unseal Secret too, and returns the file of the new ones.
@@ -394,7 +396,7 @@ fn seal_that_a_new_server_would_not_get_fails_the_end_of_the_run_and_blocks_the_
     assert!(target.work().join("run/backup.snap").exists());
     fs::write(&key, &seal.credential).unwrap();
     clean_up(&target);
-    assert_eq!(list_snapshots(&target), [""; 0]);
+    assert!(matches!(&list_snapshots(&target)[..], [it] if it.ends_with("/latest.snap")));
 
     // The recovery keys are right, and must not be blamed.
     fs::write(&key, "another-key-of-thirty-two-bytes-").unwrap();

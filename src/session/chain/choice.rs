@@ -1,0 +1,98 @@
+//! Chooses the run that a command acts on.
+
+use super::{Chain, ChainRun};
+use crate::operation::RunKind;
+
+/// The fewest characters of an id that name a run.
+const SHORTEST_ID: usize = 4;
+
+/// The run that the operator means.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Choice {
+    /// An id, its start or end, or a command.
+    pub(crate) name: Option<String>,
+    pub(crate) purpose: Purpose,
+}
+
+/// The use that a command makes of a run.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    /// It shows or resumes it, even if its checks have refused it.
+    #[default]
+    Continue,
+    RollBack,
+    CleanUp,
+    Land,
+}
+
+impl Chain {
+    /// Selects a run. Fails only for a name that fits none, or several.
+    pub(crate) fn select(&mut self, choice: &Choice) -> Result<(), String> {
+        let run = match &choice.name {
+            Some(name) => Some(self.find_named(name)?),
+            None => self.find_default(choice.purpose),
+        };
+        self.selected = run.map(|it| it.id);
+        Ok(())
+    }
+
+    /// Returns the members that the command works with. A cleanup asks those of today.
+    pub(crate) fn count_voters(&self, purpose: Purpose) -> Option<u32> {
+        let run = self.selected()?;
+        let asks_today = purpose == Purpose::CleanUp && run.has_finished();
+        let today = self.list_in_force().next_back().filter(|_| asks_today);
+        today.unwrap_or(run).voters
+    }
+
+    /// Returns the run that has acted on the servers last, or was to.
+    pub(crate) fn find_current(&self) -> Option<&ChainRun> {
+        self.find_unfinished().or_else(|| {
+            let mut run = self.runs.last().filter(|it| it.is_newest)?;
+            while let Some(parent) = run.parent().and_then(|it| self.find(it))
+                && parent.state.is_rolling_back()
+                && parent.id < run.id
+            {
+                run = parent;
+            }
+            Some(run)
+        })
+    }
+
+    /// Passes over no run but refused ones, so that a repeated command never goes further back.
+    fn find_default(&self, purpose: Purpose) -> Option<&ChainRun> {
+        let current = self.find_current()?;
+        let mut before = self.runs.iter().filter(|_| current.state.is_refused());
+        let before = before.rfind(|it| it.id < current.id && !it.is_closed());
+        let other = match purpose {
+            Purpose::Continue => None,
+            Purpose::RollBack => {
+                before.filter(|it| it.has_finished() && !it.state.is_cleaning_up())
+            }
+            Purpose::CleanUp => self.list_uncleaned().find(|it| !it.has_ended()).or(before),
+            Purpose::Land => before,
+        };
+        other.or(Some(current))
+    }
+
+    /// A command names its newest run that changed something, also once that is rolled back.
+    fn find_named(&self, name: &str) -> Result<&ChainRun, String> {
+        // With `--host`, a migration is a `join` on all machines but the first.
+        let other = (name == RunKind::Migrate.command()).then_some(RunKind::Join.command());
+        let fits =
+            |it: &&ChainRun| [it.name(), it.runbook()].contains(&name) || other == Some(it.name());
+        let of_command = self.runs.iter().filter(fits);
+        if let Some(run) = of_command.max_by_key(|it| it.has_changes || it.has_finished()) {
+            return Ok(run);
+        }
+        let part = name.to_ascii_lowercase();
+        let mut runs = self.runs.iter().filter(|it| {
+            let id = it.id.to_string();
+            part.len() >= SHORTEST_ID && (id.starts_with(&part) || id.ends_with(&part))
+        });
+        match (runs.next(), runs.next()) {
+            (Some(run), None) => Ok(run),
+            (Some(one), Some(other)) => Err(format!("{name:?} fits both {one} and {other}")),
+            (None, _) => Err(format!("this target has no run {name:?}")),
+        }
+    }
+}

@@ -1,0 +1,235 @@
+//! The files of a chain on this machine.
+//!
+//! The newest run has its files in the run directory itself, and each earlier one in `runs/ID`. One
+//! rename of the journal makes a run the newest. Until then the move of the files does not count.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use uuid::Uuid;
+
+use super::{Chain, ChainRun};
+use crate::action::cleanup::list_copies_in;
+use crate::context::CONVERTED_DIRECTORY;
+use crate::files::{self, EARLIER_RUNS, file_error};
+use crate::journal::{self, State};
+use crate::report::write_report;
+use crate::session::JOURNAL;
+
+/// Lists the entries of a directory that have the id of a run between these parts of their name.
+fn list_ids(directory: &Path, start: &str, end: &str) -> Vec<(Uuid, PathBuf)> {
+    let entries = fs::read_dir(directory).into_iter().flatten().flatten();
+    let parse = |name: &str| name.strip_prefix(start)?.strip_suffix(end)?.parse().ok();
+    let ids = entries.filter_map(|it| Some((parse(it.file_name().to_str()?)?, it.path())));
+    ids.collect()
+}
+
+/// Moves the copies of the data and their lists.
+fn move_copies(from: &Path, to: &Path) -> files::Result<()> {
+    for file in list_copies_in(from) {
+        // `restore --from-directory` writes its input before its run starts.
+        if let Some(name) = file.file_name().filter(|it| *it != CONVERTED_DIRECTORY) {
+            files::rename(&file, &to.join(name))?;
+        }
+    }
+    files::sync_directory(from)
+}
+
+impl Chain {
+    /// Reads the journals of a run directory, and adds what their copies in the cluster have more.
+    pub(crate) fn read(directory: &Path, journal: &Path, copies: Vec<Vec<u8>>) -> Self {
+        let mut chain = Self {
+            directory: directory.to_owned(),
+            journal: journal.to_owned(),
+            copies,
+            ..Self::default()
+        };
+        chain.reload();
+        chain
+    }
+
+    fn reload(&mut self) {
+        self.runs.clear();
+        let state = journal::read(&self.journal).unwrap_or_default();
+        let top = state.header().map(|it| it.run);
+        self.runs
+            .extend(top.map(|id| ChainRun::new(id, state, self.journal.clone())));
+        for (id, directory) in list_ids(&self.directory.join(EARLIER_RUNS), "", "") {
+            self.add_journal(id, directory.join(JOURNAL), false);
+        }
+        for (id, file) in list_ids(&self.directory, "journal-", ".jsonl") {
+            // Earlier versions took the id from the clock alone.
+            if Some(id) < top {
+                self.add_journal(id, file, true);
+            }
+        }
+        for copy in self.copies.clone() {
+            self.add_copy(copy);
+        }
+        self.runs.sort_by_key(|it| it.id);
+        if let Some(last) = self.runs.last_mut() {
+            if last.newer_copy.is_some() && !last.journal.exists() {
+                last.journal.clone_from(&self.journal);
+            }
+            // Otherwise the newest journal was moved or is damaged.
+            last.is_newest = last.journal == self.journal;
+            if let Some(target) = last.state.header().map(|it| it.target.clone()) {
+                self.close_others(&target);
+            }
+        }
+    }
+
+    fn add_journal(&mut self, id: Uuid, path: PathBuf, is_archived: bool) {
+        if self.find(id).is_some() {
+            return;
+        }
+        let (state, error) = match journal::read(&path) {
+            Ok(state) => (state, None),
+            // The operator has removed the run's directory, and left its link.
+            Err(journal::Error::Missing(_)) if is_archived => return,
+            Err(error) => (State::default(), Some(error.to_string())),
+        };
+        let run = ChainRun::new(id, state, path);
+        self.runs.push(ChainRun {
+            error,
+            is_archived,
+            ..run
+        });
+    }
+
+    fn add_copy(&mut self, copy: Vec<u8>) {
+        let state = journal::parse_copy(&copy).unwrap_or_default();
+        let Some(id) = state
+            .header()
+            .filter(|_| !self.has_records(&state))
+            .map(|it| it.run)
+        else {
+            return;
+        };
+        let known = self
+            .find(id)
+            .filter(|it| !it.is_archived)
+            .map(|it| it.journal.clone());
+        let journal = known.unwrap_or_else(|| self.directory_of(id).join(JOURNAL));
+        self.runs.retain(|it| it.id != id);
+        let (newer_copy, run) = (Some(copy), ChainRun::new(id, state, journal));
+        self.runs.push(ChainRun { newer_copy, ..run });
+    }
+
+    /// True if the chain has this run, at least up to this state.
+    pub(in crate::session) fn has_records(&self, state: &State) -> bool {
+        let run = state.header().and_then(|it| self.find(it.run));
+        run.is_some_and(|it| it.state.records() >= state.records())
+    }
+
+    fn directory_of(&self, run: Uuid) -> PathBuf {
+        self.directory.join(EARLIER_RUNS).join(run.to_string())
+    }
+
+    /// Returns the link to the journal of a run that is no longer the newest.
+    pub(in crate::session) fn link_of(&self, run: Uuid) -> PathBuf {
+        self.journal.with_file_name(format!("journal-{run}.jsonl"))
+    }
+
+    /// Reads the run whose files are in the run directory itself.
+    fn read_top(&self) -> journal::Result<Option<ChainRun>> {
+        let state = match journal::read(&self.journal) {
+            Err(journal::Error::Missing(_) | journal::Error::Empty { .. }) => return Ok(None),
+            state => state?,
+        };
+        let id = state.header().map(|it| it.run);
+        Ok(id.map(|id| ChainRun::new(id, state, self.journal.clone())))
+    }
+
+    /// Undoes a move that was interrupted, and reads the chain again. It needs the directory's lock.
+    pub(in crate::session) fn repair(&mut self) -> journal::Result<()> {
+        let moved = self.read_top()?.map(|it| self.directory_of(it.id));
+        if let Some(moved) = moved.filter(|it| it.is_dir()) {
+            // Without the mark, `--journal` names an earlier run or a copy of its journal.
+            if !self.next_journal().exists() {
+                return Err(journal::Error::Exists(moved.join(JOURNAL)));
+            }
+            move_copies(&moved, &self.directory)?;
+            files::remove_directory(&moved)?;
+            files::sync_parent(&moved)?;
+        }
+        files::remove_file(&self.next_journal())?;
+        self.reload();
+        Ok(())
+    }
+
+    /// Returns the journal that is about to become the newest. It marks an unfinished move.
+    fn next_journal(&self) -> PathBuf {
+        self.journal.with_added_extension("next")
+    }
+
+    /// Makes the journal that `write` creates the newest, and gives the one before its directory.
+    pub(in crate::session) fn push(
+        &self,
+        write: impl FnOnce(&Path) -> journal::Result<()>,
+    ) -> journal::Result<()> {
+        let Some(top) = self.read_top()? else {
+            return write(&self.journal);
+        };
+        if top.has_changes && !top.has_ended() && !top.state.is_cleaning_up() {
+            return Err(journal::Error::Exists(top.journal));
+        }
+        write(&self.next_journal())?;
+        let bytes = fs::read(&self.journal).map_err(file_error("read", &self.journal))?;
+        let journal = self.store(top.id, &bytes)?;
+        if top.owns_copies() {
+            move_copies(&self.directory, &self.directory_of(top.id))?;
+        }
+        // Neither is needed: the journal is what counts.
+        let _ = write_report(&journal);
+        let _ = std::os::unix::fs::symlink(&journal, self.link_of(top.id));
+        Ok(files::rename(&self.next_journal(), &self.journal)?)
+    }
+
+    /// Writes the journal of an earlier run into its directory.
+    fn store(&self, run: Uuid, bytes: &[u8]) -> journal::Result<PathBuf> {
+        let directory = self.directory_of(run);
+        files::create_private_directory(&directory)?;
+        files::sync_parent(&directory)?;
+        files::sync_directory(&self.directory)?;
+        let journal = directory.join(JOURNAL);
+        journal::restore_from_copy(&journal, bytes).map(|()| journal)
+    }
+
+    /// Writes to this machine what only the cluster has.
+    pub(in crate::session) fn import(&mut self) -> journal::Result<()> {
+        let top = self.read_top()?.map(|it| it.id);
+        for run in &self.runs {
+            let Some(copy) = &run.newer_copy else {
+                continue;
+            };
+            let restore = |path: &Path| journal::restore_from_copy(path, copy);
+            if Some(run.id) == top {
+                restore(&self.journal)?;
+            } else if run.is_newest {
+                self.push(restore)?;
+            } else {
+                self.store(run.id, copy)?;
+            }
+        }
+        if self.runs.iter().any(|it| it.newer_copy.is_some()) {
+            self.reload();
+        }
+        Ok(())
+    }
+
+    /// Returns a copy of a file that has just moved with the run before, if the new run reads it.
+    pub(in crate::session) fn copy_back(&self, input: &Path) -> files::Result<()> {
+        let name = input.file_name().unwrap_or_default();
+        let mut moved = self
+            .runs
+            .iter()
+            .map(|it| self.directory_of(it.id).join(name));
+        match moved.rfind(|it| it.is_file()).filter(|_| !input.exists()) {
+            Some(moved) => fs::copy(moved, input)
+                .map(drop)
+                .map_err(file_error("write", input)),
+            None => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,176 @@
+//! The runs of a target, the oldest first, and what each can still undo.
+//!
+//! The chain stores nothing of its own: it is read from the journals.
+
+mod choice;
+mod directory;
+mod run;
+
+use std::path::{Path, PathBuf};
+
+use uuid::Uuid;
+
+pub(crate) use self::choice::{Choice, Purpose};
+pub(crate) use self::run::ChainRun;
+use super::OpenTarget;
+use crate::model::Target;
+use crate::operation::Profile;
+use crate::platform::kubernetes::read_earlier_copies;
+
+/// Input that names the run whose result a run has started from.
+pub(super) const PARENT: &str = "parent";
+
+/// The runs of a target.
+#[derive(Default)]
+pub(crate) struct Chain {
+    /// The target's run directory.
+    directory: PathBuf,
+    /// The journal of the newest run.
+    pub(super) journal: PathBuf,
+    /// The journal copies in the cluster.
+    pub(super) copies: Vec<Vec<u8>>,
+    pub(crate) runs: Vec<ChainRun>,
+    /// The run that the command acts on.
+    selected: Option<Uuid>,
+}
+
+/// Why a run cannot be rolled back now.
+pub(crate) enum RollbackObstacle<'a> {
+    /// This later run must be rolled back first.
+    LaterRun(&'a ChainRun),
+    /// It never can, for this reason.
+    Final(String),
+}
+
+impl Chain {
+    /// Reads the chain of a target whose `journal` is that of the newest run.
+    pub(super) async fn of(target: &OpenTarget) -> super::Result<Self> {
+        let mut copies = Vec::new();
+        if let (Some(platform), Ok(copied)) = (&target.kubernetes, &target.journal_copy) {
+            let read = read_earlier_copies(platform.cluster(), platform.release_name()).await;
+            copies = read
+                .map_err(|it| target.error(super::Exit::of_status(it.status()), it, &["status"]))?;
+            copies.extend(copied.as_ref().map(|it| it.bytes.clone()));
+        }
+        let mut chain = Self::read(target.platform.run_dir(), &target.journal, copies);
+        chain.close_others(&target.platform.target());
+        Ok(chain)
+    }
+
+    /// Leaves out the runs on another server of the same name.
+    pub(super) fn close_others(&mut self, target: &Target) {
+        for run in &mut self.runs {
+            let header = run.state.header();
+            run.is_foreign = header.is_some_and(|it| !it.target.is_same(target));
+        }
+    }
+
+    pub(super) fn find(&self, id: Uuid) -> Option<&ChainRun> {
+        self.runs.iter().find(|it| it.id == id)
+    }
+
+    /// Returns the run that the command acts on.
+    pub(crate) fn selected(&self) -> Option<&ChainRun> {
+        self.find(self.selected?)
+    }
+
+    /// Returns the journal that the command acts on.
+    pub(crate) fn selected_journal(&self) -> &Path {
+        self.selected().map_or(&self.journal, |it| &it.journal)
+    }
+
+    /// Returns an id after all others, even if this clock is behind: the ids order the runs.
+    pub(super) fn next_id(&self) -> Uuid {
+        let last = self.runs.last().map_or(0, |it| it.id.as_u128());
+        Uuid::now_v7().max(Uuid::from_u128(last.saturating_add(1)))
+    }
+
+    fn list_later(&self, run: &ChainRun) -> impl Iterator<Item = &ChainRun> {
+        let id = run.id;
+        self.runs.iter().filter(move |it| it.id > id)
+    }
+
+    /// True if a later run has given the target other data.
+    pub(super) fn is_superseded(&self, run: &ChainRun) -> bool {
+        self.list_later(run).any(ChainRun::replaces_data)
+    }
+
+    /// Lists the runs whose changes the servers are meant to have, the oldest first.
+    pub(crate) fn list_in_force(&self) -> impl DoubleEndedIterator<Item = &ChainRun> {
+        let runs = self.runs.iter();
+        runs.filter(|it| it.has_finished() && !it.is_foreign && !self.is_superseded(it))
+    }
+
+    /// Returns the run that must end before any other acts.
+    ///
+    /// An unfinished cleanup of an earlier run is none: it may wait for the rollback of a later one.
+    pub(crate) fn find_unfinished(&self) -> Option<&ChainRun> {
+        let may_wait = |run: &ChainRun| run.state.is_cleaning_up() && !run.is_newest;
+        let mut runs = self
+            .runs
+            .iter()
+            .filter(|it| it.is_newest || !it.is_closed());
+        runs.rfind(|it| it.has_changes && !it.has_ended() && !may_wait(it))
+    }
+
+    /// Lists the runs that have leftovers to clean up.
+    pub(crate) fn list_uncleaned(&self) -> impl Iterator<Item = &ChainRun> {
+        self.runs.iter().filter(|it| it.needs_cleanup())
+    }
+
+    /// Returns what keeps a run from its rollback, as far as the journals show.
+    pub(crate) fn find_obstacle(&self, run: &ChainRun) -> Option<RollbackObstacle<'_>> {
+        let own = run.explain_no_rollback().map(str::to_owned);
+        let own = own.map(RollbackObstacle::Final);
+        own.or_else(|| self.find_later_obstacle(run))
+    }
+
+    /// Runs are rolled back from the newest on: each undo expects the servers as its run left them.
+    pub(super) fn find_later_obstacle(&self, run: &ChainRun) -> Option<RollbackObstacle<'_>> {
+        let mut obstacle = None;
+        for later in self.list_later(run) {
+            let why = match later.explain_no_rollback() {
+                _ if later.replaces_data() => "it has given the target other data",
+                Some(why) if later.has_finished() || later.error.is_some() => why,
+                None if later.has_finished() || !later.has_ended() => {
+                    obstacle = Some(RollbackObstacle::LaterRun(later));
+                    continue;
+                }
+                _ => continue,
+            };
+            return Some(RollbackObstacle::Final(format!(
+                "{later} follows it, and {why}"
+            )));
+        }
+        obstacle
+    }
+
+    /// Names the runs before this id that can still be rolled back; `None` if there are none.
+    pub(super) fn name_reversible(&self, before: Uuid) -> Option<String> {
+        let is_final = |it| matches!(self.find_obstacle(it), Some(RollbackObstacle::Final(_)));
+        let runs = self
+            .list_in_force()
+            .filter(|it| it.id < before && !is_final(it));
+        let names: Vec<String> = runs.map(ChainRun::to_string).collect();
+        (!names.is_empty()).then(|| names.join(", "))
+    }
+
+    /// Says what a new run of this operation does to the rollbacks of earlier ones.
+    pub(super) fn describe_new_run(&self, profile: &Profile) -> Option<String> {
+        let names = profile.marker.and(self.name_reversible(Uuid::max()))?;
+        let why = profile.explain_no_rollback();
+        let why = why.or(profile
+            .replaces_data()
+            .then_some("it gives the target other data"));
+        Some(match why {
+            Some(why) => format!(
+                "this run ends the rollback of {names}: {why}. Old data and snapshots stay until \
+                 `baoctl cleanup`"
+            ),
+            None => format!("a rollback of {names} needs the rollback of this run first"),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests;

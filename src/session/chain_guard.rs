@@ -1,0 +1,198 @@
+//! Checks of a command against the other runs of its target. None changes anything.
+
+use super::chain::{Chain, ChainRun, RollbackObstacle};
+use super::next_command::continue_command;
+use super::{Exit, Inputs, OpenTarget, Result, RunCommand, RunOptions};
+use crate::check;
+use crate::context::SnapshotSource;
+use crate::model::{StorageKind, quote};
+use crate::operation::Profile;
+use crate::platform::{SecretName, SuspendedBy};
+
+/// Refuses a new run that does not fit the runs before it.
+pub(super) async fn check_new_run(
+    target: &OpenTarget,
+    chain: &Chain,
+    profile: &Profile,
+    options: &RunOptions,
+) -> Result<()> {
+    if profile.replaces_data() {
+        check_not_migrated(target, chain, options.snapshot.as_ref()).await?;
+    } else {
+        check_has_landed(target, chain, options).await?;
+    }
+    // A change of a cluster on Raft neither reads nor writes those Secrets.
+    if profile.replaces_data() || profile.marker.is_none() {
+        check_no_leftover_keys(target, chain).await?;
+    }
+    Ok(())
+}
+
+/// Refuses to act while another run has changes that must be finished or undone.
+pub(super) fn check_others_have_ended(target: &OpenTarget, chain: &Chain) -> Result<()> {
+    let own = chain.selected().map(|it| it.id);
+    let Some(run) = chain.find_unfinished().filter(|it| Some(it.id) != own) else {
+        return Ok(());
+    };
+    let (mut location, state) = (run.journal.display().to_string(), &run.state);
+    let next: &[&str] = if run.newer_copy.is_some() {
+        "the cluster".clone_into(&mut location);
+        &["resume --from-cluster", "status"]
+    } else if state.is_cleaning_up() {
+        &["cleanup", "status"]
+    } else if state.is_rolling_back() {
+        &["rollback", "status"]
+    } else {
+        &["resume", "rollback", "status"]
+    };
+    let why = format!(
+        "an unfinished run of `{}` has its journal in {location}; a second run could destroy data",
+        run.runbook()
+    );
+    Err(target.error_of(run, why, next))
+}
+
+/// Refuses a command on the selected run that later runs rule out.
+pub(super) fn check_selected(
+    target: &OpenTarget,
+    chain: &Chain,
+    command: &RunCommand,
+) -> Result<()> {
+    let Some(run) = chain.selected() else {
+        return Ok(());
+    };
+    let refuse = |why: String| Err(target.error(Exit::Preflight, why, &["history"]));
+    if let Some(why) = run.explain_no_rollback().filter(|_| run.is_closed()) {
+        return refuse(format!("no command can act on {run}: {why}"));
+    }
+    if !chain.runs.iter().any(|it| it.is_newest) {
+        let journal = chain.journal.display();
+        return refuse(format!(
+            "the newest run's journal is not {journal}: name it with --journal"
+        ));
+    }
+    check_others_have_ended(target, chain)?;
+    match (command, chain.find_later_obstacle(run)) {
+        (RunCommand::CleanUp { .. }, _) | (_, None) => Ok(()),
+        _ if !run.has_ended() || run.state.is_rolling_back() => Ok(()),
+        (RunCommand::RollBack(_), Some(RollbackObstacle::Final(why))) => {
+            refuse(format!("cannot roll back {run}: {why}"))
+        }
+        (RunCommand::RollBack(_), Some(RollbackObstacle::LaterRun(later))) => {
+            let why = format!("{later} follows {run}: roll that back first");
+            Err(target.error_of(later, why, &["rollback", "history"]))
+        }
+        (_, Some(_)) => refuse(format!("a later run has started since {run}")),
+    }
+}
+
+/// Refuses to continue from journals that are behind their copies in the cluster.
+pub(super) fn check_is_current(target: &OpenTarget, chain: &Chain, verb: &str) -> Result<()> {
+    let newer = chain.runs.iter().rfind(|it| it.newer_copy.is_some());
+    let Some(run) = newer.filter(|_| chain.journal.exists()) else {
+        return Ok(());
+    };
+    let why = format!(
+        "{run} was started or resumed on another machine: {} is behind the journal copy in the cluster",
+        run.journal.display()
+    );
+    Err(target.error(
+        Exit::Preflight,
+        why,
+        &[&format!("{verb} --from-cluster"), "history"],
+    ))
+}
+
+/// Refuses a new run while Git lacks the change of the last one: `land` writes that of one run.
+async fn check_has_landed(target: &OpenTarget, chain: &Chain, options: &RunOptions) -> Result<()> {
+    let last = chain
+        .runs
+        .iter()
+        .rfind(|it| !it.is_closed() && !it.state.is_refused());
+    let Some(last) = last.filter(|it| it.has_finished() && it.needs_cleanup()) else {
+        return Ok(());
+    };
+    // The checks of the run report automation that cannot be read.
+    let all = target.platform.find_automation().await.unwrap_or_default();
+    let waiting = all
+        .iter()
+        .find(|it| it.reconciles && it.suspended == Some(SuspendedBy::Run));
+    let Some(waiting) = waiting else {
+        return Ok(());
+    };
+    let why = format!(
+        "the change of {last} still has to reach Git: {waiting} is suspended until then. If Git has \
+         it, you can also resume that yourself: {}",
+        waiting.command
+    );
+    let repository = last.input(super::inputs::REPOSITORY);
+    let land = format!(
+        "land --repo {}",
+        repository.map_or_else(|| "DIR".to_owned(), |it| quote(it))
+    );
+    let land = continue_command(&land, &options.inputs(&Inputs::new()));
+    Err(target.error(Exit::Preflight, why, &[&land, "history"]))
+}
+
+/// Refuses to move a release again that runs on Raft by an earlier run.
+///
+/// A snapshot may be restored once the members have lost their data.
+async fn check_not_migrated(
+    target: &OpenTarget,
+    chain: &Chain,
+    snapshot: Option<&SnapshotSource>,
+) -> Result<()> {
+    let Some(last) = chain.list_in_force().next_back() else {
+        return Ok(());
+    };
+    if let Some(snapshot) = snapshot {
+        let cluster_id = snapshot.cluster_id.as_deref().unwrap_or_default();
+        // A member that does not answer may have data.
+        let data = check::find_existing_data(target.platform.as_ref(), cluster_id).await;
+        let data = data.unwrap_or_else(|error| vec![error.to_string()]);
+        if data.is_empty() {
+            return Ok(());
+        }
+        let why = format!(
+            "baoctl restores a snapshot only into members without data, and the cluster of the \
+             last run still exists: {}",
+            data.join("; ")
+        );
+        return Err(target.error(Exit::Preflight, why, &["status"]));
+    }
+    let release = target.platform.release().await;
+    if !release.is_ok_and(|release| release.storage == StorageKind::Raft) {
+        return Ok(());
+    }
+    if last.newer_copy.is_none() {
+        let why = "this release is already migrated: it runs on Raft";
+        return Err(target.error(Exit::Preflight, why, &["report", "status"]));
+    }
+    let why = "another machine or work directory has already migrated this release. baoctl keeps \
+               the journal of that run, because a rollback needs it";
+    let next = [
+        "status",
+        "rollback --from-cluster",
+        "cleanup --from-cluster",
+    ];
+    Err(target.error(Exit::Preflight, why, &next))
+}
+
+/// Refuses a new run while Secrets of an earlier one exist.
+///
+/// Only the journal of that run tells which servers their keys open.
+async fn check_no_leftover_keys(target: &OpenTarget, chain: &Chain) -> Result<()> {
+    let may_own =
+        |it: &&ChainRun| it.profile.replaces_data() && !it.is_closed() && !it.state.is_refused();
+    let Some(run) = chain.runs.iter().rfind(may_own).filter(|it| it.has_ended()) else {
+        return Ok(());
+    };
+    for name in [SecretName::Stash, SecretName::Temporary] {
+        if matches!(target.platform.secret(name).await, Ok(Some(_))) {
+            let why = format!("{run} left Secrets with keys; clean up before you start a new run");
+            let next = ["cleanup --grace 0s --dry-run", "cleanup --grace 0s"];
+            return Err(target.error_of(run, why, &next));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,108 @@
+//! Fits the cleanup of a run to the other runs of its chain.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::SystemTime;
+
+use super::chain::ChainRun;
+use super::inputs::KEYS_FILE;
+use super::{RunCommand, RunSession};
+use crate::action::cleanup::KeepSnapshot;
+use crate::context::Request;
+use crate::engine::{CleanupScope, ExecutionPlan, RunSecrets};
+use crate::journal::State;
+use crate::operation::{self, OldData};
+
+/// The operator's choices for a cleanup.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct CleanupOptions {
+    /// True if no snapshot stays.
+    pub(crate) drops_snapshot: bool,
+    /// The start of a command that cleans up all runs. One snapshot serves them all.
+    pub(crate) all_since: Option<SystemTime>,
+}
+
+impl RunSession {
+    /// Lists the runs in force after this one, if this is its cleanup.
+    fn list_later(&self) -> impl DoubleEndedIterator<Item = &ChainRun> {
+        let is_cleanup = matches!(self.command, RunCommand::CleanUp { .. });
+        let runs = self.chain.list_in_force();
+        runs.filter(move |it| is_cleanup && it.id > self.run)
+    }
+
+    /// Returns the last of those that has changed the seal or the keys.
+    fn find_later_keys(&self) -> Option<&ChainRun> {
+        let changes_keys =
+            |it: &&ChainRun| matches!(it.request(), Some(Request::Seal(..) | Request::Keys(_)));
+        self.list_later().rfind(changes_keys)
+    }
+
+    /// Lets the cleanup of an earlier run find keys where the later ones did.
+    pub(super) fn use_later_keys(&mut self, has_own_file: bool) {
+        if let Some(request) = self.find_later_keys().and_then(ChainRun::request) {
+            self.options.request = Some(request);
+        }
+        let last = self.list_later().next_back().filter(|_| !has_own_file);
+        if let Some(file) = last.map(|it| it.input(KEYS_FILE).map(PathBuf::from)) {
+            self.options.keys_file = file;
+        }
+    }
+
+    /// Returns the voters that the actions expect.
+    pub(super) fn count_voters(&self) -> u32 {
+        let today = self.list_later().next_back().and_then(|it| it.voters);
+        today.unwrap_or(self.runbook.runbook.replicas)
+    }
+
+    /// Creates the plan that removes what this run has left, and no other needs.
+    pub(super) fn plan_cleanup(&self) -> ExecutionPlan {
+        let (chain, profile) = (&self.chain, operation::of(&self.runbook.runbook).profile());
+        let (own, later_keys) = (chain.selected(), self.find_later_keys());
+        // A later migration may have the same files as its source, and Secrets of the same names.
+        let is_superseded = own.is_some_and(|it| chain.is_superseded(it));
+        let is_rolled_back = self.read_state(State::is_rolling_back);
+        let mut others = chain.list_uncleaned().filter(|it| it.id != self.run);
+        let follows_move = others.any(|it| it.has_finished() && it.profile.replaces_data());
+        let is_seal = |it: &ChainRun| matches!(it.request(), Some(Request::Seal(..)));
+        let snapshot = KeepSnapshot {
+            later_keys: later_keys.map(|it| Arc::new(it.state.clone())),
+            has_later_seal: self.list_later().any(is_seal),
+            is_unwanted: self.cleanup.drops_snapshot,
+            fresh_since: self.cleanup.all_since,
+        };
+        let has_cluster = !(is_superseded || is_rolled_back && profile.replaces_data());
+        ExecutionPlan::cleanup_of(CleanupScope {
+            keeps_data: !has_cluster || matches!(profile.old_data, OldData::Absent | OldData::Kept),
+            snapshot: has_cluster.then_some(snapshot),
+            secrets: match later_keys {
+                _ if is_superseded || follows_move && !profile.replaces_data() => {
+                    RunSecrets::OfOtherRun
+                }
+                Some(_) => RunSecrets::Retired,
+                None => RunSecrets::Own,
+            },
+            keeps_leftovers: is_superseded
+                || follows_move && !own.is_some_and(ChainRun::has_finished),
+        })
+    }
+
+    /// Says which other rollbacks this cleanup ends.
+    pub(super) fn describe_cleanup_of_chain(&self) -> Option<String> {
+        self.chain
+            .selected()
+            .filter(|it| it.has_finished() && self.cleanup.all_since.is_none())?;
+        let names = self.chain.name_reversible(self.run)?;
+        Some(format!(
+            "this cleanup also ends the rollback of {names}, which needs that of this run first"
+        ))
+    }
+
+    /// Names the other runs with leftovers, unless this command removes those too.
+    pub(super) fn describe_other_leftovers(&self) -> Option<String> {
+        let others = self.chain.list_uncleaned().filter(|it| it.id != self.run);
+        let names: Vec<String> = others.map(ChainRun::to_string).collect();
+        let (names, all) = (names.join(", "), self.target.flags.command("cleanup --all"));
+        (!names.is_empty() && self.cleanup.all_since.is_none())
+            .then(|| format!("the leftovers of {names} stay: `{all}` removes them"))
+    }
+}
