@@ -2,6 +2,7 @@
 
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
 
 use sha2::{Digest, Sha256};
 
@@ -112,8 +113,16 @@ impl Loaded {
     /// Loads the runbook of a journal. Findings do not refuse it: the run started under the rules of
     /// its time, and must be resumed or rolled back.
     pub fn recorded(recorded: &RunbookText) -> Result<Self> {
+        // A command asks for that of each run of the chain, and many times.
+        static READ: Mutex<Vec<(RunbookText, Loaded)>> = Mutex::new(Vec::new());
+        let mut read = READ.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((_, loaded)) = read.iter().find(|it| it.0 == *recorded) {
+            return Ok(loaded.clone());
+        }
         let origin = format!("{} (as recorded in the journal)", recorded.name);
-        Self::read(&recorded.text, &origin, recorded.file.clone())
+        let loaded = Self::read(&recorded.text, &origin, recorded.file.clone())?;
+        read.push((recorded.clone(), loaded.clone()));
+        Ok(loaded)
     }
 
     /// Parses and validates a runbook. `origin` is its path or name, for messages.
