@@ -174,6 +174,36 @@ fn repositories_of_other_teams_are_changed_as_whole() {
 }
 
 #[test]
+fn outdated_comments_are_named_with_file_and_line() {
+    let mut notes = Vec::new();
+    for (sample, namespace) in [
+        ("platform", "openbao"),
+        ("home", "security"),
+        ("argocd", "vault"),
+        ("shared", "vault"),
+        ("fleet", "secrets"),
+    ] {
+        let repository = Repository::copy(sample, namespace);
+        let found = repository.expect(&["--dry-run", "--json"], 0, &[]);
+        let found: serde_json::Value = serde_json::from_str(&found).unwrap();
+        let all = found["repository"]["by_hand"].as_array().unwrap().iter();
+        let all = all.map(|it| it.as_str().unwrap());
+        for note in all.filter(|it| it.contains("correct this comment")) {
+            let (file, rest) = note.split_once(':').unwrap();
+            let (line, rest) = rest.split_once(" `").unwrap();
+            let text = std::fs::read_to_string(repository.root().join(file)).unwrap();
+            let line = text
+                .lines()
+                .nth(line.parse::<usize>().unwrap() - 1)
+                .unwrap();
+            assert!(line.contains(rest.rsplit_once('`').unwrap().0), "{note}");
+            notes.push(format!("{sample}/{note}"));
+        }
+    }
+    insta::assert_snapshot!(notes.join("\n"));
+}
+
+#[test]
 fn release_with_the_configuration_of_the_chart_gets_it_on_raft() {
     let repository = Repository::copy("shared", "vault");
     let file = "openbao/release.yml";

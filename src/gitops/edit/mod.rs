@@ -8,7 +8,7 @@
 //! | `scripts`, `hook`, `background` | unseal hooks, which retry |
 //! | `replicas` | the number of replicas, and a policy that exempts single ones |
 //! | `budget` | a disruption budget of the repository's own |
-//! | `outdated` | comments on the changed values that become untrue |
+//! | `outdated` | nothing: it names comments that become untrue |
 //! | `network`, `firewall` | policies and node firewalls between the members |
 //! | `clients`, `routes` | addresses of clients |
 //! | `certificate` | names in the certificate of the servers |

@@ -1,92 +1,92 @@
-//! Comments beside changed values that describe the server before the move.
+//! Names the comments that a change makes untrue. The operator corrects them.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use crate::gitops::find::document::Document;
-use crate::gitops::text::comments;
-use crate::gitops::text::shell::matches;
-use crate::gitops::text::yaml::Change;
+use crate::gitops::find::location::Location;
+use crate::gitops::text::shell::{code_of, matches};
+use crate::gitops::text::yaml::{Change, Key, Yaml};
 
 /// Words on a server that is alone, or on its storage.
 const OLD: &str = r"(?i)\b(?:single|one|1|only)[- ](?:\w+[- ])?(?:server|replica|node|pod|member|instance|writer)\b|\bstandalone\b|\bfile[- ](?:storage|backend)\b|\b(?:no|not|non|without)[- ]HA\b|\b(?:not|don't) (?:be )?scale|\bkeep (?:this |it )?at (?:1|one)\b";
-/// Words of a comment that may still be true, or leads further.
-const DOUBT: &str = r"(?i)\b(?:per|each|every|least|must|never|raft|todo)\b|://|#\d|\bnot a\b";
-
-/// Words on Raft, and those of a plan for it.
-const RAFT: &str = r"(?i)\b(?:raft|ha)\b";
-const PLAN: &str = r"(?i)\b(?:plan\w*|later|until|once|soon|future|yet|when|will|must not|todo)\b";
 /// The heading of a section, which is about more than the next value.
 const HEADING: &str = r"^\s*#+ *[-=─]{2}";
-/// References that lead further.
-const LINK: &str = r"://|#\d";
+const BEFORE: &str = "describes the server before the migration";
 
-/// Adds the removal of outdated comments to the changes of a document.
-///
-/// Returns notes on those that may be true in part.
-pub fn remove_comments(document: &Document, changes: &mut Vec<Change>) -> Vec<String> {
-    let (removed, doubtful) = find(&document.text, changes);
-    changes.extend(removed);
-    let notes = doubtful.into_iter().map(|it| note(document, it));
-    notes.collect()
-}
-
-fn note(document: &Document, at: usize) -> String {
-    let comment = document.quote(at);
-    format!("{comment}: correct this comment, which describes the server before the migration")
-}
-
-/// True for a comment that only describes a single server, or its storage.
-pub fn describes_single_server(comment: &str) -> bool {
-    matches(OLD, comment)
-}
-
-/// Returns the text of a comment on one line.
-fn content_of(comment: &str) -> String {
-    let lines = comment.lines();
-    let lines = lines.map(|it| it.trim().trim_start_matches('#').trim());
-    lines.collect::<Vec<_>>().join(" ")
-}
-
-/// True for a sentence on a single server, its storage, or a plan for Raft.
-fn is_outdated(sentence: &str) -> bool {
-    let sentence = sentence.replace("each other", "");
-    let is_plan = matches(RAFT, &sentence) && matches(PLAN, &sentence) && !matches(LINK, &sentence);
-    is_plan || matches(OLD, &sentence) && !matches(DOUBT, &sentence)
-}
-
-/// Finds outdated comments beside changes. Returns their removal, and the places of doubtful ones.
-pub fn find(text: &str, changes: &[Change]) -> (Vec<Change>, Vec<usize>) {
-    let (mut removed, mut doubtful) = (Vec::new(), Vec::new());
+/// Names the comments beside replaced values that describe a single server.
+pub fn name_beside_values(document: &Document, changes: &[Change]) -> Vec<String> {
     // An insertion or a removal has no value that a comment beside it describes.
     let has_value = |it: &&Change| !it.range.is_empty() && !it.text.is_empty();
-    for comment in changes
-        .iter()
-        .filter(has_value)
-        .flat_map(|it| comments_beside(text, it))
-    {
-        let overlaps = |it: &Change| {
-            it.range.start < comment.end && comment.start < it.range.end || it.range == comment
-        };
-        let old = &text[comment.clone()];
-        let content = content_of(old);
-        if !matches(OLD, &content) || changes.iter().chain(&removed).any(overlaps) {
-            continue;
-        }
-        match comments::remove_sentences(old, is_outdated).filter(|it| !matches(OLD, it)) {
-            Some(text) => removed.push(Change {
-                range: comment,
-                text,
-            }),
-            None => doubtful.push(comment.start + old.find('#').unwrap_or_default()),
-        }
-    }
-    doubtful.sort_unstable();
-    doubtful.dedup();
-    (removed, doubtful)
+    let values = changes.iter().filter(has_value);
+    let found = values.flat_map(|it| find_beside(&document.text, &it.range));
+    write_notes(document, found, changes, BEFORE)
 }
 
-/// Returns the comments behind a changed value, and those above it and the keys that lead to it.
-fn comments_beside(text: &str, change: &Change) -> Vec<Range<usize>> {
+/// Names such comments above the old `storage` stanza. They move with the configuration.
+pub fn name_above_storage(location: &Location<'_>) -> Option<Vec<String>> {
+    let (document, server) = location.server();
+    let path = [&server[..], &["standalone", "config"].map(Key::from)].concat();
+    let (config, _) = document.yaml().ok()?.text_of(&path)?;
+    let stanzas = document.text.match_indices("storage \"").map(|it| it.0);
+    let stanzas = stanzas.filter(|at| config.contains(at));
+    let found = stanzas.flat_map(|at| find_beside(&document.text, &(at..at)));
+    Some(write_notes(document, found, &[], BEFORE))
+}
+
+/// Names the comments and annotations of a policy that may explain the removed exemptions.
+pub fn name_exemptions(
+    policy: &Document,
+    yaml: &Yaml,
+    namespace: &str,
+    removed: &[Change],
+) -> Vec<String> {
+    let name = format!(r"(?i)(?:^|[^\w-]){}(?:$|[^\w-])", regex::escape(namespace));
+    let (mut found, mut start) = (Vec::new(), 0);
+    for line in policy.text.split_inclusive('\n') {
+        let comment = line[code_of(line).len()..].trim_start();
+        start += line.len();
+        found.extend(matches(&name, comment).then_some(start - comment.len()));
+    }
+    for at in removed.iter().map(|it| it.range.start) {
+        found.extend(find_beside(&policy.text, &(at..at)));
+    }
+    let annotations = policy.value["metadata"]["annotations"].as_object();
+    for (key, text) in annotations.into_iter().flatten() {
+        if text.as_str().is_some_and(|it| matches(&name, it)) {
+            found.push(yaml.position(&["metadata", "annotations", key].map(Key::from)));
+        }
+    }
+    let claim = format!("says that {namespace} is exempt");
+    write_notes(policy, found.into_iter(), removed, &claim)
+}
+
+/// Writes a note for each comment, given by its first byte, that does not leave with a change.
+fn write_notes(
+    document: &Document,
+    comments: impl Iterator<Item = usize>,
+    changes: &[Change],
+    claim: &str,
+) -> Vec<String> {
+    let stays = |at: &usize| !changes.iter().any(|it| it.range.contains(at));
+    let comments: BTreeSet<usize> = comments.filter(stays).collect();
+    let note = |at| format!("{}: correct this comment if it {claim}", document.quote(at));
+    comments.into_iter().map(note).collect()
+}
+
+/// Returns the first byte of each comment beside a value that describes a single server.
+fn find_beside(text: &str, value: &Range<usize>) -> Vec<usize> {
+    let comments = comments_beside(text, value).into_iter();
+    let found = comments.filter_map(|range| {
+        let (start, comment) = (range.start, &text[range]);
+        let lines = comment.lines().map(|it| it.trim_matches([' ', '\t', '#']));
+        matches(OLD, &lines.collect::<Vec<_>>().join(" ")).then_some(start + comment.find('#')?)
+    });
+    found.collect()
+}
+
+/// Returns the comments behind a value, and those above it and the keys that lead to it.
+fn comments_beside(text: &str, value: &Range<usize>) -> Vec<Range<usize>> {
     let mut found = Vec::new();
     let end_of_line = |at: usize| at + text[at..].find('\n').unwrap_or(text.len() - at);
     let trailing = |from: usize| {
@@ -94,10 +94,8 @@ fn comments_beside(text: &str, change: &Change) -> Vec<Range<usize>> {
         let is_comment = text[from..end].trim_start().starts_with('#');
         is_comment.then_some(from..from + text[from..end].trim_end().len())
     };
-    found.extend(trailing(change.range.end));
-    let mut start = text[..change.range.start]
-        .rfind('\n')
-        .map_or(0, |it| it + 1);
+    found.extend(trailing(value.end));
+    let mut start = text[..value.start].rfind('\n').map_or(0, |it| it + 1);
     let column = |line: &str| line.len() - line.trim_start().len();
     let mut own = column(&text[start..end_of_line(start)]);
     let mut block = start..start;
@@ -125,37 +123,61 @@ fn comments_beside(text: &str, change: &Change) -> Vec<Range<usize>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::gitops::text::yaml::apply;
+    use crate::gitops::find::document::split;
+    use crate::gitops::text::yaml::Node;
+
+    fn parse(text: &str) -> Document {
+        split("f".as_ref(), text).remove(0)
+    }
+
+    fn list_places(notes: &[String]) -> String {
+        let places = notes.iter().filter_map(|it| it.split(' ').next());
+        places.collect::<Vec<_>>().join(" ")
+    }
 
     #[test]
-    fn comments_on_single_server_leave_with_its_value() {
+    fn comments_on_single_server_are_named_beside_a_changed_value() {
         for (text, expected) in [
-            ("# single replica: file storage\na: 1\n", Some("a: 1\n")),
-            ("a: 1 # one server so far\n", Some("a: 1\n")),
-            ("# One node.\nb:\n  a: 1\n", Some("b:\n  a: 1\n")),
-            ("# One node.\nb: 2\na: 1\n", None),
-            ("# For every tenant.\na: 1\n", None),
+            ("# single replica: file storage\na: 1\n", "f:1"),
+            ("b: 2\na: 1 # one server so far\n", "f:2"),
+            ("# One node.\nb:\n  # Keep this at 1.\n  a: 1\n", "f:1 f:3"),
+            ("# It has file\n# storage.\na: 1\n", "f:1"),
+            ("# One node.\nb: 2\na: 1\n", ""),
+            ("# --- One node\na: 1\n", ""),
+            ("# For every tenant.\na: 1\n", ""),
         ] {
             let at = text.find("a: 1").unwrap() + 3;
             let change = Change {
                 range: at..at + 1,
-                text: "1".to_owned(),
+                text: "3".to_owned(),
             };
-            let (removed, doubtful) = find(text, &[change]);
-            assert_eq!(apply(text, removed), expected.unwrap_or(text));
-            assert!(doubtful.is_empty());
+            let notes = name_beside_values(&parse(text), &[change]);
+            assert_eq!(list_places(&notes), expected, "{text}");
         }
-        let text = "# Uses file storage, with a single writer. Keep this at 1.\na: 1\n";
-        let change = Change {
-            range: text.len() - 2..text.len() - 1,
-            text: "3".to_owned(),
-        };
-        assert_eq!(apply(text, find(text, &[change]).0), "a: 1\n");
-        let text = "# One pod per node.\na: 1\n";
-        let change = Change {
-            range: 23..24,
-            text: "3".to_owned(),
-        };
-        assert_eq!(find(text, &[change]), (Vec::new(), vec![0]));
+    }
+
+    #[test]
+    fn note_on_a_comment_shows_no_credential() {
+        let document = parse("a: 1 # one server, token = \"canary\"\n");
+        let changes = document
+            .yaml()
+            .unwrap()
+            .merge(&["a".into()], &Node::Plain("3".to_owned()));
+        let notes = name_beside_values(&document, &changes.unwrap());
+        assert!(!notes[0].contains("canary"), "{notes:?}");
+    }
+
+    #[test]
+    fn texts_on_an_exemption_are_named_once_unless_they_leave_with_it() {
+        for reason in ["# file storage", "# openbao has file storage"] {
+            let policy = parse(&format!(
+                "metadata:\n  annotations:\n    about: Not for openbao.\n    owner: openbao-team\n\
+                 # Exempt: umami and OpenBao.\nlist:\n  - umami # a lock\n  {reason}\n  - openbao # openbao\n"
+            ));
+            let yaml = policy.yaml().unwrap();
+            let removed = yaml.remove(&["list".into(), 1.into()]).unwrap();
+            let notes = name_exemptions(&policy, &yaml, "openbao", &[removed]);
+            assert_eq!(list_places(&notes), "f:3 f:5 f:8");
+        }
     }
 }

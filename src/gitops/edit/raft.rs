@@ -8,7 +8,7 @@ use super::scripts::retry_hook;
 use crate::gitops::find::checkout::Checkout;
 use crate::gitops::find::values::Values;
 use crate::gitops::find::variables::without_variables;
-use crate::gitops::text::yaml::{Change, Key, Node, Yaml, apply};
+use crate::gitops::text::yaml::{Change, Key, Node, Yaml};
 use crate::gitops::{Error, Part, Release, Result};
 use crate::platform::kubernetes::change::{
     BUDGET, Budget, CONFIG, CurrentRelease, IMAGE_TAG, REPLICAS, ReleaseEdit, WantedRelease,
@@ -48,7 +48,7 @@ pub fn change(checkout: &Checkout, found: &Values<'_>, release: &Release) -> Res
             }
             _ if is_raft => continue,
             (CONFIG, _) => {
-                let text = Node::Text(remove_outdated(&edit.config));
+                let text = Node::Text(edit.config.clone());
                 Node::Commented(yaml.comments_above(&config).0, Box::new(text))
             }
             _ => Node::Plain(variable.map_or_else(|| value.to_string(), str::to_owned)),
@@ -84,7 +84,11 @@ pub fn change(checkout: &Checkout, found: &Values<'_>, release: &Release) -> Res
     } else {
         format!("run {} on Raft", release.name)
     };
-    let notes = outdated::remove_comments(document, &mut changes);
+    let mut notes = outdated::name_beside_values(document, &changes);
+    if !is_raft {
+        let locations = found.others().chain([&found.location]);
+        notes.extend(locations.filter_map(outdated::name_above_storage).flatten());
+    }
     let mut part = Part::new(title, found.location.edit(changes)?);
     part.notes = notes;
     let file = found.location.document.file.clone();
@@ -153,17 +157,6 @@ fn compute_change(
         platform::Result::Ok(edit.config)
     })?;
     Ok(ReleaseEdit { config, values })
-}
-
-/// Removes the comments of a configuration that describe its old storage.
-fn remove_outdated(text: &str) -> String {
-    let storage = text
-        .match_indices("storage \"raft\"")
-        .map(|(at, it)| Change {
-            range: at..at + it.len(),
-            text: it.to_owned(),
-        });
-    apply(text, outdated::find(text, &storage.collect::<Vec<_>>()).0)
 }
 
 /// Removes the configuration of the standalone server, with its comments.

@@ -6,15 +6,12 @@ use serde_json::Value;
 
 use super::outdated;
 use crate::gitops::find::checkout::Checkout;
-use crate::gitops::find::document::{Document, Edit};
+use crate::gitops::find::document::Document;
 use crate::gitops::find::values::Values;
-use crate::gitops::text::comments;
 use crate::gitops::text::dollar;
-use crate::gitops::text::yaml::{Change, Key, Node, apply, get};
+use crate::gitops::text::yaml::{Change, Key, Node, get};
 use crate::gitops::{Error, Part, Release, Result};
 
-/// Begins a line of a text that is changed as a comment.
-const MARK: &str = "# ";
 /// The API groups of Kyverno's policies.
 const KYVERNO: &str = "kyverno.io/";
 /// Operators of Kyverno and Kubernetes that negate their list.
@@ -85,8 +82,8 @@ pub fn set_variable(checkout: &Checkout, release: &Release, found: &Values<'_>) 
     let changes = document
         .yaml()?
         .merge(path, &Node::Plain(number.to_string()));
-    let mut changes = changes.map_err(document.obstacle())?;
-    let mut notes = outdated::remove_comments(document, &mut changes);
+    let changes = changes.map_err(document.obstacle())?;
+    let mut notes = outdated::name_beside_values(document, &changes);
     if checkout.clusters.own.is_none() && has_several_clusters(checkout) {
         notes.push(format!(
             "{} may set {name} for another cluster: name the directory of this one with --cluster-dir",
@@ -140,135 +137,42 @@ pub fn end_exemption(checkout: &Checkout, release: &Release) -> Result<Part> {
         } else {
             vec![vec![Key::from("spec")]]
         };
-        let (mut edits, mut others, mut reasons) = (Vec::new(), Vec::new(), Vec::new());
-        let mut is_about = false;
+        let (mut removed, mut is_about) = (Vec::new(), false);
         for path in rules {
             let rule = get(&document.value, &path);
             if !demands_replicas(rule) {
                 continue;
             }
             is_about = true;
-            let lists = rule["exclude"]["any"].as_array().into_iter().flatten();
-            let lists = lists.filter_map(|it| it["resources"]["namespaces"].as_array());
-            others.extend(lists.flatten().filter_map(Value::as_str));
             let mut exempted = Vec::new();
             find_exempted(rule, false, &mut path.clone(), namespace, &mut exempted);
             for path in exempted {
-                let list = get(&document.value, &path[..path.len() - 1]).as_array();
-                others.extend(list.into_iter().flatten().filter_map(Value::as_str));
                 let path = without_empty_parents(&document.value, &path);
-                let removed = document.yaml()?.remove(path);
-                reasons.extend(
-                    removed
-                        .iter()
-                        .filter_map(|it| reason_above(&document.text, it)),
-                );
-                edits.extend(removed.map(|it| document.edit(it)));
+                removed.extend(document.yaml()?.remove(path));
             }
         }
-        if !edits.is_empty() {
-            others.retain(|it| it != namespace);
-            let (comments, unclear) = comments::forget(&document.text, namespace, &others);
-            let note = |at: usize| {
-                let comment = document.quote(at);
-                format!("{comment}: correct this comment, which says that {namespace} is exempt")
-            };
-            part.notes.extend(unclear.into_iter().map(note));
+        if !removed.is_empty() {
+            let notes = outdated::name_exemptions(document, &document.yaml()?, namespace, &removed);
+            part.notes.extend(notes);
             let effect = format!("would refuse a single replica in namespace {namespace}");
             part.for_others.push((document.file.clone(), effect));
-            let is_changed = |reason: &Change| {
-                let mut ranges = comments.iter().map(|it| &it.range);
-                ranges.any(|it| it.start < reason.range.end && reason.range.start < it.end)
-            };
-            reasons.retain(|it| !is_changed(it));
-            let comments = comments.into_iter().chain(reasons);
-            edits.extend(comments.map(|it| document.edit(it)));
-            let (changed, unclear) = forget_in_annotations(document, namespace, &others)?;
-            edits.extend(changed);
-            part.notes.extend(unclear.into_iter().map(note));
         } else if is_about {
             let place = document.place(0);
             part.notes.push(format!(
                 "{place} may exempt {namespace} from the least number of replicas: end that"
             ));
         }
-        part.edits.extend(outside_of_removals(edits));
+        let outer = removed.iter().filter(|it| !is_inside_other(it, &removed));
+        part.edits.extend(outer.map(|it| document.edit(it.clone())));
     }
     Ok(part)
 }
 
-/// Removes the comment right above a removed list item, if it says why that one is exempt.
-fn reason_above(text: &str, removed: &Change) -> Option<Change> {
-    let end = removed.range.start;
-    let lines = text[..end]
-        .ends_with('\n')
-        .then(|| text[..end].lines().rev());
-    let comments = lines?.take_while(|it| it.trim_start().starts_with('#'));
-    let comments: Vec<&str> = comments.collect();
-    let start = end - comments.iter().map(|it| it.len() + 1).sum::<usize>();
-    outdated::describes_single_server(&comments.join(" ")).then(|| Change {
-        range: start..end,
-        text: String::new(),
-    })
-}
-
-/// Removes the namespace from the annotations that describe a policy, as from its comments.
-///
-/// Returns also the first bytes of those that have to be rewritten by hand.
-fn forget_in_annotations(
-    document: &Document,
-    name: &str,
-    others: &[&str],
-) -> Result<(Vec<Edit>, Vec<usize>)> {
-    let annotations = document.value["metadata"]["annotations"].as_object();
-    let named = annotations.into_iter().flatten();
-    let named = named.filter(|it| it.1.as_str().is_some_and(|it| it.contains(name)));
-    let yaml = document.yaml()?;
-    let (mut edits, mut unclear) = (Vec::new(), Vec::new());
-    for (key, _) in named {
-        let path = ["metadata", "annotations", key].map(Key::from);
-        let Some((range, text)) = yaml.text_of(&path) else {
-            continue;
-        };
-        // As comments, but for the line that says how lines are folded.
-        let lines = text.split_inclusive('\n').map(|line| {
-            let content = line.trim_start();
-            let indent = &line[..line.len() - content.len()];
-            let mark = if content.starts_with(['>', '|']) {
-                ""
-            } else {
-                MARK
-            };
-            format!("{indent}{mark}{content}")
-        });
-        let lines = lines.collect::<String>();
-        let (changes, doubtful) = comments::forget(&lines, name, others);
-        let new = apply(&lines, changes);
-        let new = new.split_inclusive('\n').map(|it| it.replacen(MARK, "", 1));
-        let text = new.collect::<String>().trim_end().to_owned();
-        if !doubtful.is_empty() || text.is_empty() {
-            unclear.push(yaml.position(&path));
-        } else {
-            edits.push(document.edit(Change { range, text }));
-        }
-    }
-    Ok((edits, unclear))
-}
-
-/// Drops changes within the lines that another change removes.
-fn outside_of_removals(edits: Vec<Edit>) -> Vec<Edit> {
-    let removed: Vec<_> = edits
-        .iter()
-        .filter(|it| it.change.text.is_empty())
-        .cloned()
-        .collect();
-    let is_inside = |it: &Edit| {
-        removed.iter().any(|by| {
-            let (outer, inner) = (&by.change.range, &it.change.range);
-            outer != inner && outer.start <= inner.start && inner.end <= outer.end
-        })
-    };
-    edits.into_iter().filter(|it| !is_inside(it)).collect()
+/// True for a removal within the lines of another one.
+fn is_inside_other(removal: &Change, all: &[Change]) -> bool {
+    let inner = &removal.range;
+    let mut others = all.iter().map(|it| &it.range).filter(|it| *it != inner);
+    others.any(|it| it.start <= inner.start && inner.end <= it.end)
 }
 
 /// True if a rule demands a least number of replicas. A greatest one is another matter.

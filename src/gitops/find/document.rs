@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::gitops::text::shell::{compile, matches};
 use crate::gitops::text::yaml::{Change, Key, Obstacle, Yaml};
-use crate::gitops::{Error, Release, Result};
+use crate::gitops::{Error, Release, Result, credentials};
 use crate::platform::kubernetes::makes_release;
 
 /// The kind of an object that installs a chart.
@@ -160,12 +160,8 @@ impl Document {
 
     /// Returns file, line and text of a comment. After the change, it may be on another line.
     pub fn quote(&self, at: usize) -> String {
-        let line = self.text[at..]
-            .trim_start()
-            .lines()
-            .next()
-            .unwrap_or_default();
-        format!("{} `{}`", self.place(at), line.trim_end())
+        let line = self.text[at..].lines().next().unwrap_or_default();
+        format!("{} `{}`", self.place(at), credentials::hide(line.trim()))
     }
 
     /// Creates the error of a place that cannot be edited.

@@ -1,8 +1,6 @@
-//! Reads and edits the texts of a repository: YAML, scripts, variables and comments.
+//! Reads and edits the texts of a repository: YAML, scripts and variables.
 
-pub mod comments;
 pub mod dollar;
-pub mod enumeration;
 pub mod shell;
 pub mod style;
 pub mod yaml;
