@@ -1,9 +1,9 @@
-//! The actions that a runbook can name, with their parameters and their impact.
+//! The actions that a runbook can name, with their parameters. `kinds` has their properties.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::model::{Impact, StorageKind};
+use crate::model::StorageKind;
 
 /// One action of a step: its kind and its parameters.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -264,103 +264,3 @@ pub use crate::context::{ADD_MEMBERS, JOIN_CLUSTER, STORE_KEYS};
 
 /// The kind of action that only a run with a source of another release has.
 pub const STOP_SOURCE: &str = "stop-source";
-
-impl ActionSpec {
-    /// The name of the action in runbooks and journals.
-    pub const fn kind(&self) -> &'static str {
-        self.declaration().0
-    }
-
-    /// The strongest effect that the action can have.
-    pub const fn impact(&self) -> Impact {
-        self.declaration().1
-    }
-
-    /// True if the action is about followers only: a single voter does not need it.
-    pub const fn needs_followers(&self) -> bool {
-        matches!(
-            self,
-            Self::PrepareFollowers {}
-                | Self::OpenPorts {}
-                | Self::RouteToFirst {}
-                | Self::RouteToAll {}
-                | Self::Join {}
-                | Self::Unseal {
-                    members: Members::Followers,
-                    ..
-                }
-        )
-    }
-
-    /// Returns the action's name and impact.
-    const fn declaration(&self) -> (&'static str, Impact) {
-        use Impact::{Change, Once, Outage, Read};
-        match self {
-            Self::Preflight {} => ("preflight", Read),
-            Self::BackUp {} => ("back-up", Read),
-            Self::BackUpVolume {} => ("back-up-volume", Change),
-            Self::AbandonData {} => ("abandon-data", Read),
-            Self::ReadKeys {} => ("read-keys", Read),
-            Self::TrialRestore {} => ("trial-restore", Change),
-            Self::PreviewSwitch { .. } => ("preview-switch", Read),
-            Self::PrepareFollowers {} => ("prepare-followers", Change),
-            Self::OpenPorts {} => ("open-ports", Change),
-            Self::SuspendAutomation {} => ("suspend-automation", Change),
-            Self::ResumeAutomation {} => ("resume-automation", Change),
-            Self::RouteToFirst {} => ("route-to-first", Change),
-            Self::RouteToAll {} => ("route-to-all", Change),
-            Self::TakeServices {} => ("take-services", Change),
-            Self::StashUnsealKey {} => ("stash-unseal-key", Change),
-            Self::StopOtherCluster {} => ("stop-other-cluster", Outage),
-            Self::SealSource {} => ("seal-source", Outage),
-            Self::WriteMigrationLock {} => ("write-migration-lock", Outage),
-            Self::CopySealedData { .. } => ("copy-sealed-data", Outage),
-            Self::StopSource {} => (STOP_SOURCE, Outage),
-            Self::PrepareSnapshot {} => ("prepare-snapshot", Read),
-            Self::SwitchToRaft { .. } => ("switch-to-raft", Outage),
-            Self::AddMembers {} => (ADD_MEMBERS, Change),
-            Self::TrialStore {} => ("trial-store", Change),
-            Self::WriteStore {} => ("write-store", Outage),
-            Self::OperatorMigrate {} => ("operator-migrate", Outage),
-            Self::ReplaceSource {} => ("replace-source", Outage),
-            Self::AwaitStorage { .. } => ("await-storage", Change),
-            Self::Init {} => ("init", Once),
-            Self::StoreKeys {} => (STORE_KEYS, Change),
-            Self::Join {} => ("join", Change),
-            Self::JoinCluster {} => (JOIN_CLUSTER, Change),
-            Self::CompareMembers {} => ("compare-members", Change),
-            Self::Unseal { .. } => ("unseal", Change),
-            Self::AwaitVoters { .. } => ("await-voters", Change),
-            Self::Restore { .. } => ("restore", Once),
-            Self::MoveNamespaces { .. } => ("move-namespaces", Change),
-            Self::ReturnUnsealKey {} => ("return-unseal-key", Change),
-            Self::DeleteTemporaryKeys {} => ("delete-temporary-keys", Change),
-            Self::CompareEntries {} => ("compare-entries", Change),
-            Self::CompareConfiguration {} => ("compare-configuration", Change),
-            Self::RunJobs { .. } => ("run-jobs", Change),
-            Self::RunBackupJobs {} => ("run-backup-jobs", Change),
-            Self::VerifyBackups {} => ("verify-backups", Change),
-            Self::CheckGuardRails {} => ("check-guard-rails", Read),
-            Self::ListClients {} => ("list-clients", Read),
-            Self::SyncClients {} => ("sync-clients", Change),
-            Self::WriteRepository {} => ("write-repository", Change),
-            Self::ListLostData {} => ("list-lost-data", Change),
-            Self::TryChange {} => ("try-change", Change),
-            Self::SetVersion {} => ("set-version", Outage),
-            Self::SaveReturnPoint {} => ("save-return-point", Read),
-            Self::AddSeal {} => ("add-seal", Outage),
-            Self::SettleSeal {} => ("settle-seal", Change),
-            Self::RollMembers { .. } => ("roll-members", Outage),
-            Self::MakeKeys {} => ("make-keys", Change),
-            Self::ActivateKeys {} => ("activate-keys", Change),
-            Self::UpdateUnsealSecret {} => ("update-unseal-secret", Change),
-            Self::Command { impact, .. } => match impact {
-                DeclaredImpact::Read => ("command", Read),
-                DeclaredImpact::Change => ("command", Change),
-                DeclaredImpact::Outage => ("command", Outage),
-            },
-            Self::Pause { .. } => ("pause", Read),
-            Self::Part { .. } => (crate::earlier::PART, Read),
-        }
-    }
-}

@@ -1,15 +1,9 @@
 //! How far a run has come, by its journal alone.
 
+use crate::action::Property;
 use crate::journal::{Phase, State};
 use crate::model::Impact;
 
-/// Kinds of action that leave server and release as they were.
-const HARMLESS: [&str; 4] = [
-    "trial-restore",
-    "trial-store",
-    "try-change",
-    "prepare-followers",
-];
 const COMMAND: &str = "command";
 
 /// An action that has an intent.
@@ -37,13 +31,13 @@ impl Progress<'_> {
 
     /// True if the run did more than back up and restore on trial.
     pub(crate) fn has_changed_target(&self) -> bool {
-        self.changes().any(|it| !HARMLESS.contains(&it.kind))
+        self.changes().any(|it| !Property::Harmless.is_of(it.kind))
     }
 
     /// The same, apart from the programs of the runbook.
     pub(super) fn has_changed_target_itself(&self) -> bool {
         let mut own = self.changes().filter(|it| it.kind != COMMAND);
-        own.any(|it| !HARMLESS.contains(&it.kind))
+        own.any(|it| !Property::Harmless.is_of(it.kind))
     }
 
     /// True if a program of the runbook may have changed something, and is not undone.

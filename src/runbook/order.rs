@@ -8,7 +8,7 @@ use serde_saphyr::Location;
 
 use super::error::Findings;
 use super::validate::LocatedAction;
-use crate::action::{ActionSpec, Key, RollTo};
+use crate::action::{ActionSpec, Key, Property, RollTo};
 use crate::context::DATA_ACTIONS;
 use crate::model::StorageKind;
 
@@ -18,26 +18,10 @@ const ONE_OF: [&str; 2] = [
     "restore or operator-migrate or write-store or store-keys or add-members or join-cluster",
 ];
 
-/// A second one has nothing left to do, or does harm.
-const AT_MOST_ONE: [&str; 17] = [
-    "set-version or add-seal or make-keys",
-    "add-members",
-    "abandon-data",
-    "init",
-    "prepare-followers",
-    "suspend-automation",
-    "route-to-first",
-    "stash-unseal-key",
-    "stop-other-cluster",
-    "write-migration-lock",
-    "copy-sealed-data",
-    "replace-source",
-    "stop-source",
-    "return-unseal-key",
-    "delete-temporary-keys",
-    "route-to-all",
-    "resume-automation",
-];
+/// Lists the actions, or alternatives, of which a runbook has at most one.
+fn list_single() -> impl Iterator<Item = &'static str> {
+    std::iter::once("set-version or add-seal or make-keys").chain(Property::Single.list_kinds())
+}
 
 /// A rule of an action about others: their names, with `or` between alternatives, and the reason.
 #[derive(Debug, Clone, Copy)]
@@ -353,7 +337,7 @@ fn quote(names: &str) -> String {
 }
 
 /// True when the action is one of these.
-pub(super) fn is_one_of(action: &ActionSpec, names: &str) -> bool {
+fn is_one_of(action: &ActionSpec, names: &str) -> bool {
     names.split(" or ").any(|name| name == action.rule_name())
 }
 
@@ -390,11 +374,11 @@ pub(super) fn check_order(actions: &[LocatedAction], findings: &mut Findings) {
 pub(super) fn check_counts(steps: Location, actions: &[LocatedAction], findings: &mut Findings) {
     let has_any = |names: &&str| actions.iter().any(|it| is_one_of(it.action, names));
     let moves_data = ONE_OF.iter().any(has_any);
-    for names in ONE_OF.iter().chain(&AT_MOST_ONE) {
+    for names in ONE_OF.into_iter().chain(list_single()) {
         let quoted = quote(names);
         let mut found = actions.iter().filter(|it| is_one_of(it.action, names));
         let Some(first) = found.next() else {
-            if ONE_OF.contains(names) && moves_data {
+            if ONE_OF.contains(&names) && moves_data {
                 findings.error(steps, format!("a runbook needs one {quoted}"));
             }
             continue;
@@ -447,7 +431,7 @@ mod tests {
         });
         for name in named
             .chain(ONE_OF)
-            .chain(AT_MOST_ONE)
+            .chain(list_single())
             .flat_map(|it| it.split(" or "))
         {
             assert!(actions.contains_key(name), "{name}");
@@ -470,7 +454,7 @@ mod tests {
             out,
             "\n- One of each, or none in a runbook without a migration: {}.\n- At most one: {}.\n",
             list(&ONE_OF),
-            list(&AT_MOST_ONE)
+            list(&list_single().collect::<Vec<_>>())
         );
         out
     }

@@ -7,10 +7,10 @@ use serde_saphyr::{Location, Spanned};
 
 use super::error::{Findings, suggest};
 use super::members::check_members;
-use super::order::{check_counts, check_order, is_one_of};
+use super::order::{check_counts, check_order};
 use super::parameters::check_parameters;
 use super::raw::RawRunbook;
-use crate::action::ActionSpec;
+use crate::action::{ActionSpec, Property};
 use crate::journal::CLEANUP;
 
 /// The most actions of a runbook, and the most steps.
@@ -97,9 +97,6 @@ fn check_text(field: &str, text: &Spanned<String>, findings: &mut Findings) {
     }
 }
 
-/// Actions that a run does only once. A rollback returns to what they found the first time.
-const NOT_REPEATABLE: &str = "preflight or preview-switch or suspend-automation or stash-unseal-key or seal-source or replace-source";
-
 /// Reports a `rewind-to` from which a run cannot repeat its steps.
 fn check_rewinds(runbook: &RawRunbook, actions: &[LocatedAction], findings: &mut Findings) {
     for (index, it) in actions.iter().enumerate() {
@@ -136,7 +133,7 @@ fn rewind_error(
         ));
     }
     let mut repeated = earlier.iter().rev().filter(|it| it.step >= step);
-    let repeated = repeated.find(|it| is_one_of(it.action, NOT_REPEATABLE))?;
+    let repeated = repeated.find(|it| Property::NoRewind.is_of(it.kind()))?;
     Some(format!(
         "would repeat `{}` in line {}, which a run does only once",
         repeated.kind(),

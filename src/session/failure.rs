@@ -7,7 +7,7 @@ use super::next_command::{
 };
 use super::serving::describe_changes;
 use super::{Inputs, RunCommand, RunSession, join_flags};
-use crate::action::{ROLLBACK_HINT, STORE_KEYS};
+use crate::action::{Property, ROLLBACK_HINT};
 use crate::check;
 use crate::context;
 use crate::engine::{Engine, Error};
@@ -19,8 +19,6 @@ use crate::operation::{RunKind, faster_runbook};
 const PREFLIGHT: &str = "preflight";
 const STILL_SERVES: &str = "still-serves";
 const ABANDON_DATA: &str = "abandon-data";
-/// Kinds of action that find problems which `baoctl check` does not.
-const NOT_CHECKED: [&str; 4] = ["command", "run-jobs", STORE_KEYS, ABANDON_DATA];
 
 /// Describes why the run failed and what to do next. `state` is the journal's; `None` before there is one.
 pub(super) fn describe_failure(
@@ -137,7 +135,7 @@ fn next_commands(
         }
         (Error::Conflict { why, .. }, _) if names_keys(why) => vec![other_keys],
         // The operator adds what is missing, then repeats the command.
-        (Error::Conflict { kind, .. }, _) if NOT_CHECKED.contains(&kind.as_str()) => {
+        (Error::Conflict { kind, .. }, _) if Property::Unchecked.is_of(kind) => {
             state.map(|_| resume).into_iter().collect()
         }
         (Error::Conflict { kind, .. }, _) if kind == STILL_SERVES => {

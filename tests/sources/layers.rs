@@ -185,7 +185,7 @@ fn only_the_command_line_and_sessions_name_a_kind_of_platform() {
 }
 
 /// Files directly in `src/action` that hold no action.
-const NO_ACTIONS: [&str; 6] = ["action", "build", "contract", "prelude", "spec", "support"];
+const NO_ACTIONS: [&str; 6] = ["action", "contract", "kinds", "prelude", "spec", "support"];
 
 /// The module of `src/action` that a file belongs to, for example `cleanup` of `cleanup/source_data.rs`.
 fn action_module(file: &Path) -> &str {
@@ -208,7 +208,7 @@ fn actions_import_support_and_no_other_action() {
     let mut wrong = Vec::new();
     for (file, code) in &sources {
         let own = action_module(file);
-        if ["action", "build"].contains(&own) {
+        if ["action", "kinds"].contains(&own) {
             continue;
         }
         let parents = "super::".repeat(file.iter().count() - 1);

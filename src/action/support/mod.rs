@@ -36,5 +36,4 @@ pub(super) mod source_cluster;
 pub(super) mod stopwatch;
 pub(super) mod target_trial;
 pub(super) mod trial;
-pub(super) mod undo_role;
 pub(super) mod voters;
