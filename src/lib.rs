@@ -4,7 +4,7 @@
 //!
 //! ```text
 //! cli  session  attach  report  ui  engine  operation  runbook  action  check  context
-//! gitops  platform  bao  storage  journal  event  files  earlier  model
+//! gitops  platform  bao  storage  journal  event  program  files  earlier  model
 //! ```
 //!
 //! See `docs/architecture.md` for what each may know.
@@ -24,6 +24,7 @@ pub mod journal;
 pub mod model;
 mod operation;
 pub mod platform;
+mod program;
 mod released;
 pub mod report;
 pub mod runbook;

@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 
 use super::ActionSpec;
 use super::prelude::*;
-use super::support::program::{find_program, output_path, quote_command, run_program};
+use super::support::program::{output_path, quote_command, run_program};
+use crate::program::find_program;
 
 /// See [`super::ActionSpec::Command`].
 pub struct Command {

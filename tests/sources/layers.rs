@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The layers from the top to the bottom. Each imports only layers below it.
-const LAYERS: [&str; 21] = [
+const LAYERS: [&str; 22] = [
     "released",
     "cli",
     "session",
@@ -24,6 +24,7 @@ const LAYERS: [&str; 21] = [
     "storage",
     "journal",
     "event",
+    "program",
     "files",
     "earlier",
     "model",

@@ -4,9 +4,8 @@
 //! has the digest of each content before the file has it.
 
 use std::fs::DirEntry;
-use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 use secrecy::ExposeSecret;
 use sha2::{Digest, Sha256};
@@ -15,6 +14,7 @@ use zeroize::Zeroizing;
 use super::rotation::key_request;
 use crate::action::prelude::*;
 use crate::files::{self, file_error};
+use crate::program;
 
 /// The file in the run's directory with those digests, one on each line.
 pub const WRITTEN_KEYS: &str = "written-keys";
@@ -58,31 +58,16 @@ fn encrypt(public_key: &Path, share: &str) -> Result<(Vec<u8>, &'static str)> {
             "asc",
         )
     };
-    let failed =
-        |why: String| Error::refused(format!("`{program}` cannot encrypt for {name}: {why}"));
-    let mut child = Command::new(program)
+    let mut command = Command::new(program);
+    command
         .args(flags)
         .arg(public_key)
-        .env("GNUPGHOME", home.path())
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .map_err(|error| failed(format!("{error} (is it on the PATH?)")))?;
-    // A program that fails reads nothing, and says why.
-    let written = child
-        .stdin
-        .take()
-        .map(|mut input| writeln!(input, "{share}"));
-    let output = child
-        .wait_with_output()
-        .map_err(|error| failed(error.to_string()))?;
-    if !output.status.success() || !matches!(written, Some(Ok(()))) {
-        return Err(failed(
-            String::from_utf8_lossy(&output.stderr).trim().to_owned(),
-        ));
+        .env("GNUPGHOME", home.path());
+    let line = Zeroizing::new([share, "\n"].concat());
+    match program::run(&mut command, line.as_bytes()) {
+        Ok(text) => Ok((text.into_bytes(), extension)),
+        Err(why) => bail!("`{program}` cannot encrypt for {name}: {why}"),
     }
-    Ok((output.stdout, extension))
 }
 
 /// Tries each holder's key, and the directory that gets the shares.

@@ -11,12 +11,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use rustix::fs::{Access, OFlags, fcntl_setfl};
+use rustix::fs::{OFlags, fcntl_setfl};
 use rustix::process::{Pid, Signal, kill_process_group};
 
 use crate::action::prelude::*;
 use crate::event::{Event, Observer};
 use crate::files::{create_private_directory, open_private};
+use crate::program::find_program;
 
 /// The directory of the run that keeps the output of its programs.
 pub const OUTPUT_DIRECTORY: &str = "commands";
@@ -46,20 +47,6 @@ pub struct Ended {
     pub bytes: u64,
     /// Why some of the output is not kept.
     pub lost: Option<String>,
-}
-
-/// Finds an executable program.
-///
-/// A name with a `/` is relative to `directory` or absolute; any other is on the PATH.
-pub fn find_program(directory: &Path, name: &str) -> Option<PathBuf> {
-    let is_executable =
-        |path: &PathBuf| path.is_file() && rustix::fs::access(path, Access::EXEC_OK).is_ok();
-    if name.contains('/') {
-        return Some(directory.join(name)).filter(is_executable);
-    }
-    let path = std::env::var_os("PATH")?;
-    let mut candidates = std::env::split_paths(&path).map(|directory| directory.join(name));
-    candidates.find(is_executable)
 }
 
 /// Quotes a command as a person would type it.

@@ -2,9 +2,8 @@
 //!
 //! It takes its rules from the file's directory or one above it.
 
-use std::io::Write;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 use secrecy::ExposeSecret;
 use serde_json::json;
@@ -12,6 +11,7 @@ use zeroize::Zeroizing;
 
 use crate::action::prelude::*;
 use crate::files::write_private;
+use crate::program;
 
 /// Encrypts JSON for `file`, which need not exist, and returns the text of that file.
 pub async fn encrypt(file: &Path, text: impl Into<Zeroizing<Vec<u8>>>) -> Result<Vec<u8>> {
@@ -27,28 +27,16 @@ fn run_sops(file: &Path, text: &[u8]) -> Result<Vec<u8>> {
     if !directory.is_dir() {
         return Err(failed("its directory does not exist"));
     }
-    let mut child = Command::new("sops")
-        .args(["encrypt", "--input-type", "json", "--filename-override"])
+    let mut sops = Command::new("sops");
+    sops.args(["encrypt", "--input-type", "json", "--filename-override"])
         .arg(file)
         .arg("/dev/stdin")
         // `sops` searches for its rules from its working directory.
-        .current_dir(directory)
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .map_err(|error| failed(&format!("it does not start: {error} (is it on the PATH?)")))?;
-    // It reads everything before it writes, and the text fits into a pipe.
-    let written = child.stdin.take().map(|mut input| input.write_all(text));
-    let output = child
-        .wait_with_output()
-        .map_err(|error| failed(&error.to_string()))?;
-    if !output.status.success() {
-        return Err(failed(String::from_utf8_lossy(&output.stderr).trim()));
-    }
-    match written {
-        Some(Ok(())) if !output.stdout.is_empty() => Ok(output.stdout),
-        _ => Err(failed("it read no input or wrote no output")),
+        .current_dir(directory);
+    match program::run(&mut sops, text) {
+        Ok(encrypted) if encrypted.is_empty() => Err(failed("it wrote no output")),
+        Ok(encrypted) => Ok(encrypted.into_bytes()),
+        Err(error) => Err(failed(&error.to_string())),
     }
 }
 

@@ -1,13 +1,13 @@
 //! Unseal hooks: makes a script repeat its unseal command until the server is unsealed.
 
-use std::io::Write as _;
 use std::ops::Range;
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 use regex::Regex;
 
 use super::background::run_in_background;
 use crate::gitops::text::shell::{Script, code_of, matches, nest, pad_of};
+use crate::program;
 
 /// The command that unseals, and the path of the request.
 const UNSEAL: &str = "operator unseal";
@@ -90,14 +90,7 @@ fn retry_written(script: &str, range: &Range<usize>) -> Hook {
 
 /// True if the shell finds no error in the syntax of a script. It runs nothing.
 fn can_parse(script: &str) -> bool {
-    let mut shell = Command::new("sh");
-    let shell = shell.arg("-n").stdin(Stdio::piped());
-    let Ok(mut shell) = shell.stdout(Stdio::null()).stderr(Stdio::null()).spawn() else {
-        return false;
-    };
-    let input = shell.stdin.take();
-    let is_read = input.is_some_and(|mut it| it.write_all(script.as_bytes()).is_ok());
-    shell.wait().is_ok_and(|it| it.success()) && is_read
+    program::run(Command::new("sh").arg("-n"), script.as_bytes()).is_ok()
 }
 
 fn repeat_unseal(script: &str) -> Hook {

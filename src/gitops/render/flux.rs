@@ -14,6 +14,7 @@ use crate::gitops::find::applied::find_directories;
 use crate::gitops::find::checkout::Checkout;
 use crate::gitops::find::document::{Document, split};
 use crate::gitops::program::{git, run};
+use crate::program::find_program;
 
 /// The programs that render, and their subcommands.
 const PROGRAMS: [(&str, &str); 2] = [("kustomize", "build"), ("kubectl", "kustomize")];
@@ -62,9 +63,7 @@ struct Source<'a> {
 impl Tree {
     /// Copies what Git has of a repository; `None` if no program can render it.
     pub fn create(checkout: &Checkout) -> Result<Option<Self>> {
-        let path = std::env::var_os("PATH").unwrap_or_default();
-        let is_installed =
-            |it: &(&str, _)| std::env::split_paths(&path).any(|path| path.join(it.0).is_file());
+        let is_installed = |it: &(&str, _)| find_program(checkout.root(), it.0).is_some();
         let Some(program) = PROGRAMS.into_iter().find(is_installed) else {
             return Ok(None);
         };

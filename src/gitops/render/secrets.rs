@@ -3,6 +3,7 @@
 //! Texts of `sops` are never quoted, as they may have a part of the file.
 
 use std::path::Path;
+use std::process::Command;
 
 use base64_simd::STANDARD;
 use secrecy::{ExposeSecret, SecretString};
@@ -12,8 +13,9 @@ use zeroize::Zeroizing;
 use crate::files::{self, file_error};
 use crate::gitops::find::checkout::Checkout;
 use crate::gitops::find::document::{Document, split};
-use crate::gitops::program::{git, run, run_with_input};
+use crate::gitops::program::{git, run};
 use crate::gitops::{Error, Release, Result};
+use crate::program;
 
 /// A field of an encrypted Secret in a checkout.
 pub(in crate::gitops) struct EncryptedField<'a> {
@@ -139,7 +141,9 @@ impl<'a> EncryptedField<'a> {
         let input = Zeroizing::new(serde_json::to_vec(&*value).unwrap_or_default());
         let index = format!("[{}][{}]", json!(self.section()), json!(self.field));
         let arguments = ["set", "--value-stdin", &copy.to_string_lossy(), &index];
-        run_with_input("sops", self.checkout.root(), &arguments, &input).map_err(|_| {
+        let mut sops = Command::new("sops");
+        sops.current_dir(self.checkout.root()).args(arguments);
+        program::run(&mut sops, &input).map_err(|_| {
             Error::Refused(format!(
                 "`sops set --value-stdin` cannot change {}: it needs sops 3.11 or newer, and a key that decrypts the file",
                 self.file().display()

@@ -1,8 +1,9 @@
 //! Runs the programs that manage services: `systemctl`, `podman`, `docker`.
 
-use std::process::{Command, Output, Stdio};
+use std::process::{Command, Output};
 
 use crate::platform::{Error, Result};
+use crate::program::{self, ProgramError};
 
 /// Runs a program to its end, and returns its output if it succeeds.
 pub(super) fn run(program: &str, args: &[&str]) -> Result<String> {
@@ -12,25 +13,25 @@ pub(super) fn run(program: &str, args: &[&str]) -> Result<String> {
 
 /// Runs a command as [`run`] does. An error names it as `shown`.
 pub(super) fn run_command(command: &mut Command, shown: &str) -> Result<String> {
-    let output = output(command)?;
-    if output.status.success() {
-        return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
-    }
-    let errors = String::from_utf8_lossy(&output.stderr);
-    let last = errors.lines().rfind(|line| !line.trim().is_empty());
-    Err(Error::Refused(format!(
-        "`{shown}` failed: {}",
-        last.unwrap_or("it says nothing").trim()
-    )))
+    program::run(command, &[]).map_err(|error| match error {
+        ProgramError::NotRun(error) => describe_missing(command, &error),
+        ProgramError::Failed(errors) => {
+            let last = errors.lines().last().unwrap_or("it says nothing");
+            Error::Refused(format!("`{shown}` failed: {}", last.trim()))
+        }
+    })
 }
 
 /// Runs a program to its end.
 pub(super) fn output(command: &mut Command) -> Result<Output> {
-    let output = command.stdin(Stdio::null()).output();
-    output.map_err(|error| Error::MissingProgram {
+    program::capture(command, &[]).map_err(|error| describe_missing(command, &error))
+}
+
+fn describe_missing(command: &Command, error: &std::io::Error) -> Error {
+    Error::MissingProgram {
         program: command.get_program().display().to_string(),
         why: error.to_string(),
-    })
+    }
 }
 
 /// Runs blocking work on a thread of its own.
