@@ -4,11 +4,12 @@ use std::sync::Arc;
 
 use secrecy::SecretString;
 
-use super::Findings;
+use super::keys::check_keys;
 use super::server::audit::check_audit;
-use super::server::{check_keys, check_version};
+use super::server::check_version;
 use super::snapshot_file::SnapshotFile;
-use crate::bao::{Health, Node, SealStatus};
+use super::{Findings, describe_source, reachable, release};
+use crate::bao::{Node, SealStatus};
 use crate::context::{
     CLUSTER_SNAPSHOT, Configuration, Context, Keys, Result, Source, blocking,
     observe_member_health, token,
@@ -24,15 +25,10 @@ const SCALE_DOWN: &str = "baoctl only adds members. To remove the last one: `bao
 /// Runs the checks of a run that adds members.
 pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Option<Source>> {
     let release = ctx.platform.release().await?;
-    super::release::check_leftovers(ctx, &release, findings).await?;
-    let id = "release-storage";
-    if release.storage != StorageKind::Raft {
-        let found = format!("configured for {} storage", release.storage.name());
-        let hint = "move it to Raft first: `baoctl migrate-raft`";
-        findings.fail(id, found, hint);
+    release::check_leftovers(ctx, &release, findings).await?;
+    if !release::check_is_on_raft(&release, findings) {
         return Ok(None);
     }
-    findings.pass(id, "configured for Raft storage");
     let (now, wanted) = (release.replicas, ctx.replicas);
     let found = format!("the release has {now} member(s), and {wanted} are wanted");
     if now >= wanted {
@@ -54,15 +50,17 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Opti
     let token = Keys::find_old(ctx).await?.token;
     let members = ctx.platform.members();
     let (existing, new) = members.split_at(members.len().min(now as usize));
-    check_voters(ctx, findings, node.as_ref(), &token, existing).await?;
-    check_new_members(ctx, findings, new).await?;
+    check_voters(ctx, findings, node.as_ref(), &token, existing, now).await?;
+    let hint = "it would not join with them: delete the PVC of this member if it was removed earlier, or move `vault.db` and \
+                `raft/` away";
+    release::check_raft_files(ctx, new, "new member", hint, findings).await?;
 
     let data = read_data(ctx, node.as_ref(), &token, findings).await?;
     super::space::check(ctx, new, data.bytes, findings).await?;
     // The cluster has its limit of entries already.
     let switch = RaftSwitch::new(wanted, None);
-    super::release::check_switch(ctx, &switch, findings).await?;
-    Ok(Some(describe_source(status, StorageKind::Raft, data)))
+    release::check_switch(ctx, &switch, findings).await;
+    Ok(Some(describe_source(&status, StorageKind::Raft, data)))
 }
 
 /// Runs the checks of a run that leaves the server on its storage.
@@ -77,18 +75,7 @@ pub(super) async fn check_server(ctx: &Context, findings: &mut Findings) -> Resu
     } else {
         super::data::check(ctx, None, findings).await?
     };
-    Ok(Some(describe_source(status, storage, data)))
-}
-
-fn describe_source(status: SealStatus, storage: StorageKind, data: Source) -> Source {
-    Source {
-        version: status.version,
-        storage,
-        shares: status.n,
-        threshold: status.t,
-        cluster_id: status.cluster_id.unwrap_or_default(),
-        ..data
-    }
+    Ok(Some(describe_source(&status, storage, data)))
 }
 
 /// Returns the member that serves clients, if the keys are good for it and for `more` calls.
@@ -97,21 +84,10 @@ async fn check_leader(
     findings: &mut Findings,
     more: &[token::Needed],
 ) -> Result<Option<(Arc<dyn Node>, SealStatus, Configuration)>> {
-    let Some(leader) = find_leader(ctx).await? else {
-        findings.fail(
-            "server-reachable",
-            "no member leads: clients are not served",
-            "start and unseal the members first",
-        );
+    let Some((leader, _, status)) = reachable::check_cluster(ctx, &[], findings).await? else {
         return Ok(None);
     };
     let node = ctx.node(&leader)?;
-    let status = node.seal_status().await?;
-    findings.pass(
-        "server-reachable",
-        format!("{leader} leads, OpenBao {}", status.version),
-    );
-    super::seal::check(ctx, &status, findings).await?;
     check_version(ctx, findings, &status).await?;
     let configuration = check_keys(ctx, findings, &leader, status.t, more).await?;
     Ok(configuration.map(|it| (node, status, it)))
@@ -145,37 +121,26 @@ pub(super) async fn read_snapshot(
     .await
 }
 
-/// Returns the member that leads.
-pub(super) async fn find_leader(ctx: &Context) -> Result<Option<String>> {
-    for member in ctx.running().await? {
-        if ctx
-            .node(&member)?
-            .health()
-            .await
-            .is_ok_and(|it| it == Health::Active)
-        {
-            return Ok(Some(member));
-        }
-    }
-    Ok(None)
-}
-
-/// Checks that each member of the release is a healthy voter.
+/// Checks that the peers are the release's members, and healthy voters. Returns their number.
 ///
-/// A new member changes the majority: the cluster must not depend on one that is away.
-async fn check_voters(
+/// A new member and a restart each change the majority: it must not depend on one that is away.
+pub(super) async fn check_voters(
     ctx: &Context,
     findings: &mut Findings,
     node: &dyn Node,
     token: &SecretString,
     members: &[String],
-) -> Result<()> {
-    let id = "raft-voters";
-    let servers = node.raft_configuration(token).await?.servers;
-    let voters = servers.iter().filter(|it| it.voter).count();
-    let unhealthy = observe_member_health(ctx, node, token, &[]).await?.down;
-    let foreign = servers.iter().find(|it| !members.contains(&it.node_id));
-    if let Some(foreign) = foreign.filter(|_| servers.len() == members.len()) {
+    replicas: u32,
+) -> Result<usize> {
+    let (id, restarts) = ("raft-voters", ctx.request.is_some());
+    let peers = node.raft_configuration(token).await?.servers;
+    let (all, voters) = (peers.len(), peers.iter().filter(|it| it.voter).count());
+    let down = observe_member_health(ctx, node, token, &[]).await?.down;
+    let are_members = all == members.len() && all == replicas as usize;
+    // Each machine has a run of its own.
+    let is_one_of_several = restarts && ctx.platform.stops_sealed_source();
+    let foreign = peers.iter().find(|it| !members.contains(&it.node_id));
+    if let Some(foreign) = foreign.filter(|_| are_members && !restarts) {
         // The change of the release names each server after its pod. One with another id would not
         // find itself in the cluster after a restart.
         findings.fail(
@@ -184,49 +149,20 @@ async fn check_voters(
             "baoctl cannot add members to this cluster. Raise the replicas of the release yourself, without setNodeId, and \
              unseal each new member",
         );
-    } else if !unhealthy.is_empty() {
-        let found = format!("not healthy: {}", unhealthy.join(", "));
-        findings.fail(
-            id,
-            found,
-            "start and unseal it, or remove it from the cluster, first",
-        );
-    } else if voters != members.len() || voters != servers.len() {
-        findings.fail(
-            id,
-            format!(
-                "{} Raft peers, {voters} of them voters, and {} member(s)",
-                servers.len(),
-                members.len()
-            ),
-            "remove peers that no longer exist: `bao operator raft remove-peer NAME`",
-        );
+    } else if !down.is_empty() {
+        let hint = "start and unseal it, or remove it with `bao operator raft remove-peer NAME`: \
+                    this run could end the majority";
+        findings.fail(id, format!("not healthy: {}", down.join(", ")), hint);
+    } else if voters != all || !(are_members || is_one_of_several) {
+        let found = format!("{all} Raft peers, {voters} of them voters, and {replicas} member(s)");
+        let hint = "let new members vote first, and remove peers that no longer exist: \
+                    `bao operator raft remove-peer NAME`";
+        findings.fail(id, found, hint);
+    } else if voters == 2 && restarts {
+        let found = "2 voters: the restart of one ends the majority";
+        findings.fail(id, found, "add a third one first");
     } else {
         findings.pass(id, format!("{voters} voter(s), all healthy"));
     }
-    Ok(())
-}
-
-/// Checks that no new member has Raft files: its server would use them.
-async fn check_new_members(ctx: &Context, findings: &mut Findings, new: &[String]) -> Result<()> {
-    let id = "release-leftover-raft";
-    let (mut found, mut read_all) = (Vec::new(), true);
-    for member in new {
-        match findings.read_volume(ctx, member, id).await? {
-            None => read_all = false,
-            Some(volume) if volume.raft_files => found.push(member.as_str()),
-            Some(_) => {}
-        }
-    }
-    if !found.is_empty() {
-        findings.fail(
-            id,
-            format!("Raft files on the volume of {}", found.join(", ")),
-            "it would not join with them: delete the PVC of this member if it was removed earlier, or move `vault.db` and \
-             `raft/` away",
-        );
-    } else if read_all {
-        findings.pass(id, "no new member has Raft files");
-    }
-    Ok(())
+    Ok(voters)
 }

@@ -56,14 +56,7 @@ pub(super) async fn check(
         let [why, next] = OLD_SEAL;
         findings.fail("data-entries", why, next);
     } else if has_keyring {
-        findings.pass(
-            "data-entries",
-            format!(
-                "{} entries, {}",
-                statistics.entries,
-                HumanBytes(statistics.bytes)
-            ),
-        );
+        findings.pass("data-entries", statistics.describe());
     } else {
         findings.fail(
             "data-entries",
@@ -202,6 +195,11 @@ impl EntryStatistics {
             max_entry_size,
             ..self.summarize()
         }
+    }
+
+    /// Says how many entries there are, and their size.
+    pub(super) fn describe(&self) -> String {
+        format!("{} entries, {}", self.entries, HumanBytes(self.bytes))
     }
 
     /// Returns the numbers and sizes.

@@ -5,8 +5,8 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 use super::cluster::read_data;
+use super::keys::{TOKEN, check_has_token, check_policy, check_shares};
 use super::server::audit::{has_audit_stanzas, warn_of_api_devices};
-use super::server::check_shares;
 use super::{Findings, release};
 use crate::bao::{HttpNode, Node, SealStatus, lookup};
 use crate::context::{ClusterAddress, Context, JoiningServer, Keys, Result, token};
@@ -29,18 +29,13 @@ pub(super) async fn check(
     let is_running = ctx.platform.instance(&first).await?.is_some();
     check_is_empty(ctx, &first, is_running, findings).await?;
     let switch = RaftSwitch::new(1, None);
-    release::check_switch(ctx, &switch, findings).await?;
+    release::check_switch(ctx, &switch, findings).await;
 
     let node = cluster.connect()?;
-    let status = match node.seal_status().await {
-        Ok(status) => status,
-        Err(error) => {
-            let hint = "start the server there and open its port to this machine. Its listener \
-                        must not be bound to 127.0.0.1, and its `api_addr` must be a name that this \
-                        machine can resolve";
-            findings.fail("cluster-reachable", error.to_string(), hint);
-            return Ok(None);
-        }
+    let hint = "start the server there and open its port to this machine. Its listener must not be \
+                bound to 127.0.0.1, and its `api_addr` must be a name that this machine can resolve";
+    let Some(status) = findings.accept("cluster-reachable", node.seal_status().await, hint) else {
+        return Ok(None);
     };
     let at = &cluster.api;
     findings.pass("cluster-reachable", format!("{at} answers"));
@@ -62,12 +57,10 @@ pub(super) async fn check(
     let Some(keys) = check_shares(ctx, findings, status.t).await? else {
         return Ok(None);
     };
-    if !keys.has_token() {
-        let hint = "put one into --keys-file, or set BAO_TOKEN on this machine";
-        findings.fail("keys-token", "there is no token", hint);
+    if !check_has_token(ctx, findings, TOKEN, &keys) {
         return Ok(None);
     }
-    check_token(&node, &keys, findings).await?;
+    check_policy(findings, &node, &keys, &token::TO_REMOVE_MEMBERS).await?;
     let devices = node.audit_devices(&keys.token).await?;
     if ctx.platform.release().await?.audit == devices {
         let message = format!("{} audit device(s), as {at} has them", devices.len());
@@ -179,22 +172,6 @@ async fn check_clock(node: &HttpNode, at: &str, findings: &mut Findings) -> Resu
             why,
             "let both machines get the time by NTP",
         );
-    }
-    Ok(())
-}
-
-async fn check_token(node: &HttpNode, keys: &Keys, findings: &mut Findings) -> Result<()> {
-    let denied = token::find_denied_calls(node, &keys.token, &token::TO_REMOVE_MEMBERS).await?;
-    if denied.is_empty() {
-        let message = "the token has every capability that a join needs";
-        findings.pass("keys-token-policy", message);
-    } else {
-        let why = format!("missing capabilities: {}", denied.join("; "));
-        let hint = format!(
-            "give it the policy in {}, with its note on joins",
-            token::POLICY
-        );
-        findings.fail("keys-token-policy", why, hint);
     }
     Ok(())
 }

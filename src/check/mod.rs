@@ -7,10 +7,12 @@ mod cluster;
 mod data;
 mod engines;
 mod joining_server;
+mod keys;
 mod next_start;
 mod origin;
 mod other_cluster;
 mod other_release;
+mod reachable;
 mod release;
 mod repository;
 mod request;
@@ -22,6 +24,7 @@ mod snapshot_keys;
 mod space;
 mod stopped_server;
 
+use std::fmt::Display;
 use std::sync::Arc;
 
 use serde_json::json;
@@ -34,6 +37,7 @@ pub use snapshot::find_existing_data;
 pub(crate) use snapshot_file::SnapshotFile;
 pub(crate) use snapshot_keys::{KEYS_SNAPSHOT, RETIRED_KEY, SealedSums};
 
+use crate::bao::SealStatus;
 use crate::context::{
     CheckGroup, CheckedCluster, Context, Error, Fact, JoiningServer, Result, Snapshot, Source,
 };
@@ -66,6 +70,12 @@ impl Findings {
         self.list.push(finding);
     }
 
+    fn extend(&mut self, findings: Vec<Finding>) {
+        for finding in findings {
+            self.add(finding);
+        }
+    }
+
     fn pass(&mut self, id: &str, message: impl Into<String>) {
         self.add(Finding::pass(id, message));
     }
@@ -76,6 +86,27 @@ impl Findings {
 
     fn fail(&mut self, id: &str, message: impl Into<String>, hint: impl Into<String>) {
         self.add(Finding::fail(id, message, hint));
+    }
+
+    /// Passes or fails with the same message.
+    fn require(&mut self, id: &str, holds: bool, message: String, hint: &str) {
+        if holds {
+            self.pass(id, message);
+        } else {
+            self.fail(id, message, hint);
+        }
+    }
+
+    /// Returns the value of a result, or fails with its error.
+    fn accept<T>(
+        &mut self,
+        id: &str,
+        result: std::result::Result<T, impl Display>,
+        hint: &str,
+    ) -> Option<T> {
+        result
+            .map_err(|it| self.fail(id, it.to_string(), hint))
+            .ok()
     }
 
     /// Reads a member's volume. `None` with a warning if only a run can do that.
@@ -116,9 +147,7 @@ pub async fn run_checks(ctx: &Context) -> Result<Checked> {
                     Some(release) if keeps_key => release.inspect_with_key(),
                     _ => ctx.platform.inspect(),
                 };
-                for finding in inspected.await? {
-                    findings.add(finding);
-                }
+                findings.extend(inspected.await?);
             }
             CheckGroup::Repository => repository::check(ctx, findings).await?,
             CheckGroup::Source => source = check_source(ctx, findings).await?,
@@ -171,7 +200,7 @@ async fn check_source(ctx: &Context, findings: &mut Findings) -> Result<Option<S
         checked => checked?,
     };
     space::check(ctx, &ctx.platform.members(), data.bytes, findings).await?;
-    let Some(server) = server else {
+    let Some(mut server) = server else {
         return Ok(None);
     };
     if !server.sealed && !ctx.lacks_token().await? {
@@ -185,22 +214,29 @@ async fn check_source(ctx: &Context, findings: &mut Findings) -> Result<Option<S
         version: (is_downgraded && ctx.platform.can_set_version()).then(|| server.version.clone()),
         ..RaftSwitch::new(ctx.replicas, data.max_entry_size)
     };
-    release::check_switch(ctx, &switch, findings).await?;
-    let known = ctx.find::<Source>().map(|it| it.cluster_id);
+    release::check_switch(ctx, &switch, findings).await;
+    server.cluster_id = server
+        .cluster_id
+        .or(ctx.find::<Source>().map(|it| it.cluster_id));
+    let storage = other_cluster.map_or(release.storage, |_| StorageKind::File);
     Ok(Some(Source {
-        version: server.version,
-        storage: match other_cluster {
-            Some(_) => StorageKind::File,
-            None => release.storage,
-        },
-        shares: server.n,
-        threshold: server.t,
-        cluster_id: server.cluster_id.or(known).unwrap_or_default(),
         was_down: server.sealed,
         downgrade: switch.version,
         other_cluster,
-        ..data
+        ..describe_source(&server, storage, data)
     }))
+}
+
+/// Adds what a server says of itself to the numbers and sizes of its data.
+fn describe_source(status: &SealStatus, storage: StorageKind, data: Source) -> Source {
+    Source {
+        version: status.version.clone(),
+        storage,
+        shares: status.n,
+        threshold: status.t,
+        cluster_id: status.cluster_id.clone().unwrap_or_default(),
+        ..data
+    }
 }
 
 /// Adds the failure of an action that lacks something, for example its program.

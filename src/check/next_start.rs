@@ -44,6 +44,6 @@ pub(super) async fn check(
         Request::Version(_) | Request::Seal(..) => None,
     };
     let inspected = ctx.settings()?.inspect_next_start(&change, node, keys, out);
-    inspected.await?.into_iter().for_each(|it| findings.add(it));
+    findings.extend(inspected.await?);
     Ok(())
 }

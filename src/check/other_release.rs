@@ -1,13 +1,13 @@
 //! Checks of a source in another release: a HashiCorp Vault that moves to an empty release of OpenBao.
 
-use indicatif::HumanBytes;
-
-use super::Findings;
-use super::cluster::{find_leader, read_snapshot};
+use super::cluster::read_snapshot;
 use super::engines::check_target_engines;
+use super::keys::check_keys;
 use super::origin::check_edition;
-use super::server::{check_keys, check_seal};
+use super::reachable::{self, NO_LEADER, find_leader};
+use super::server::check_seal;
 use super::snapshot::{check_namespaces, check_restored_audit, check_target};
+use super::{Findings, describe_source};
 use crate::bao::SealStatus;
 use crate::context::{Context, Keys, Result, Source, SourceServer, observe_source_server};
 use crate::model::StorageKind;
@@ -17,9 +17,7 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Opti
     let release = ctx.platform.release().await?;
     super::release::check_leftovers(ctx, &release, findings).await?;
     let source = &ctx.of_source();
-    for finding in source.platform.inspect().await? {
-        findings.add(finding);
-    }
+    findings.extend(source.platform.inspect().await?);
     let first = source.first()?;
     let SourceServer::Serving(status) = observe_source_server(source).await? else {
         findings.fail(
@@ -29,10 +27,7 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Opti
         );
         return Ok(None);
     };
-    findings.pass(
-        "server-reachable",
-        format!("{first}, version {}", status.version),
-    );
+    reachable::pass(&first, "version", &status, findings);
     check_edition(findings, &status.version);
     let on_raft = status.storage_type == StorageKind::Raft.name();
     let serving = if on_raft {
@@ -65,15 +60,10 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Opti
     let audited = check_restored_audit(findings, devices, &release, data.of_vault);
     super::space::check(ctx, &ctx.platform.members(), data.bytes, findings).await?;
     let switch = RaftSwitch::new(ctx.replicas, data.max_entry_size);
-    super::release::check_switch(ctx, &switch, findings).await?;
+    super::release::check_switch(ctx, &switch, findings).await;
     Ok(Some(Source {
-        version: status.version,
-        storage: source.platform.release().await?.storage,
-        shares: status.n,
-        threshold: status.t,
-        cluster_id,
         without_audit: !audited,
-        ..data
+        ..describe_source(&status, source.platform.release().await?.storage, data)
     }))
 }
 
@@ -111,7 +101,7 @@ async fn check_raft(
         return Ok(leader);
     }
     let found = if away.is_empty() {
-        "no member leads: clients are not served".to_owned()
+        NO_LEADER.to_owned()
     } else {
         format!("does not serve: {}", away.join(", "))
     };
@@ -133,21 +123,11 @@ async fn check_raft_data(
     let peers = node.raft_configuration(&token).await?.servers.len();
     let (id, members) = ("raft-voters", source.platform.members().len());
     let found = format!("{peers} Raft peer(s), and the release has {members} member(s)");
-    if peers == members {
-        findings.pass(id, found);
-    } else {
-        findings.fail(
-            id,
-            found,
-            "a peer outside the release would serve beside the new cluster: remove it with `vault operator raft remove-peer NAME`",
-        );
-    }
+    let hint = "a peer outside the release would serve beside the new cluster: remove it with \
+                `vault operator raft remove-peer NAME`";
+    findings.require(id, peers == members, found, hint);
     let snapshot = read_snapshot(source, node.as_ref(), &token).await?;
-    let (entries, bytes) = (snapshot.statistics.entries, snapshot.statistics.bytes);
-    findings.pass(
-        "data-entries",
-        format!("{entries} entries, {}", HumanBytes(bytes)),
-    );
+    findings.pass("data-entries", snapshot.statistics.describe());
     check_namespaces(findings, &snapshot);
     let seal = super::snapshot::check_seal(source, findings, &snapshot).await;
     let data = snapshot.statistics.check_sizes(findings);

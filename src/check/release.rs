@@ -35,29 +35,49 @@ pub(super) async fn check(
         return Ok(());
     }
 
+    let hint = if is_on_raft {
+        "the running release uses them: leave them in place"
+    } else {
+        "if a server ever served from them, they hold the newest data: configure it for Raft again. Only if none did, \
+         move `vault.db` and `raft/` away: the old unseal key would start a second cluster from them"
+    };
+    check_raft_files(ctx, &ctx.platform.members(), "member", hint, findings).await
+}
+
+/// Returns true if the release is on Raft, as a run that keeps its data needs it.
+pub(super) fn check_is_on_raft(release: &Release, findings: &mut Findings) -> bool {
+    let (id, is_on_raft) = ("release-storage", release.storage == StorageKind::Raft);
+    if is_on_raft {
+        findings.pass(id, "configured for Raft storage");
+    } else {
+        let found = format!("configured for {} storage", release.storage.name());
+        findings.fail(id, found, "move it to Raft first: `baoctl migrate-raft`");
+    }
+    is_on_raft
+}
+
+/// Checks that these members have no Raft files: their servers would use them.
+pub(super) async fn check_raft_files(
+    ctx: &Context,
+    members: &[String],
+    noun: &str,
+    hint: &str,
+    findings: &mut Findings,
+) -> Result<()> {
     let id = "release-leftover-raft";
-    let (mut members, mut read_all) = (Vec::new(), true);
-    for member in ctx.platform.members() {
-        match findings.read_volume(ctx, &member, id).await? {
+    let (mut found, mut read_all) = (Vec::new(), true);
+    for member in members {
+        match findings.read_volume(ctx, member, id).await? {
             None => read_all = false,
-            Some(volume) if volume.raft_files => members.push(member),
+            Some(volume) if volume.raft_files => found.push(member.as_str()),
             Some(_) => {}
         }
     }
-    if !members.is_empty() {
-        let hint = if is_on_raft {
-            "the running release uses them: leave them in place"
-        } else {
-            "if a server ever served from them, they hold the newest data: configure it for Raft again. Only if none did, \
-             move `vault.db` and `raft/` away: the old unseal key would start a second cluster from them"
-        };
-        findings.fail(
-            id,
-            format!("Raft files on the volume of {}", members.join(", ")),
-            hint,
-        );
+    if !found.is_empty() {
+        let found = format!("Raft files on the volume of {}", found.join(", "));
+        findings.fail(id, found, hint);
     } else if read_all {
-        findings.pass(id, "no member has Raft files");
+        findings.pass(id, format!("no {noun} has Raft files"));
     }
     Ok(())
 }
@@ -95,28 +115,15 @@ pub(super) async fn check_leftovers(
 }
 
 /// Tries the change of the release. It needs the results of the other checks.
-pub(super) async fn check_switch(
-    ctx: &Context,
-    switch: &RaftSwitch,
-    findings: &mut Findings,
-) -> Result<()> {
-    match ctx.platform.preview_switch(switch).await {
-        Ok(plan) => {
-            let calls = plan.calls.len();
-            findings.pass(
-                "release-switch",
-                if plan.is_manual {
-                    format!("the switch to Raft takes {calls} changes, to be made by you")
-                } else {
-                    format!("the switch to Raft succeeds as a dry run, {calls} calls")
-                },
-            );
-        }
-        Err(error) => findings.fail(
-            "release-switch",
-            error.to_string(),
-            "fix that and run the checks again",
-        ),
+pub(super) async fn check_switch(ctx: &Context, switch: &RaftSwitch, findings: &mut Findings) {
+    let (id, plan) = ("release-switch", ctx.platform.preview_switch(switch).await);
+    if let Some(plan) = findings.accept(id, plan, "fix that and run the checks again") {
+        let calls = plan.calls.len();
+        let found = if plan.is_manual {
+            format!("the switch to Raft takes {calls} changes, to be made by you")
+        } else {
+            format!("the switch to Raft succeeds as a dry run, {calls} calls")
+        };
+        findings.pass(id, found);
     }
-    Ok(())
 }

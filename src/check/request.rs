@@ -5,15 +5,15 @@ mod version;
 use secrecy::SecretString;
 use serde_json::Value;
 
-use super::Findings;
-use super::cluster::{find_leader, read_data};
+use super::cluster::{check_voters, read_data};
+use super::keys::{SHARES, check_threshold, check_token, check_unseal_secret};
 use super::seal::check_plugin_at;
-use super::server::{check_token, check_unseal_secret};
+use super::{Findings, describe_source, reachable};
 use crate::bao::{Node, SealStatus, rotation_path};
 use crate::context::token::Needed;
 use crate::context::{
     CheckedCluster, Context, KeyRequest, Keys, Namespaces, Request, Result, Source,
-    UNSEAL_NAMESPACE, name_all, observe_member_health,
+    UNSEAL_NAMESPACE, name_all,
 };
 use crate::files::is_volatile;
 use crate::model::{StorageKind, parse_version};
@@ -53,52 +53,29 @@ pub(super) async fn check(
     findings: &mut Findings,
 ) -> Result<Option<(Source, CheckedCluster)>> {
     let (request, release) = (ctx.request()?, ctx.platform.release().await?);
-    if release.storage != StorageKind::Raft {
-        let found = format!("configured for {} storage", release.storage.name());
-        findings.fail(
-            "release-storage",
-            found,
-            "move it to Raft first: `baoctl migrate-raft`",
-        );
+    if !super::release::check_is_on_raft(&release, findings) {
         return Ok(None);
     }
-    findings.pass("release-storage", "configured for Raft storage");
     let (settings, change) = (ctx.settings()?, request.change_at(SealStage::Done));
-    for finding in settings
-        .inspect_for(&change, change.version.is_none())
-        .await?
-    {
-        findings.add(finding);
-    }
-    let Some((member, leads)) = find_member(ctx, findings).await? else {
+    let inspected = settings.inspect_for(&change, change.version.is_none());
+    findings.extend(inspected.await?);
+    let members = ctx.platform.members();
+    let reached = reachable::check_cluster(ctx, &members, findings).await?;
+    let Some((member, leads, status)) = reached else {
         return Ok(None);
     };
     let node = ctx.node(&member)?;
-    let (node, status) = (node.as_ref(), &node.seal_status().await?);
-    let role = if leads { "leads" } else { "follows" };
-    findings.pass(
-        "server-reachable",
-        format!("{member} {role}, OpenBao {}", status.version),
-    );
-    super::seal::check(ctx, status, findings).await?;
+    let (node, status) = (node.as_ref(), &status);
     let keys = Keys::find_old(ctx).await?;
     let threshold = check_shares(ctx, &keys, status, leads, findings).await?;
     let needed: &[Needed] = match request {
         Request::Keys(_) => &TO_ROTATE[usize::from(status.recovery_seal)],
         Request::Version(_) | Request::Seal(..) => &TO_ROLL,
     };
-    if !keys.has_token() {
-        findings.fail(
-            "keys-token",
-            "there is no token",
-            "set BAO_TOKEN, or run `bao login`",
-        );
+    if !check_token(ctx, findings, node, &keys, needed).await? {
         return Ok(None);
     }
-    if !check_token(findings, node, &keys.token, needed).await? {
-        return Ok(None);
-    }
-    let voters = check_voters(ctx, node, &keys.token, &release, findings).await?;
+    let voters = check_voters(ctx, findings, node, &keys.token, &members, release.replicas).await?;
     let (token, release) = (&keys.token, &release);
     let data = read_data(ctx, node, token, findings).await?;
     let cluster = Cluster {
@@ -124,12 +101,8 @@ pub(super) async fn check(
     }
     Box::pin(super::next_start::check(ctx, node, &keys, findings)).await?;
     let source = Source {
-        version: status.version.clone(),
-        storage: StorageKind::Raft,
-        shares: status.n,
         threshold,
-        cluster_id: status.cluster_id.clone().unwrap_or_default(),
-        ..data
+        ..describe_source(status, StorageKind::Raft, data)
     };
     let seal = match release.find_stanza("seal") {
         _ if !status.recovery_seal => SHAMIR,
@@ -147,40 +120,6 @@ pub(super) async fn check(
     )))
 }
 
-/// Returns the member to ask, and true if it leads. Refuses members that do not serve.
-async fn find_member(ctx: &Context, findings: &mut Findings) -> Result<Option<(String, bool)>> {
-    let (id, members) = ("server-reachable", ctx.platform.members());
-    let (running, mut leader) = (ctx.running().await?, String::new());
-    for member in &members {
-        let answer = if running.contains(member) {
-            ctx.node(member)?.leader().await.ok()
-        } else {
-            None
-        };
-        let Some(answer) = answer else {
-            let hint = format!(
-                "start and unseal it first; {}",
-                ctx.platform.diagnosis_hint(member)
-            );
-            findings.fail(id, format!("{member} is down or sealed"), hint);
-            return Ok(None);
-        };
-        leader = answer.leader_address;
-    }
-    Ok(match find_leader(ctx).await? {
-        Some(leader) => Some((leader, true)),
-        None if members.len() == 1 && !leader.is_empty() => Some((ctx.first()?, false)),
-        None => {
-            findings.fail(
-                id,
-                "no member leads: clients are not served",
-                "repair the cluster first",
-            );
-            None
-        }
-    })
-}
-
 /// Checks the shares, and returns how many are needed. An upgrade needs no recovery keys.
 async fn check_shares(
     ctx: &Context,
@@ -189,13 +128,12 @@ async fn check_shares(
     leads: bool,
     findings: &mut Findings,
 ) -> Result<u32> {
-    let (id, given, needed) = ("keys-shares", keys.count_distinct_shares(), status.t);
+    let (id, given, needed) = (SHARES, keys.count_distinct_shares(), status.t);
     let kind = if status.recovery_seal {
         "recovery"
     } else {
         "unseal"
     };
-    let found = format!("{given} {kind} share(s), {needed} needed");
     if status.recovery_seal && matches!(ctx.request, Some(Request::Version(_))) {
         findings.pass(id, "no recovery key is needed");
     } else if !leads && given > 0 {
@@ -209,20 +147,7 @@ async fn check_shares(
         let hint = "make the first ones yourself, because no verification protects them: `bao operator rotate-keys \
                     -target=recovery -init`";
         findings.fail(id, "the cluster has no recovery keys", hint);
-    } else if let Some(why) = keys.find_bad_share(needed) {
-        findings.fail(
-            id,
-            why,
-            "the shares are numbered in the order of your input",
-        );
-    } else if given < needed as usize {
-        findings.fail(
-            id,
-            found,
-            "give them with --keys-file, --keys-command or --ask-keys",
-        );
-    } else {
-        findings.pass(id, found);
+    } else if check_threshold(findings, keys, kind, needed) {
         check_unseal_secret(ctx, keys, findings).await?;
     }
     if matches!(&ctx.request, Some(Request::Seal(seal, _)) if !seal.stanza.is_empty())
@@ -235,47 +160,6 @@ async fn check_shares(
         );
     }
     Ok(needed)
-}
-
-/// Checks that each peer is a healthy voter, and within the run's reach. Returns their number.
-async fn check_voters(
-    ctx: &Context,
-    node: &dyn Node,
-    token: &SecretString,
-    release: &Release,
-    findings: &mut Findings,
-) -> Result<usize> {
-    let (id, members) = ("raft-voters", ctx.platform.members().len());
-    let peers = node.raft_configuration(token).await?.servers;
-    let (all, voters) = (peers.len(), peers.iter().filter(|it| it.voter).count());
-    let down = observe_member_health(ctx, node, token, &[]).await?.down;
-    // Each machine has a run of its own.
-    let is_one_of_several = ctx.platform.stops_sealed_source();
-    if !down.is_empty() {
-        let hint = "start and unseal it, or remove it with `bao operator raft remove-peer`: one more restart could end the majority";
-        findings.fail(id, format!("not healthy: {}", down.join(", ")), hint);
-    } else if voters != all
-        || !is_one_of_several && (all != members || release.replicas as usize != members)
-    {
-        let found = format!(
-            "{all} Raft peers, {voters} of them voters, and {} member(s)",
-            release.replicas
-        );
-        findings.fail(
-            id,
-            found,
-            "remove peers that no longer exist, and let new members vote first",
-        );
-    } else if voters == 2 {
-        findings.fail(
-            id,
-            "2 voters: the restart of one ends the majority",
-            "add a third one first",
-        );
-    } else {
-        findings.pass(id, format!("{voters} voter(s), all healthy"));
-    }
-    Ok(voters)
 }
 
 /// Warns of namespaces with a seal of their own. The consent repeats each warning.

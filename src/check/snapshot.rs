@@ -3,14 +3,13 @@
 
 use std::collections::BTreeMap;
 
-use indicatif::HumanBytes;
-use secrecy::{ExposeSecret, SecretString};
 use serde::de::DeserializeOwned;
 
 use super::Findings;
 use super::engines::check_target_engines;
+use super::keys::{check_has_token, check_shares, check_unseal_secret};
 use super::origin::{OLD_SEAL, Version};
-use super::server::{AUDIT_HINT, NO_TOKEN, check_shares, check_unseal_secret};
+use super::server::AUDIT_HINT;
 use super::snapshot_file::{REQUIRED, SnapshotFile};
 use super::snapshot_keys::{OpenSnapshot, SealedSums};
 use crate::bao::{AuditDevice, SealStatus};
@@ -18,7 +17,7 @@ use crate::context::sealed_data::{
     AUTH_TABLES, CLUSTER, Identity, MOUNT_TABLES, SALT, SealConfig, decode_table, salt_token,
 };
 use crate::context::{
-    CONVERTED_DIRECTORY, Configuration, Context, Result, Snapshot, SnapshotSource, Source,
+    CONVERTED_DIRECTORY, Configuration, Context, Keys, Result, Snapshot, SnapshotSource, Source,
     blocking, token,
 };
 use crate::model::StorageKind;
@@ -37,37 +36,25 @@ pub(super) async fn check(
 
     let (path, meter) = (from.path.clone(), ctx.meter.clone());
     let read = blocking(move || SnapshotFile::read(&path, meter.as_ref())).await;
-    let snapshot = match read {
-        Ok(snapshot) => snapshot,
-        Err(error) => {
-            findings.fail(
-                "snapshot-intact",
-                format!("{}: {error}", from.path.display()),
-                "the file is damaged or not a Raft snapshot: use another one",
-            );
-            return Ok(None);
-        }
+    let (id, file) = ("snapshot-intact", from.path.display());
+    let read = read.map_err(|error| format!("{file}: {error}"));
+    let hint = "the file is damaged or not a Raft snapshot: use another one";
+    let Some(snapshot) = findings.accept(id, read, hint) else {
+        return Ok(None);
     };
-    findings.pass(
-        "snapshot-intact",
-        format!(
-            "{}: {} entries, {}, all checksums match; saved at index {}",
-            from.path.display(),
-            snapshot.statistics.entries,
-            HumanBytes(snapshot.statistics.bytes),
-            snapshot.index
-        ),
-    );
+    let (size, index) = (snapshot.statistics.describe(), snapshot.index);
+    let found = format!("{file}: {size}, all checksums match; saved at index {index}");
+    findings.pass(id, found);
     check_namespaces(findings, &snapshot);
     let version = check_version(findings, &snapshot, &release);
     let Some(seal) = check_seal(ctx, findings, &snapshot).await else {
         return Ok(None);
     };
     let (cluster_id, audited) = if seal.is_shamir() {
-        let Some((barrier, token)) = check_keys(ctx, findings, &snapshot, &seal).await? else {
+        let Some((barrier, keys)) = check_keys(ctx, findings, &snapshot, &seal).await? else {
             return Ok(None);
         };
-        check_token(findings, &snapshot, &barrier, &token).await?;
+        check_token(ctx, findings, &snapshot, &barrier, &keys).await?;
         let Some(cluster_id) = check_cluster(findings, &snapshot, &barrier, from) else {
             return Ok(None);
         };
@@ -87,7 +74,7 @@ pub(super) async fn check(
     let data = snapshot.statistics.check_sizes(findings);
     super::space::check(ctx, &ctx.platform.members(), data.bytes, findings).await?;
     let switch = RaftSwitch::new(ctx.replicas, data.max_entry_size);
-    super::release::check_switch(ctx, &switch, findings).await?;
+    super::release::check_switch(ctx, &switch, findings).await;
     let source = Source {
         version,
         storage: StorageKind::Raft,
@@ -215,14 +202,14 @@ pub(super) async fn check_seal(
     seal.filter(|_| missing.is_empty())
 }
 
-/// Returns the data keys and the token, if the unseal shares open the keyring and the sealed
+/// Returns the data keys and the operator's, if the unseal shares open the keyring and the sealed
 /// checksums.
 async fn check_keys(
     ctx: &Context,
     findings: &mut Findings,
     snapshot: &SnapshotFile,
     seal: &SealConfig,
-) -> Result<Option<(Barrier, SecretString)>> {
+) -> Result<Option<(Barrier, Keys)>> {
     let Some(keys) = check_shares(ctx, findings, seal.secret_threshold).await? else {
         return Ok(None);
     };
@@ -230,16 +217,10 @@ async fn check_keys(
     if keys.count_distinct_shares() < seal.secret_threshold as usize {
         return Ok(None);
     }
-    let opened = match snapshot.open(&keys) {
-        Ok(opened) => opened,
-        Err(error) => {
-            findings.fail(
-                "snapshot-keys",
-                error.to_string(),
-                "find the shares that were valid when the snapshot was saved: older snapshots keep the shares from before a rekey",
-            );
-            return Ok(None);
-        }
+    let hint = "find the shares that were valid when the snapshot was saved: older snapshots keep \
+                the shares from before a rekey";
+    let Some(opened) = findings.accept("snapshot-keys", snapshot.open(&keys), hint) else {
+        return Ok(None);
     };
     if opened.has_retired_key {
         findings.warn(
@@ -253,10 +234,10 @@ async fn check_keys(
     let is_rehearsed_store = snapshot.is_of_store && ctx.platform.target().platform == "local";
     if snapshot.path == ctx.file(CONVERTED_DIRECTORY) || is_rehearsed_store {
         // No server has sealed it. The trial restore decrypts each entry, which proves as much.
-        return Ok(Some((opened.barrier, keys.token)));
+        return Ok(Some((opened.barrier, keys)));
     }
     let barrier = check_sealed_sums(findings, snapshot, opened).await?;
-    Ok(barrier.map(|barrier| (barrier, keys.token)))
+    Ok(barrier.map(|barrier| (barrier, keys)))
 }
 
 /// Returns the data keys unless the snapshot was changed after a server saved it.
@@ -294,19 +275,18 @@ async fn check_sealed_sums(
 
 /// Checks that the restored cluster will know the token.
 async fn check_token(
+    ctx: &Context,
     findings: &mut Findings,
     snapshot: &SnapshotFile,
     barrier: &Barrier,
-    token: &SecretString,
+    keys: &Keys,
 ) -> Result<()> {
     let id = "snapshot-token";
-    if token.expose_secret().is_empty() {
-        let [why, next] = NO_TOKEN;
-        findings.fail(id, why, next);
+    if !check_has_token(ctx, findings, id, keys) {
         return Ok(());
     }
     let salt = barrier.decrypt_entry(SALT, snapshot.entry(SALT)).ok();
-    let Some(salted) = salt.and_then(|salt| salt_token(&salt, token)) else {
+    let Some(salted) = salt.and_then(|salt| salt_token(&salt, &keys.token)) else {
         findings.warn(
             id,
             "baoctl cannot check whether the snapshot has this kind of token",
@@ -343,17 +323,8 @@ fn check_cluster(
         serde_json::from_slice::<Identity>(&info)
             .map_err(|_| BarrierError::UnknownFormat(CLUSTER.into()))
     });
-    let id = match identity {
-        Ok(identity) => identity.id,
-        Err(error) => {
-            findings.fail(
-                check,
-                error.to_string(),
-                "baoctl could not verify the restored cluster: use another snapshot",
-            );
-            return None;
-        }
-    };
+    let hint = "baoctl could not verify the restored cluster: use another snapshot";
+    let id = findings.accept(check, identity, hint)?.id;
     match &from.cluster_id {
         Some(expected) if *expected != id => findings.fail(
             check,
@@ -375,21 +346,11 @@ fn check_audit(
     barrier: &Barrier,
     release: &Release,
 ) -> bool {
-    let id = "snapshot-audit";
-    let devices: BTreeMap<String, AuditDevice> = match read_tables(snapshot, barrier, AUDIT_TABLES)
-    {
-        Ok(devices) => devices,
-        Err(error) => {
-            findings.fail(
-                id,
-                error.to_string(),
-                "baoctl cannot compare its audit devices with the release: use another snapshot",
-            );
-            return false;
-        }
-    };
+    let devices = read_tables(snapshot, barrier, AUDIT_TABLES);
+    let hint = "baoctl cannot compare its audit devices with the release: use another snapshot";
+    let devices = findings.accept("snapshot-audit", devices, hint);
     let of_vault = snapshot.statistics.origin.is_vault();
-    check_restored_audit(findings, &devices, release, of_vault)
+    devices.is_some_and(|it| check_restored_audit(findings, &it, release, of_vault))
 }
 
 /// Returns true if the new cluster keeps the audit devices: the release declares the same ones.

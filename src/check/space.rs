@@ -47,9 +47,6 @@ fn compare(findings: &mut Findings, id: &str, name: &str, free: u64, needed: u64
         HumanBytes(free),
         HumanBytes(needed)
     );
-    if free < needed {
-        findings.fail(id, found, "free some space there, or use a larger volume");
-    } else {
-        findings.pass(id, found);
-    }
+    let hint = "free some space there, or use a larger volume";
+    findings.require(id, free >= needed, found, hint);
 }

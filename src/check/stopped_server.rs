@@ -3,8 +3,9 @@
 use super::Findings;
 use super::data::TESTED_VERSION;
 use super::engines::{check_engines, find_removed};
+use super::keys::{OTHER_TOKEN, TOKEN, check_shares, check_unseal_secret};
 use super::server::audit::check_audit;
-use super::server::{check_seal, check_shares, check_unseal_secret};
+use super::server::check_seal;
 use crate::bao::SealStatus;
 use crate::context::sealed_data::{SealConfig, SealedData, StoredToken};
 use crate::context::{
@@ -191,24 +192,24 @@ async fn check_token(
     let is_root = found == StoredToken::Found { is_root: true };
     match found {
         _ if !is_root && needs_root => findings.fail(
-            "keys-token",
+            TOKEN,
             "moving child namespaces needs a root token, and baoctl cannot confirm that it was given one",
             "pass one in --keys-file. If you have none, serve the old data first and create one: `baoctl docs rescue`",
         ),
         // The shell may have the token of any server.
         _ if !keys.has_token() || is_of_shell && found == StoredToken::Missing => findings.warn(
-            "keys-token",
+            TOKEN,
             "there is no token: clients will be served, and then the run stops before it compares the data",
             "then create a token, and resume with it in BAO_TOKEN, or beside the shares in --keys-file FILE",
         ),
-        StoredToken::Found { .. } => findings.pass("keys-token", "the data directory has the token"),
+        StoredToken::Found { .. } => findings.pass(TOKEN, "the data directory has the token"),
         StoredToken::Missing => findings.fail(
-            "keys-token",
+            TOKEN,
             "the data directory does not have the token: the new cluster would refuse it",
-            super::server::OTHER_TOKEN,
+            OTHER_TOKEN,
         ),
         StoredToken::Unknown => findings.warn(
-            "keys-token",
+            TOKEN,
             "baoctl cannot check this kind of token without a server",
             "if it has expired, the run stops at the comparison: then resume with another one",
         ),
