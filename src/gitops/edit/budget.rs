@@ -35,12 +35,7 @@ pub fn keep_majority(checkout: &Checkout, release: &Release, found: &Values<'_>)
     let least = budget.value["spec"]["minAvailable"].as_u64();
     if least.is_some_and(|it| it < majority.into()) {
         let path = ["spec", "minAvailable"].map(Key::from);
-        let changes = budget
-            .yaml()?
-            .merge(&path, &Node::Plain(majority.to_string()));
-        let changes = changes.map_err(budget.obstacle())?;
-        part.edits
-            .extend(changes.into_iter().map(|it| budget.edit(it)));
+        part.edits = budget.set(&path, &Node::Plain(majority.to_string()))?;
     }
     Ok(part)
 }

@@ -1,11 +1,9 @@
 //! The certificate of the servers: cert-manager's `Certificate` gets the names that Raft needs.
 
-use serde_json::Value;
-
 use super::clients::leader;
 use crate::gitops::find::checkout::Checkout;
-use crate::gitops::find::document::Document;
 use crate::gitops::find::values::Values;
+use crate::gitops::text::value::texts_of;
 use crate::gitops::text::yaml::Key;
 use crate::gitops::{Part, Release, Result};
 
@@ -22,25 +20,15 @@ pub fn add_names(checkout: &Checkout, release: &Release, found: &Values<'_>) -> 
     if !found.config.tls {
         return Ok(part);
     }
-    let names_of = |it: &Document| -> Vec<String> {
-        let names = it.value["spec"]["dnsNames"]
-            .as_array()
-            .into_iter()
-            .flatten();
-        let names = names.filter_map(Value::as_str);
-        names.map(str::to_owned).collect()
-    };
     // As in openbao.vault.svc.
-    let rest_of = |it: &String| {
+    let rest_of = |it: &&str| {
         let rest = it.strip_prefix(&**name)?;
         (rest.is_empty() || rest.starts_with('.')).then(|| rest.to_owned())
     };
-    let certificates = checkout.documents.iter();
-    let certificates =
-        certificates.filter(|it| it.kind() == "Certificate" && found.is_near(it, release));
+    let certificates = checkout.objects("Certificate");
     let mut is_found = false;
-    for certificate in certificates {
-        let names = names_of(certificate);
+    for certificate in certificates.filter(|it| found.is_near(it, release)) {
+        let names: Vec<&str> = texts_of(&certificate.value["spec"]["dnsNames"]).collect();
         let own: Vec<String> = names.iter().filter_map(rest_of).collect();
         if own.is_empty() {
             continue;
@@ -53,13 +41,11 @@ pub fn add_names(checkout: &Checkout, release: &Release, found: &Values<'_>) -> 
         {
             new.push(format!("\"*.{name}-internal\""));
         }
-        new.retain(|it| !names.contains(it));
+        new.retain(|it| !names.contains(&it.as_str()));
         if !new.is_empty() {
             let lines: String = new.iter().flat_map(|it| ["- ", it, "\n"]).collect();
             let path = ["spec", "dnsNames"].map(Key::from);
-            let change = certificate.yaml()?.append(&path, &lines);
-            let change = change.map_err(certificate.obstacle())?;
-            part.edits.push(certificate.edit(change));
+            part.edits.push(certificate.append(&path, &lines)?);
         }
     }
     if !is_found {

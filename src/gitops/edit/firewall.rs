@@ -8,6 +8,7 @@ use super::network::Policy;
 use crate::gitops::find::checkout::Checkout;
 use crate::gitops::find::document::{Document, split};
 use crate::gitops::find::values::Values;
+use crate::gitops::text::value::{items_of, texts_of, walk};
 use crate::gitops::text::yaml::{Key, indent};
 use crate::gitops::{Part, Result};
 use crate::platform::kubernetes::policy::{CLUSTERWIDE, DIRECTIONS};
@@ -74,14 +75,10 @@ pub fn open_firewalls(checkout: &Checkout, found: &Values<'_>) -> Result<Part> {
         } else {
             format!("- {}", indent(&rule, 2).trim_start())
         };
-        let change = document.yaml()?.append(list, &item);
-        let change = change.map_err(document.obstacle())?;
-        part.edits.push(document.edit(change));
+        part.edits.push(document.append(list, &item)?);
     }
     // Cilium's policies of nodes.
-    let documents = checkout.documents.iter();
-    let policies = documents.filter(|it| it.kind() == CLUSTERWIDE);
-    for policy in policies.flat_map(Policy::all) {
+    for policy in checkout.objects(CLUSTERWIDE).flat_map(Policy::all) {
         let spec = &policy.value["spec"];
         let is_closed = spec["ingress"].as_array().is_some_and(|it| !it.is_empty())
             && !spec["ingress"].to_string().contains(&format!("\"{raft}\""));
@@ -100,7 +97,7 @@ pub fn open_firewalls(checkout: &Checkout, found: &Values<'_>) -> Result<Part> {
 /// Finds the firewalls that block by default.
 fn find(checkout: &Checkout) -> Vec<Firewall<'_>> {
     let mut found: Vec<Firewall<'_>> = Vec::new();
-    for document in checkout.documents.iter().filter(|it| it.kind() == RULE) {
+    for document in checkout.objects(RULE) {
         let top = |file: &Path| file.iter().next().map(ToOwned::to_owned);
         let is_blocked = checkout.documents.iter().any(|it| {
             it.kind() == DEFAULT
@@ -129,51 +126,28 @@ fn find(checkout: &Checkout) -> Vec<Firewall<'_>> {
     for document in &checkout.documents {
         let text = &document.text;
         if text.contains(DEFAULT) || text.contains("ingressFirewall") {
-            find_lists(document, &document.value, &mut Vec::new(), &mut found);
+            walk(&document.value, &mut Vec::new(), &mut |path, value| {
+                found.extend(read_list(document, path, value));
+            });
         }
     }
     found
 }
 
-/// Finds lists of patches with rules, and `ingressFirewall` of `talhelper`.
-fn find_lists<'a>(
-    document: &'a Document,
-    value: &'a Value,
-    path: &mut Vec<Key<'a>>,
-    found: &mut Vec<Firewall<'a>>,
-) {
-    let mut add = |list: &[Key<'a>], rules: Vec<Value>| {
-        if !rules.is_empty() {
-            let list = Some(list.to_vec());
-            found.push(Firewall {
-                document,
-                list,
-                rules,
-            });
-        }
-    };
-    if let Some(items) = value.as_array() {
-        let texts = items.iter().filter_map(Value::as_str);
-        let inner = texts.flat_map(|it| split(&document.file, it));
-        let rules = inner.filter(|it| it.kind() == RULE).map(|it| it.value);
-        add(path, rules.collect());
-    }
+/// Reads a list of patches with rules, or `ingressFirewall` of `talhelper`.
+fn read_list<'a>(document: &'a Document, path: &[Key<'a>], value: &Value) -> Option<Firewall<'a>> {
+    let patches = texts_of(value).flat_map(|it| split(&document.file, it));
+    let rules = patches.filter(|it| it.kind() == RULE).map(|it| it.value);
+    let (mut list, mut rules) = (path.to_vec(), rules.collect::<Vec<_>>());
     if path.last() == Some(&Key::from("ingressFirewall")) && value["defaultAction"] == "block" {
-        let list = [&path[..], &[Key::from("rules")]].concat();
-        add(
-            &list,
-            value["rules"].as_array().cloned().unwrap_or_default(),
-        );
+        list.push(Key::from("rules"));
+        rules.extend(items_of(&value["rules"]).cloned());
     }
-    let fields = value.as_object().into_iter().flatten();
-    let fields = fields.map(|(key, value)| (Key::from(key.as_str()), value));
-    let items = value.as_array().into_iter().flatten().enumerate();
-    let items = items.map(|(index, value)| (Key::from(index), value));
-    for (key, value) in fields.chain(items) {
-        path.push(key);
-        find_lists(document, value, path, found);
-        path.pop();
-    }
+    (!rules.is_empty()).then_some(Firewall {
+        document,
+        list: Some(list),
+        rules,
+    })
 }
 
 /// Writes a rule for a port, with the subnets of another one.
@@ -181,7 +155,7 @@ fn format_rule(name: &str, port: u16, ingress: &Value) -> String {
     let mut text = format!(
         "name: {name}-raft\nportSelector:\n  ports:\n    - {port}\n  protocol: tcp\ningress:\n"
     );
-    for subnet in ingress.as_array().into_iter().flatten() {
+    for subnet in items_of(ingress) {
         let mut mark = "  - ";
         for key in ["subnet", "except"] {
             if let Some(value) = subnet[key].as_str() {
@@ -195,8 +169,7 @@ fn format_rule(name: &str, port: u16, ingress: &Value) -> String {
 
 /// True if a rule is for this port. Ports are numbers, or ranges such as `8000-9000`.
 fn opens(rule: &Value, port: u16) -> bool {
-    let ports = rule["portSelector"]["ports"].as_array();
-    ports.into_iter().flatten().any(|it| {
+    items_of(&rule["portSelector"]["ports"]).any(|it| {
         let text = it.to_string();
         let text = text.trim_matches('"');
         let (first, last) = text.split_once('-').unwrap_or((text, text));

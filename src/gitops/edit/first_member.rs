@@ -11,6 +11,7 @@ use crate::gitops::find::document::{Document, Edit};
 use crate::gitops::find::values::Values;
 use crate::gitops::text::dollar;
 use crate::gitops::text::shell::matches;
+use crate::gitops::text::value::{items_of, list_paths, texts_of};
 use crate::gitops::text::yaml::{Change, Key, apply, get, indent};
 use crate::gitops::{Part, Release, Result};
 
@@ -109,8 +110,7 @@ fn containers(job: &Document) -> impl Iterator<Item = Vec<Key<'static>>> {
         .into_iter()
         .flat_map(move |list| {
             let list: Vec<Key<'_>> = pod.iter().chain([&list]).map(|it| Key::from(*it)).collect();
-            let count = get(&job.value, &list).as_array().map_or(0, Vec::len);
-            (0..count).map(move |index| [&list[..], &[Key::from(index)]].concat())
+            list_paths(&job.value, &list)
         })
 }
 
@@ -190,11 +190,9 @@ fn addresses_in(document: &Document) -> Vec<SharedAddress<'_>> {
     let data = data.into_iter().flatten();
     let data = data
         .filter_map(|(key, value)| Some(address(document.name(), key.as_str(), value.as_str()?)));
-    let generators = document.value["configMapGenerator"].as_array();
-    let literals = generators.into_iter().flatten().flat_map(|it| {
-        let literals = it["literals"].as_array().into_iter().flatten();
-        literals.filter_map(|literal| {
-            let (key, value) = literal.as_str()?.split_once('=')?;
+    let literals = items_of(&document.value["configMapGenerator"]).flat_map(|it| {
+        texts_of(&it["literals"]).filter_map(|literal| {
+            let (key, value) = literal.split_once('=')?;
             Some(address(it["name"].as_str()?, key, value))
         })
     });
@@ -206,22 +204,15 @@ fn set_variable(job: &Document, by: &SharedAddress<'_>, value: &str) -> Result<V
     let mut edits = Vec::new();
     for path in containers(job) {
         let container = get(&job.value, &path);
-        let from = container["envFrom"].as_array().into_iter().flatten();
-        if !from
-            .map(|it| &it["configMapRef"]["name"])
-            .any(|it| it == by.map)
-        {
+        if !items_of(&container["envFrom"]).any(|it| it["configMapRef"]["name"] == by.map) {
             continue;
         }
         let entry = format!("- name: {}\n  value: {value}\n", by.variable);
-        let change = if container["env"].is_null() {
-            let entry = indent(&entry, 2);
-            job.yaml()?.append(&path, &format!("env:\n{entry}"))
+        edits.push(if container["env"].is_null() {
+            job.append(&path, &format!("env:\n{}", indent(&entry, 2)))?
         } else {
-            let path = [&path[..], &[Key::from("env")]].concat();
-            job.yaml()?.append(&path, &entry)
-        };
-        edits.push(job.edit(change.map_err(job.obstacle())?));
+            job.append(&[&path[..], &[Key::from("env")]].concat(), &entry)?
+        });
     }
     Ok(edits)
 }

@@ -42,9 +42,8 @@ pub fn replace_changed(checkout: &Checkout, parts: &[Part]) -> Result<Part> {
     };
     // A Kustomization of Flux may say it for all of its objects.
     let forcing = checkout
-        .documents
-        .iter()
-        .filter(|it| it.kind() == "Kustomization" && it.value["spec"]["force"] == true);
+        .objects("Kustomization")
+        .filter(|it| it.value["spec"]["force"] == true);
     let directories = forcing.flat_map(|it| find_directories(checkout, it));
     let forced: Vec<PathBuf> = directories
         .flat_map(|it| find_applied(checkout, &it))
@@ -66,10 +65,7 @@ pub fn replace_changed(checkout: &Checkout, parts: &[Part]) -> Result<Part> {
             .filter(own);
         let value = options.chain([value]).collect::<Vec<_>>().join(",");
         let path = ["metadata", "annotations", key].map(Key::from);
-        let changes = job.yaml()?.merge(&path, &Node::Plain(value));
-        let changes = changes.map_err(job.obstacle())?;
-        part.edits
-            .extend(changes.into_iter().map(|it| job.edit(it)));
+        part.edits.extend(job.set(&path, &Node::Plain(value))?);
     }
     Ok(part)
 }

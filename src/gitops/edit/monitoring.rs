@@ -21,10 +21,7 @@ pub fn watch_audit_volumes(checkout: &Checkout, release: &Release, found: &Value
     if !has_volume || documents.iter().any(is_watched) {
         return part;
     }
-    let api = |it: &&Document| {
-        let api = it.value["apiVersion"].as_str().unwrap_or_default();
-        api.starts_with(API)
-    };
+    let api = |it: &&Document| it.api_version().starts_with(API);
     let mut used = documents.iter().filter(api);
     let rule = used.clone().find(|it| it.kind() == "PrometheusRule");
     let Some(model) = rule.or_else(|| used.next()) else {

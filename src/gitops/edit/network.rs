@@ -8,6 +8,7 @@ use crate::gitops::find::checkout::Checkout;
 use crate::gitops::find::document::{Document, Edit};
 use crate::gitops::find::values::Values;
 use crate::gitops::text::shell::matches;
+use crate::gitops::text::value::list_paths;
 use crate::gitops::text::yaml::{Key, get, indent};
 use crate::gitops::{Part, Release, Result};
 use crate::platform::kubernetes::policy::{
@@ -30,8 +31,7 @@ pub struct Policy<'a> {
 impl<'a> Policy<'a> {
     /// Returns the policies of an object.
     pub fn all(document: &'a Document) -> impl Iterator<Item = Self> {
-        let specs = document.value["specs"].as_array().map_or(0, Vec::len);
-        let specs = (0..specs).map(|it| vec![Key::from("specs"), Key::from(it)]);
+        let specs = list_paths(&document.value, &["specs".into()]).into_iter();
         let paths = specs.chain([vec![Key::from("spec")]]);
         paths.filter_map(move |path| {
             let spec = get(&document.value, &path);
@@ -61,13 +61,11 @@ impl<'a> Policy<'a> {
     pub fn add(&self, direction: &Direction, rule: &str) -> Result<Edit> {
         let (document, field) = (self.document, direction.field);
         let path = [&self.path[..], &[Key::from(field)]].concat();
-        let yaml = document.yaml()?;
-        let change = match self.value["spec"][field].as_array() {
-            Some(rules) if !rules.is_empty() => yaml.append(&path, rule),
-            Some(_) => Ok(yaml.fill_list(&path, rule)),
-            None => yaml.append(&self.path, &format!("{field}:\n{}", indent(rule, 2))),
-        };
-        Ok(document.edit(change.map_err(document.obstacle())?))
+        match self.value["spec"][field].as_array() {
+            Some(rules) if !rules.is_empty() => document.append(&path, rule),
+            Some(_) => Ok(document.edit(document.yaml()?.fill_list(&path, rule))),
+            None => document.append(&self.path, &format!("{field}:\n{}", indent(rule, 2))),
+        }
     }
 }
 
@@ -269,8 +267,7 @@ fn format_policy(
     found: &Values<'_>,
     release: &Release,
 ) -> String {
-    let api = beside.document.value["apiVersion"].as_str();
-    let api = api.unwrap_or_default();
+    let api = beside.document.api_version();
     let kind = match beside.document.kind() {
         CLUSTERWIDE => CILIUM,
         kind => kind,

@@ -7,6 +7,7 @@ use serde_json::Value;
 use crate::gitops::credentials;
 use crate::gitops::find::values::Values;
 use crate::gitops::text::shell::matches;
+use crate::gitops::text::value::items_of;
 use crate::gitops::{Error, Part, Release, Result};
 use crate::model::StorageKind;
 use crate::platform::kubernetes::change::is_on;
@@ -74,7 +75,7 @@ pub fn check(found: &Values<'_>, release: &Release) -> Result<Part> {
 /// Refuses several members on one data volume.
 fn check_volume(found: &Values<'_>, release: &Release) -> Result<()> {
     let server = found.server();
-    let items = |name: &str| server[name].as_array().into_iter().flatten();
+    let items = |name: &str| items_of(&server[name]);
     let path_of = |mount: &Value| mount["mountPath"].as_str().unwrap_or("-").to_owned();
     let mounts =
         items("volumeMounts").filter(|it| Path::new(&found.config.path).starts_with(path_of(it)));

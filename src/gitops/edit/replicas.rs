@@ -9,6 +9,7 @@ use crate::gitops::find::checkout::Checkout;
 use crate::gitops::find::document::Document;
 use crate::gitops::find::values::Values;
 use crate::gitops::text::dollar;
+use crate::gitops::text::value::{items_of, list_paths, walk};
 use crate::gitops::text::yaml::{Change, Key, Node, get};
 use crate::gitops::{Error, Part, Release, Result};
 
@@ -42,11 +43,7 @@ pub fn set_variable(checkout: &Checkout, release: &Release, found: &Values<'_>) 
         // Its default is used so far.
         let is_own =
             |it: &&Document| checkout.clusters.own.is_none() || checkout.clusters.is_own(&it.file);
-        let maps = checkout
-            .documents
-            .iter()
-            .filter(|it| it.kind() == "ConfigMap")
-            .filter(is_own);
+        let maps = checkout.objects("ConfigMap").filter(is_own);
         let maps: Vec<&Document> = maps
             .filter(|it| is_substituted(checkout, it.name()))
             .collect();
@@ -60,11 +57,7 @@ pub fn set_variable(checkout: &Checkout, release: &Release, found: &Values<'_>) 
             });
         };
         let line = format!("{name}: \"{number}\"");
-        let change = map.yaml()?.append(&[Key::from("data")], &line);
-        return Ok(Part::new(
-            title,
-            vec![map.edit(change.map_err(map.obstacle())?)],
-        ));
+        return Ok(Part::new(title, vec![map.append(&["data".into()], &line)?]));
     }
     let [(document, path)] = &places[..] else {
         let places: Vec<String> = places.iter().map(|it| it.0.place_of(&it.1)).collect();
@@ -100,21 +93,15 @@ pub fn set_variable(checkout: &Checkout, release: &Release, found: &Values<'_>) 
 /// True if a `ConfigMap` with variables of Flux exists more than once.
 fn has_several_clusters(checkout: &Checkout) -> bool {
     let mut seen = BTreeSet::new();
-    let mut maps = checkout
-        .documents
-        .iter()
-        .filter(|it| it.kind() == "ConfigMap");
+    let mut maps = checkout.objects("ConfigMap");
     maps.any(|it| !seen.insert(it.name()) && is_substituted(checkout, it.name()))
 }
 
 /// True if Flux takes variables from a `ConfigMap` of this name.
 fn is_substituted(checkout: &Checkout, name: &str) -> bool {
-    let sources = checkout.documents.iter();
-    let sources =
-        sources.filter_map(|it| it.value["spec"]["postBuild"]["substituteFrom"].as_array());
-    sources
-        .flatten()
-        .any(|it| it["kind"] == "ConfigMap" && it["name"] == name)
+    let specs = checkout.documents.iter().map(|it| &it.value["spec"]);
+    let mut sources = specs.flat_map(|it| items_of(&it["postBuild"]["substituteFrom"]));
+    sources.any(|it| it["kind"] == "ConfigMap" && it["name"] == name)
 }
 
 /// Removes the namespace from the exemptions of policies that demand replicas.
@@ -125,27 +112,26 @@ pub fn end_exemption(checkout: &Checkout, release: &Release) -> Result<Part> {
         Vec::new(),
     );
     for document in &checkout.documents {
-        let api = document.value["apiVersion"].as_str().unwrap_or_default();
-        if !api.contains(KYVERNO) || !document.text.contains(&**namespace) {
+        if !document.api_version().contains(KYVERNO) || !document.text.contains(&**namespace) {
             continue;
         }
-        let spec = &document.value["spec"];
-        let rules = spec["rules"].as_array().map_or(0, Vec::len);
-        let rules = (0..rules).map(|it| vec![Key::from("spec"), Key::from("rules"), Key::from(it)]);
-        let rules: Vec<Vec<Key<'_>>> = if rules.len() > 0 {
-            rules.collect()
-        } else {
-            vec![vec![Key::from("spec")]]
-        };
+        let mut rules = list_paths(&document.value, &["spec", "rules"].map(Key::from));
+        if rules.is_empty() {
+            rules.push(vec![Key::from("spec")]);
+        }
         let (mut removed, mut is_about) = (Vec::new(), false);
-        for path in rules {
+        for mut path in rules {
             let rule = get(&document.value, &path);
             if !demands_replicas(rule) {
                 continue;
             }
             is_about = true;
             let mut exempted = Vec::new();
-            find_exempted(rule, false, &mut path.clone(), namespace, &mut exempted);
+            walk(rule, &mut path, &mut |path, item| {
+                if item == namespace && is_exemption(&document.value, path) {
+                    exempted.push(path.to_vec());
+                }
+            });
             for path in exempted {
                 let path = without_empty_parents(&document.value, &path);
                 removed.extend(document.yaml()?.remove(path));
@@ -223,38 +209,12 @@ fn without_empty_parents<'p, 'k>(value: &Value, path: &'p [Key<'k>]) -> &'p [Key
     }
 }
 
-/// True for an item of a list of namespaces. A list of names has objects.
-fn names_namespaces(path: &[Key<'_>]) -> bool {
-    let [.., Key::Key(list), Key::Index(_)] = path else {
+/// True for an item of a list of namespaces below `exclude`, or in an expression that negates it.
+fn is_exemption(policy: &Value, path: &[Key<'_>]) -> bool {
+    let [parent @ .., Key::Key(list), Key::Index(_)] = path else {
         return false;
     };
+    let operator = get(policy, parent)["operator"].as_str().unwrap_or_default();
     matches!(&**list, "namespaces" | "values" | "value")
-}
-
-/// Finds the list items with this name below `exclude`, or in an expression that negates its list.
-fn find_exempted<'a>(
-    value: &'a Value,
-    is_negated: bool,
-    path: &mut Vec<Key<'a>>,
-    name: &str,
-    found: &mut Vec<Vec<Key<'a>>>,
-) {
-    let fields = value.as_object().into_iter().flatten();
-    let negates = value["operator"]
-        .as_str()
-        .is_some_and(|it| NEGATIONS.contains(&it));
-    for (key, value) in fields {
-        path.push(Key::from(key.as_str()));
-        find_exempted(value, negates, path, name, found);
-        path.pop();
-    }
-    for (index, item) in value.as_array().into_iter().flatten().enumerate() {
-        path.push(Key::from(index));
-        let is_exempt = is_negated || path.contains(&Key::from("exclude"));
-        if item == name && is_exempt && names_namespaces(path) {
-            found.push(path.clone());
-        }
-        find_exempted(item, false, path, name, found);
-        path.pop();
-    }
+        && (NEGATIONS.contains(&operator) || path.contains(&Key::from("exclude")))
 }

@@ -6,6 +6,7 @@ use super::network::members_of;
 use crate::gitops::find::checkout::Checkout;
 use crate::gitops::find::document::{Document, Edit};
 use crate::gitops::find::values::Values;
+use crate::gitops::text::value::walk;
 use crate::gitops::text::yaml::{Key, Node};
 use crate::gitops::{Release, Result};
 
@@ -25,41 +26,28 @@ pub fn change_routes(
 ) -> Result<Vec<Edit>> {
     let mut paths = Vec::new();
     let is_near = found.is_near(document, release);
-    find_backends(&document.value, &mut Vec::new(), &mut |path, backend| {
+    walk(&document.value, &mut Vec::new(), &mut |path, backend| {
         let name = backend["name"].as_str().unwrap_or_default();
         let namespace = backend["namespace"].as_str();
         let is_service = name
             .strip_prefix(&*found.fullname)
             .is_some_and(|it| it.is_empty() || it == "-ui");
-        if is_service && namespace.map_or(is_near, |it| it == release.namespace) {
-            let port = backend["port"]
-                .as_u64()
-                .filter(|it| *it != u64::from(found.config.port));
+        let is_own = is_service && namespace.map_or(is_near, |it| it == release.namespace);
+        if is_own && is_backend(path, backend) {
+            let port = u64::from(found.config.port);
             paths.push(([path, &[Key::from("name")]].concat(), to.to_owned()));
-            let port = port.map(|_| {
-                (
-                    [path, &[Key::from("port")]].concat(),
-                    found.config.port.to_string(),
-                )
-            });
-            paths.extend(port);
+            if backend["port"].as_u64().is_some_and(|it| it != port) {
+                paths.push(([path, &[Key::from("port")]].concat(), port.to_string()));
+            }
         }
     });
-    let is_for_members = is_near && selects_members(checkout, document, release, found);
-    if paths.is_empty() && !is_for_members {
-        return Ok(Vec::new());
-    }
-    let yaml = document.yaml()?;
     let mut edits = Vec::new();
-    if is_for_members {
+    if is_near && selects_members(checkout, document, release, found) {
         let selector = ["spec", "selector"].map(Key::from);
-        let change = yaml.append(&selector, &format!("{ACTIVE}: \"true\""));
-        edits.push(document.edit(change.map_err(document.obstacle())?));
+        edits.push(document.append(&selector, &format!("{ACTIVE}: \"true\""))?);
     }
     for (path, value) in paths {
-        let changes = yaml.merge(&path, &Node::Plain(value));
-        let changes = changes.map_err(document.obstacle())?;
-        edits.extend(changes.into_iter().map(|it| document.edit(it)));
+        edits.extend(document.set(&path, &Node::Plain(value))?);
     }
     Ok(edits)
 }
@@ -86,13 +74,9 @@ fn selects_members(
         })
 }
 
-/// Calls `visit` with each backend of a route.
-fn find_backends<'a>(
-    value: &'a Value,
-    path: &mut Vec<Key<'a>>,
-    visit: &mut impl FnMut(&[Key<'a>], &'a Value),
-) {
-    let is_backend = match &path[..] {
+/// True for a backend of a route.
+fn is_backend(path: &[Key<'_>], value: &Value) -> bool {
+    match path {
         [.., Key::Key(list), Key::Index(_)] => match &**list {
             "backendRefs" | "services" => true,
             // A ReferenceGrant and a BackendTLSPolicy.
@@ -103,24 +87,5 @@ fn find_backends<'a>(
             service == "service" && matches!(&**backend, "backend" | "defaultBackend")
         }
         _ => false,
-    };
-    if is_backend {
-        visit(path, value);
-    }
-    let fields = value
-        .as_object()
-        .into_iter()
-        .flatten()
-        .map(|(key, value)| (Key::from(key.as_str()), value));
-    let items = value
-        .as_array()
-        .into_iter()
-        .flatten()
-        .enumerate()
-        .map(|(index, value)| (Key::from(index), value));
-    for (key, value) in fields.chain(items) {
-        path.push(key);
-        find_backends(value, path, visit);
-        path.pop();
     }
 }

@@ -2,13 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::Value;
-
 use super::hook::{self, Hook};
 use crate::gitops::find::checkout::Checkout;
 use crate::gitops::find::document::Edit;
 use crate::gitops::find::location::Location;
 use crate::gitops::find::values::Values;
+use crate::gitops::text::value::texts_of;
 use crate::gitops::text::yaml::{Change, Node};
 use crate::gitops::{Part, Release, Result};
 
@@ -28,10 +27,7 @@ pub fn retry_unseal(checkout: &Checkout, release: &Release, found: &Values<'_>) 
         unclear.extend(is_unclear.then(|| other.place_of_hook()));
     }
     let mut missing = names.clone();
-    let maps = checkout
-        .documents
-        .iter()
-        .filter(|it| it.kind() == "ConfigMap");
+    let maps = checkout.objects("ConfigMap");
     for map in maps.filter(|it| found.is_near(it, release)) {
         for name in &names {
             let Some(script) = map.value["data"][name].as_str() else {
@@ -41,12 +37,7 @@ pub fn retry_unseal(checkout: &Checkout, release: &Release, found: &Values<'_>) 
             let path = ["data".into(), name.as_str().into()];
             match hook::retry(script) {
                 Hook::Fine => {}
-                Hook::Repeats(script) => {
-                    let changes = map.yaml()?.merge(&path, &Node::Text(script));
-                    let changes = changes.map_err(map.obstacle())?;
-                    part.edits
-                        .extend(changes.into_iter().map(|it| map.edit(it)));
-                }
+                Hook::Repeats(script) => part.edits.extend(map.set(&path, &Node::Text(script))?),
                 Hook::Unclear => unclear.push(map.place_of(&path)),
             }
         }
@@ -85,8 +76,7 @@ pub fn retry_unseal(checkout: &Checkout, release: &Release, found: &Values<'_>) 
 
 /// Returns the names of the files that a hook runs.
 fn scripts_of(location: &Location<'_>) -> BTreeSet<String> {
-    let words = location.content["server"]["postStart"].as_array();
-    let words = words.into_iter().flatten().filter_map(Value::as_str);
+    let words = texts_of(&location.content["server"]["postStart"]);
     let is_end = |it: char| it.is_whitespace() || "\"';&|()".contains(it);
     let words = words.flat_map(|it| it.split(is_end));
     let words = words.filter(|it| !it.contains("://"));
@@ -98,12 +88,7 @@ fn scripts_of(location: &Location<'_>) -> BTreeSet<String> {
 pub fn retry_hook(location: &Location<'_>) -> Result<(Vec<Change>, bool)> {
     let (document, server) = location.server();
     let (mut changes, mut is_unclear) = (Vec::new(), false);
-    let words = location.content["server"]["postStart"].as_array();
-    let words: Vec<&str> = words
-        .into_iter()
-        .flatten()
-        .filter_map(Value::as_str)
-        .collect();
+    let words: Vec<&str> = texts_of(&location.content["server"]["postStart"]).collect();
     for (index, script) in words.iter().enumerate() {
         match hook::retry(script) {
             Hook::Fine => {}

@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use serde_json::Value;
-
 use super::checkout::Checkout;
 use super::document::{Document, normalize};
+use super::location::list_sources;
+use crate::gitops::text::value::items_of;
+use crate::gitops::text::yaml::get;
 
 /// Fields of a kustomization that name files or directories, alone or in `path`.
 const LISTS: [&str; 6] = [
@@ -36,8 +37,7 @@ pub fn find_applied(checkout: &Checkout, start: &Path) -> BTreeSet<PathBuf> {
         if let Some(kustomization) = own(&path) {
             let items = LISTS
                 .iter()
-                .filter_map(|it| kustomization.value[it].as_array())
-                .flatten();
+                .flat_map(|it| items_of(&kustomization.value[it]));
             let paths = items.filter_map(|it| it.as_str().or(it["path"].as_str()));
             pending.extend(paths.map(|it| normalize(&path.join(it))));
             let generated = checkout
@@ -73,15 +73,9 @@ pub fn find_applied(checkout: &Checkout, start: &Path) -> BTreeSet<PathBuf> {
 
 /// Returns the directories of this repository that a Kustomization of Flux or an Application applies.
 pub fn find_directories(checkout: &Checkout, document: &Document) -> Vec<PathBuf> {
-    let spec = &document.value["spec"];
-    let sources: Vec<&Value> = match document.kind() {
-        "Kustomization" => vec![spec],
-        "Application" => spec["sources"]
-            .as_array()
-            .into_iter()
-            .flatten()
-            .chain([&spec["source"]])
-            .collect(),
+    let sources = match document.kind() {
+        "Kustomization" => vec![vec!["spec".into()]],
+        "Application" => list_sources(document),
         _ => Vec::new(),
     };
     let find = |path: &str| {
@@ -104,6 +98,6 @@ pub fn find_directories(checkout: &Checkout, document: &Document) -> Vec<PathBuf
     };
     sources
         .iter()
-        .filter_map(|it| find(it["path"].as_str()?))
+        .filter_map(|it| find(get(&document.value, it)["path"].as_str()?))
         .collect()
 }

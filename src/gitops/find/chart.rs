@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use super::checkout::Checkout;
 use super::document::normalize;
+use crate::gitops::text::value::items_of;
 
 /// Charts with the values that baoctl writes. People run OpenBao's image in Vault's chart too.
 const NAMES: [&str; 2] = ["openbao", "vault"];
@@ -67,9 +68,7 @@ impl Chart {
         let read = |name: &str| checkout.document(&directory.join(name)).map(|it| &it.value);
         let own = read("Chart.yaml")?;
         let lists = [Some(own), read("requirements.yaml")].into_iter().flatten();
-        let dependencies = lists
-            .filter_map(|it| it["dependencies"].as_array())
-            .flatten();
+        let dependencies = lists.flat_map(|it| items_of(&it["dependencies"]));
         let of = |it: &Value| Self::named(it["name"].as_str()?);
         let is_copy = |directory: &Path| {
             let values = checkout.document(&normalize(&directory.join("values.yaml")));

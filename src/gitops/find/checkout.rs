@@ -5,7 +5,6 @@ use std::fs::Metadata;
 use std::path::{Path, PathBuf};
 
 use regex::Regex;
-use serde_json::Value;
 use similar::TextDiff;
 
 use super::cluster::Clusters;
@@ -16,6 +15,7 @@ use crate::files::{self, file_error};
 use crate::gitops::credentials;
 use crate::gitops::program::git;
 use crate::gitops::text::style;
+use crate::gitops::text::value::{items_of, texts_of};
 use crate::gitops::text::yaml::{Change, apply};
 use crate::gitops::{Error, Release, Result};
 
@@ -136,6 +136,11 @@ impl Checkout {
             .partition(|it| it.value["sops"].is_object());
     }
 
+    /// Iterates over the objects of a kind.
+    pub fn objects(&self, kind: &'static str) -> impl Iterator<Item = &Document> {
+        self.documents.iter().filter(move |it| it.kind() == kind)
+    }
+
     /// Returns the first document of a file.
     pub fn document(&self, file: &Path) -> Option<&Document> {
         let mut documents = self.documents.iter();
@@ -221,12 +226,9 @@ impl Checkout {
     /// Returns the files that kustomize puts into `ConfigMap`s.
     pub fn generated_files(&self) -> impl Iterator<Item = GeneratedFile<'_>> {
         self.documents.iter().flat_map(|by| {
-            let generators = by.value["configMapGenerator"].as_array();
-            let generators = generators.into_iter().flatten();
-            generators.flat_map(move |generator| {
+            items_of(&by.value["configMapGenerator"]).flat_map(move |generator| {
                 let map = generator["name"].as_str().unwrap_or_default();
-                let files = generator["files"].as_array().into_iter().flatten();
-                files.filter_map(Value::as_str).map(move |it| {
+                texts_of(&generator["files"]).map(move |it| {
                     let (key, file) = it.split_once('=').unwrap_or(("", it));
                     let name = file.rsplit('/').next().unwrap_or_default();
                     let directory = by.file.parent().unwrap_or(Path::new(""));

@@ -8,7 +8,8 @@ use super::chart::Chart;
 use super::checkout::Checkout;
 use super::document::Document;
 use super::installer::{Installer, Rank};
-use super::location::{Location, application};
+use super::location::{Location, application, list_sources};
+use crate::gitops::text::value::{items_of, list_paths, texts_of};
 use crate::gitops::text::yaml::{Key, get};
 use crate::platform::kubernetes::change::find_config;
 
@@ -46,13 +47,6 @@ fn below(path: &[Key<'static>], keys: &[&'static str]) -> Route {
         .collect()
 }
 
-fn texts(list: &Value) -> impl Iterator<Item = &str> {
-    list.as_array()
-        .into_iter()
-        .flatten()
-        .filter_map(Value::as_str)
-}
-
 impl<'a> Declaration<'a> {
     fn directory(self) -> &'a Path {
         self.document.file.parent().unwrap_or(Path::new(""))
@@ -60,8 +54,7 @@ impl<'a> Declaration<'a> {
 
     /// Iterates over the paths of the items of a list at the top.
     fn items(self, list: &'static str) -> impl Iterator<Item = Route> {
-        let count = self.document.value[list].as_array().map_or(0, Vec::len);
-        (0..count).map(move |it| vec![Key::from(list), Key::from(it)])
+        list_paths(&self.document.value, &[list.into()]).into_iter()
     }
 
     fn install(self, chart: Chart, path: &[Key<'_>]) -> Installer<'a> {
@@ -100,10 +93,10 @@ impl<'a> Declaration<'a> {
         let name = spec["releaseName"].as_str().unwrap_or(&default);
         let found = self.install(chart, &["kind".into()]);
         let mut found = found.named(Some(name), target.or(document.namespace.as_deref()));
-        for file in texts(&spec["chart"]["spec"]["valuesFiles"]).filter(|_| is_from_git) {
+        for file in texts_of(&spec["chart"]["spec"]["valuesFiles"]).filter(|_| is_from_git) {
             found.add_file(checkout, file, Path::new(""));
         }
-        for from in spec["valuesFrom"].as_array().into_iter().flatten() {
+        for from in items_of(&spec["valuesFrom"]) {
             self.add_reference(&mut found, from);
         }
         let values = below(&[], &["spec", "values"]);
@@ -150,12 +143,10 @@ impl<'a> Declaration<'a> {
     }
 
     fn application(self) -> Vec<Installer<'a>> {
-        let Some((spec, path)) = application(self.document) else {
+        let Some((_, path)) = application(self.document) else {
             return Vec::new();
         };
-        let sources = 0..spec["sources"].as_array().map_or(0, Vec::len);
-        let sources = sources.map(|it| [below(&path, &["sources"]), vec![it.into()]].concat());
-        let sources = sources.chain([below(&path, &["source"])]);
+        let sources = list_sources(self.document).into_iter();
         sources.filter_map(|it| self.source(&path, &it)).collect()
     }
 
@@ -178,7 +169,7 @@ impl<'a> Declaration<'a> {
         let inside = chart.directory.clone();
         let found = self.install(chart, path);
         let mut found = found.named(helm["releaseName"].as_str().or(own), namespace);
-        for file in texts(&helm["valueFiles"]) {
+        for file in texts_of(&helm["valueFiles"]) {
             match (file.split_once('/'), &inside) {
                 // The root of another source, or of this one.
                 (Some((root, rest)), _) if root.starts_with('$') || root.is_empty() => {
@@ -238,7 +229,7 @@ impl<'a> Declaration<'a> {
         } else if found.layers.len() > files && item["valuesMerge"] == "replace" {
             found.layers.drain(..files);
         }
-        for file in texts(&item["additionalValuesFiles"]) {
+        for file in texts_of(&item["additionalValuesFiles"]) {
             found.add_file(checkout, file, self.directory());
         }
         Some(found)
@@ -251,18 +242,15 @@ impl<'a> Declaration<'a> {
         let chart = Chart::find(checkout, item["chart"].as_str()?, self.directory())?;
         let found = self.install(chart, &path);
         let mut found = found.named(item["name"].as_str(), item["namespace"].as_str());
-        for (index, values) in item["values"].as_array().into_iter().flatten().enumerate() {
-            match values.as_str() {
+        for values in list_paths(&self.document.value, &below(&path, &["values"])) {
+            match get(&self.document.value, &values).as_str() {
                 Some(file) => found.add_file(checkout, file, self.directory()),
-                None => found.add(
-                    self.document,
-                    [below(&path, &["values"]), vec![index.into()]].concat(),
-                ),
+                None => found.add(self.document, values),
             }
         }
         found
             .unread
-            .extend(texts(&item["secrets"]).map(str::to_owned));
+            .extend(texts_of(&item["secrets"]).map(str::to_owned));
         found.add_parameters(&item["set"]);
         (item["installed"] != false).then_some(found)
     }

@@ -6,7 +6,7 @@ use regex::Captures;
 use serde_json::Value;
 
 use crate::gitops::text::shell::{compile, matches};
-use crate::gitops::text::yaml::{Change, Key, Obstacle, Yaml};
+use crate::gitops::text::yaml::{Change, Key, Node, Obstacle, Yaml};
 use crate::gitops::{Error, Release, Result, credentials};
 use crate::platform::kubernetes::makes_release;
 
@@ -82,6 +82,11 @@ impl Document {
         self.value["kind"].as_str().unwrap_or_default()
     }
 
+    /// Returns the object's `apiVersion`, or an empty text.
+    pub fn api_version(&self) -> &str {
+        self.value["apiVersion"].as_str().unwrap_or_default()
+    }
+
     /// Returns the object's name, or an empty text.
     pub fn name(&self) -> &str {
         self.value["metadata"]["name"].as_str().unwrap_or_default()
@@ -150,6 +155,18 @@ impl Document {
             file: self.file.clone(),
             change,
         }
+    }
+
+    /// Sets the values of `node` at a path, and keeps all others.
+    pub fn set(&self, path: &[Key<'_>], node: &Node) -> Result<Vec<Edit>> {
+        let changes = self.yaml()?.merge(path, node).map_err(self.obstacle())?;
+        Ok(changes.into_iter().map(|it| self.edit(it)).collect())
+    }
+
+    /// Adds lines to the list or mapping at a path.
+    pub fn append(&self, path: &[Key<'_>], lines: &str) -> Result<Edit> {
+        let change = self.yaml()?.append(path, lines);
+        Ok(self.edit(change.map_err(self.obstacle())?))
     }
 
     /// Returns file and line of a byte of the document.

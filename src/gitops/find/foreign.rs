@@ -233,7 +233,7 @@ fn describe_object(document: &Document) -> Option<String> {
     let (kind, name) = (document.kind(), document.name());
     let place = || document.place_of(&["kind".into()]);
     let runs_server = matches(IMAGE, &document.text) && document.text.contains("server");
-    let api = document.value["apiVersion"].as_str().unwrap_or_default();
+    let api = document.api_version();
     match kind {
         "Deployment" if runs_server => Some(format!(
             "{}: the Deployment {name} runs the server, and baoctl changes only releases of the chart. {BY_COPY}. While it serves, `baoctl migrate-vault --vault {name} --release NEW` does that with a shorter outage",

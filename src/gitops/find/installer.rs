@@ -9,6 +9,7 @@ use super::checkout::Checkout;
 use super::document::Document;
 use super::location::Location;
 use crate::gitops::Release;
+use crate::gitops::text::value::items_of;
 use crate::gitops::text::yaml::Key;
 
 /// How surely an installer is what runs. The first that the repository has counts.
@@ -138,7 +139,7 @@ impl<'a> Installer<'a> {
 
     /// Adds a list of `name` and `value`.
     pub fn add_parameters(&mut self, list: &Value) {
-        for parameter in list.as_array().into_iter().flatten() {
+        for parameter in items_of(list) {
             let value = &parameter["value"];
             let value = value
                 .as_str()

@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use super::document::{Document, Edit};
+use crate::gitops::text::value::list_paths;
 use crate::gitops::text::yaml::{Change, Key, Node, apply, get};
 use crate::gitops::{Release, Result};
 
@@ -36,6 +37,15 @@ pub fn application(document: &Document) -> Option<(&Value, Vec<Key<'static>>)> {
     }
 }
 
+/// Returns the paths at which an Application, or an `ApplicationSet`, may have sources.
+pub fn list_sources(document: &Document) -> Vec<Vec<Key<'static>>> {
+    let Some((_, spec)) = application(document) else {
+        return Vec::new();
+    };
+    let [several, single] = ["sources", "source"].map(|it| [&spec[..], &[it.into()]].concat());
+    [list_paths(&document.value, &several), vec![single]].concat()
+}
+
 impl<'a> Location<'a> {
     /// Returns the places of a document that may have values.
     pub fn all(document: &'a Document) -> impl Iterator<Item = Self> {
@@ -48,15 +58,11 @@ impl<'a> Location<'a> {
                 data.collect()
             }
             "" => vec![Vec::new()],
-            _ => application(document).map_or_else(Vec::new, |(spec, path)| {
-                let sources = spec["sources"].as_array().map_or(0, Vec::len);
-                let sources = (0..sources).map(|it| vec![key("sources"), Key::from(it)]);
-                let sources = sources.chain([vec![key("source")]]);
-                let field =
-                    |it: &[Key<'a>], name| [&path[..], it, &[key("helm"), key(name)]].concat();
+            _ => {
+                let field = |it: &[Key<'a>], name| [it, &[key("helm"), key(name)]].concat();
                 let both = |it: Vec<Key<'a>>| [field(&it, "valuesObject"), field(&it, "values")];
-                sources.flat_map(both).collect()
-            }),
+                list_sources(document).into_iter().flat_map(both).collect()
+            }
         };
         let found = paths
             .into_iter()
@@ -132,8 +138,7 @@ impl<'a> Location<'a> {
             return Ok(edit(changes));
         };
         let text = Node::Text(apply(&inner.text, changes));
-        let changes = self.document.yaml()?.merge(&self.path, &text);
-        Ok(edit(changes.map_err(self.document.obstacle())?))
+        self.document.set(&self.path, &text)
     }
 }
 

@@ -3,23 +3,20 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use serde_json::Value;
-
 use super::document::{Document, normalize};
+use crate::gitops::text::value::texts_of;
 
 /// Finds the namespace of each object: its own, or that of a kustomization which includes it. The
 /// nearest one above it counts first.
 pub fn add_namespaces(documents: &mut [Document]) {
     let of_kustomize = |it: &&Document| {
-        let api = it.value["apiVersion"].as_str().unwrap_or_default();
-        it.kind() == "Kustomization" && api.starts_with("kustomize.config.k8s.io")
+        it.kind() == "Kustomization" && it.api_version().starts_with("kustomize.config.k8s.io")
             || it.file.file_stem().is_some_and(|it| it == "kustomization")
     };
     let directory = |it: &Document| it.file.parent().map(Path::to_owned);
     let resources = documents.iter().filter(of_kustomize).filter_map(|it| {
-        let resources = it.value["resources"].as_array().into_iter().flatten();
         let directory = directory(it)?;
-        let resources = resources.filter_map(Value::as_str);
+        let resources = texts_of(&it.value["resources"]);
         let resources = resources.map(|it| normalize(&directory.join(it))).collect();
         Some((directory, resources))
     });

@@ -14,6 +14,7 @@ use super::location::{Location, MODES};
 use super::variables::with_defaults;
 use crate::gitops::text::dollar;
 use crate::gitops::text::shell::matches;
+use crate::gitops::text::value::items_of;
 use crate::gitops::text::yaml::{Key, get};
 use crate::gitops::{Error, Release, Result};
 use crate::model::StorageKind;
@@ -294,7 +295,7 @@ impl<'a> Values<'a> {
             .iter()
             .filter(|it| self.may_apply(&it.file))
         {
-            let patches = document.value["patches"].as_array().into_iter().flatten();
+            let patches = items_of(&document.value["patches"]);
             for (index, patch) in patches.enumerate() {
                 let text = patch["patch"].as_str().unwrap_or_default();
                 let is_near =

@@ -82,11 +82,7 @@ pub fn compare(
     let source = checkout.documents.iter().find(|it| found.is_in(it));
     let mut maker = source.filter(|it| it.kind() == "Application").cloned();
     let others = checkout.clusters.others.iter();
-    let has_flux = |it: &Document| {
-        it.value["apiVersion"]
-            .as_str()
-            .is_some_and(|it| it.contains(".fluxcd.io/"))
-    };
+    let has_flux = |it: &Document| it.api_version().contains(".fluxcd.io/");
     let has_flux = checkout.documents.iter().any(has_flux);
     let Some(tree) = has_flux
         .then(|| Tree::create(checkout))

@@ -14,6 +14,7 @@ use crate::gitops::find::applied::find_directories;
 use crate::gitops::find::checkout::Checkout;
 use crate::gitops::find::document::{Document, split};
 use crate::gitops::program::{git, run};
+use crate::gitops::text::value::{items_of, walk};
 use crate::program::find_program;
 
 /// The programs that render, and their subcommands.
@@ -160,7 +161,9 @@ impl Tree {
             None => resources_below(directory, directory).into(),
         };
         let mut texts = Vec::new();
-        collect_texts(&named, &mut texts);
+        walk(&named, &mut Vec::new(), &mut |_, it| {
+            texts.extend(it.as_str());
+        });
         for text in texts {
             // Generators have `name=file`.
             let path = text.rsplit('=').next().unwrap_or_default();
@@ -357,15 +360,6 @@ fn resources_below(directory: &Path, base: &Path) -> Vec<String> {
     found
 }
 
-fn collect_texts<'a>(value: &'a Value, found: &mut Vec<&'a str>) {
-    match value {
-        Value::String(text) => found.push(text),
-        Value::Array(items) => items.iter().for_each(|it| collect_texts(it, found)),
-        Value::Object(fields) => fields.values().for_each(|it| collect_texts(it, found)),
-        _ => {}
-    }
-}
-
 /// Writes a file of kustomize with what a Kustomization of Flux adds to it.
 fn write_file(file: &Path, value: Value, spec: &Value) -> Result<()> {
     let mut fields: Map<String, Value> = serde_json::from_value(value).unwrap_or_default();
@@ -383,7 +377,7 @@ fn write_file(file: &Path, value: Value, spec: &Value) -> Result<()> {
         fields.insert("buildMetadata".to_owned(), json!(["originAnnotations"]));
     }
     for name in ["patches", "components", "images"] {
-        let more = spec[name].as_array().into_iter().flatten().cloned();
+        let more = items_of(&spec[name]).cloned();
         if let Value::Array(list) = fields.entry(name).or_insert_with(|| json!([])) {
             list.extend(more);
         }

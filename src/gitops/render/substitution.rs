@@ -7,6 +7,7 @@ use serde_json::Value;
 use crate::gitops::find::cluster::Clusters;
 use crate::gitops::find::document::Document;
 use crate::gitops::text::dollar;
+use crate::gitops::text::value::items_of;
 
 /// Begins a text that `sops` has encrypted. Substitution that only the cluster knows get it too.
 pub const UNKNOWN: &str = "ENC[";
@@ -29,8 +30,7 @@ impl Substitution {
             known: BTreeMap::new(),
             are_all_known: true,
         };
-        let sources = post_build["substituteFrom"].as_array();
-        for from in sources.into_iter().flatten() {
+        for from in items_of(&post_build["substituteFrom"]) {
             let is_it = |it: &&Document| from["kind"] == it.kind() && from["name"] == it.name();
             let mut found: Vec<&Document> = documents.clone().filter(is_it).collect();
             let is_own = |it: &&Document| clusters.is_own(&it.file);

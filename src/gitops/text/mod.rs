@@ -3,4 +3,5 @@
 pub mod dollar;
 pub mod shell;
 pub mod style;
+pub mod value;
 pub mod yaml;
