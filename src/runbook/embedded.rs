@@ -11,52 +11,29 @@ use super::load::{read, read_voters, write_voters};
 use super::model::Runbook;
 use crate::journal::RunbookText;
 
+/// Pairs each name with the text of its file in `runbooks/`.
+macro_rules! embed {
+    ($($name:literal,)*) => {
+        [$(($name, include_str!(concat!("../../runbooks/", $name, ".yaml")))),*]
+    };
+}
+
 /// The built-in runbooks, as name and YAML.
-pub const EMBEDDED: [(&str, &str); 14] = [
-    (
-        "migrate-raft",
-        include_str!("../../runbooks/migrate-raft.yaml"),
-    ),
-    (
-        "migrate-raft-fast",
-        include_str!("../../runbooks/migrate-raft-fast.yaml"),
-    ),
-    (
-        "operator-migrate",
-        include_str!("../../runbooks/operator-migrate.yaml"),
-    ),
-    (
-        "restore-snapshot",
-        include_str!("../../runbooks/restore-snapshot.yaml"),
-    ),
-    ("reseed", include_str!("../../runbooks/reseed.yaml")),
-    (
-        "migrate-vault",
-        include_str!("../../runbooks/migrate-vault.yaml"),
-    ),
-    (
-        "migrate-host",
-        include_str!("../../runbooks/migrate-host.yaml"),
-    ),
-    ("scale", include_str!("../../runbooks/scale.yaml")),
-    ("join-host", include_str!("../../runbooks/join-host.yaml")),
-    (
-        "migrate-raft-direct",
-        include_str!("../../runbooks/migrate-raft-direct.yaml"),
-    ),
-    (
-        "restore-direct",
-        include_str!("../../runbooks/restore-direct.yaml"),
-    ),
-    (
-        "migrate-seal",
-        include_str!("../../runbooks/migrate-seal.yaml"),
-    ),
-    (
-        "rotate-keys",
-        include_str!("../../runbooks/rotate-keys.yaml"),
-    ),
-    ("upgrade", include_str!("../../runbooks/upgrade.yaml")),
+pub const EMBEDDED: [(&str, &str); 14] = embed![
+    "migrate-raft",
+    "migrate-raft-fast",
+    "operator-migrate",
+    "restore-snapshot",
+    "reseed",
+    "migrate-vault",
+    "migrate-host",
+    "scale",
+    "join-host",
+    "migrate-raft-direct",
+    "restore-direct",
+    "migrate-seal",
+    "rotate-keys",
+    "upgrade",
 ];
 
 /// A runbook with its text and its file.
