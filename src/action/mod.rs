@@ -61,7 +61,7 @@ mod write_store;
 
 pub use contract::{Action, Evidence, Observation, Outcome};
 pub(crate) use delete_temporary_keys::DeleteRetiredKeys;
-pub(crate) use kinds::{Property, UndoRole};
+pub(crate) use kinds::{Property, Rule, UndoRole};
 pub use return_to_source::ReturnToSource;
 pub use spec::{
     ADD_MEMBERS, ActionSpec, DeclaredImpact, JOIN_CLUSTER, Key, Members, RollTo, STOP_SOURCE,

@@ -1,4 +1,4 @@
-//! The order of actions: what each needs before it and after it, with the reason.
+//! Checks the order of actions, by the rules in `action/kinds.rs`.
 //!
 //! An action provides what its name says, so a rule names the actions that provide what it needs.
 
@@ -8,6 +8,7 @@ use serde_saphyr::Location;
 
 use super::error::Findings;
 use super::validate::LocatedAction;
+use crate::action::Rule::{self, Deadline, FollowUp, Prerequisite, SafeData};
 use crate::action::{ActionSpec, Key, Property, RollTo};
 use crate::context::DATA_ACTIONS;
 use crate::model::StorageKind;
@@ -22,21 +23,6 @@ const ONE_OF: [&str; 2] = [
 fn list_single() -> impl Iterator<Item = &'static str> {
     std::iter::once("set-version or add-seal or make-keys").chain(Property::Single.list_kinds())
 }
-
-/// A rule of an action about others: their names, with `or` between alternatives, and the reason.
-#[derive(Debug, Clone, Copy)]
-pub(super) enum Rule {
-    /// One of them must come earlier.
-    Prerequisite(&'static str, &'static str),
-    /// None of them may come earlier.
-    Deadline(&'static str, &'static str),
-    /// One of them must come later.
-    FollowUp(&'static str, &'static str),
-    /// One of the first must come earlier, or one of the second later: the source is apart then.
-    SafeData(&'static str, &'static str),
-}
-
-use Rule::{Deadline, FollowUp, Prerequisite, SafeData};
 
 impl ActionSpec {
     /// The name that rules use: the kind, with the parameter that makes a difference.
@@ -53,265 +39,6 @@ impl ActionSpec {
             } => "roll-members: {to: new-leader}",
             Self::RollMembers { to: RollTo::All } => "roll-members: {to: all}",
             _ => self.kind(),
-        }
-    }
-
-    /// The rules of an action. A rule that follows from others is left out: `seal-source` needs no
-    /// `read-keys`, as its `trial-restore` does.
-    #[rustfmt::skip] // One rule per line.
-    #[expect(clippy::too_many_lines, reason = "a table")]
-    const fn rules(&self) -> &'static [Rule] {
-        match self {
-            Self::Preflight {} | Self::BackUp {} | Self::Command { .. } | Self::Pause { .. }
-            | Self::Part { .. } => &[],
-            Self::AbandonData {} => &[
-                Prerequisite("preflight", "the source must be checked first"),
-                Deadline("seal-source", "a sealed server cannot list its data"),
-                FollowUp("store-keys", "only that starts a cluster without the data"),
-            ],
-            Self::ReadKeys {} => &[
-                Prerequisite("preflight", "the keys are compared with the source that it checks"),
-            ],
-            Self::TrialRestore {} => &[
-                Prerequisite("read-keys", "there are no keys to test before that"),
-            ],
-            Self::PreviewSwitch { .. } => &[
-                Deadline("switch-to-raft", "it records the release for a rollback"),
-            ],
-            Self::PrepareFollowers {} => &[
-                Prerequisite("preflight", "the followers' nodes must be checked first"),
-                Deadline("seal-source", "clients would wait for volumes and images"),
-            ],
-            Self::OpenPorts {} => &[
-                Prerequisite("preflight", "the followers' nodes must be checked first"),
-                Deadline("seal-source", "closed ports would be found only in the outage"),
-            ],
-            Self::SuspendAutomation {} => &[
-                FollowUp("resume-automation", "Jobs of the release would stay suspended"),
-            ],
-            Self::RouteToFirst {} => &[
-                Deadline("seal-source", "the outage would be longer"),
-                FollowUp("route-to-all", "clients would never reach the other members"),
-            ],
-            Self::RouteToAll {} => &[
-                Prerequisite("route-to-first", "no Service is changed before that"),
-                Prerequisite("join", "clients would reach sealed members"),
-            ],
-            Self::TakeServices {} => &[
-                Prerequisite("stop-source", "its Services lead to it until then"),
-                Prerequisite("unseal: {key: old}", "clients would reach sealed members"),
-            ],
-            Self::StashUnsealKey {} => &[
-                FollowUp("return-unseal-key or store-keys", "the unseal Secret would stay empty"),
-                FollowUp("delete-temporary-keys or store-keys", "a copy of the key would stay"),
-            ],
-            Self::StopOtherCluster {} => &[
-                Prerequisite("trial-restore", "the keys must be tested before the outage"),
-                Prerequisite("suspend-automation", "a Job could start that cluster again"),
-                Prerequisite("stash-unseal-key", "a hook could give its key to the new cluster"),
-                Deadline("seal-source", "the source's data would be copied beside its server"),
-            ],
-            Self::SealSource {} => &[
-                Prerequisite("back-up", "the outage must not start without a backup"),
-                Prerequisite("trial-restore", "the keys must be tested before the outage"),
-                Prerequisite("preview-switch", "the switch must be tried before the outage"),
-                Prerequisite("suspend-automation", "a Job could initialise the empty server"),
-                Prerequisite("stash-unseal-key", "an auto-unseal hook would unseal it again"),
-                FollowUp("replace-source or stop-source", "the source would stay sealed"),
-            ],
-            Self::PrepareSnapshot {} => &[
-                Prerequisite("trial-restore", "the keys must be tested before members start"),
-                Prerequisite("preview-switch", "the switch must be tried before members start"),
-                Prerequisite("suspend-automation", "a Job could initialise the empty server"),
-                Prerequisite("stash-unseal-key", "an auto-unseal hook would use the old key"),
-            ],
-            Self::WriteMigrationLock {} => &[
-                Prerequisite("seal-source", "a running server must not find the lock"),
-            ],
-            Self::CopySealedData { .. } => &[
-                Prerequisite("write-migration-lock", "a server could start and change the data"),
-            ],
-            Self::StopSource {} => &[
-                Prerequisite("copy-sealed-data", "its data must be safe first"),
-                Deadline("unseal: {key: old}", "two servers would act on the same leases"),
-            ],
-            Self::SwitchToRaft { .. } => &[
-                SafeData("copy-sealed-data or prepare-snapshot", "stop-source"),
-            ],
-            Self::AddMembers {} => &[
-                Prerequisite("back-up", "a cluster must not change without a backup"),
-                Prerequisite("read-keys", "new members are unsealed with the keys"),
-                Prerequisite("preview-switch", "the change must be tried first"),
-                Prerequisite("suspend-automation", "a reconciler could remove the new members"),
-                Prerequisite("route-to-first", "clients would reach sealed members"),
-                FollowUp("await-voters", "members that do not vote add no safety"),
-                FollowUp("compare-entries", "missing entries would go unnoticed"),
-            ],
-            Self::OperatorMigrate {} => &[
-                Prerequisite("copy-sealed-data", "the data must be sealed and copied first"),
-                Prerequisite("switch-to-raft", "it writes to the store that the release names"),
-                Deadline("replace-source", "the server must find the data when it starts"),
-                FollowUp("unseal: {key: old}", "the data would stay sealed"),
-                FollowUp("compare-entries", "missing entries would go unnoticed"),
-            ],
-            Self::TrialStore {} => &[
-                Prerequisite("trial-restore", "the store gets its Raft TLS keyring"),
-                Deadline("seal-source", "clients would wait for it"),
-                FollowUp("write-store", "only that needs this trial"),
-            ],
-            Self::WriteStore {} => &[
-                Prerequisite("trial-store", "the server's version may not read such a store"),
-                Prerequisite("copy-sealed-data or prepare-snapshot", "the data must be sealed and copied first"),
-                Prerequisite("switch-to-raft", "the store names the member as the release does"),
-                FollowUp("replace-source", "the server must start on the store"),
-                FollowUp("unseal: {key: old}", "the data would stay sealed"),
-                FollowUp("compare-entries", "missing entries would go unnoticed"),
-            ],
-            Self::ReplaceSource {} => &[
-                Prerequisite("seal-source or write-store", "only a sealed source can be replaced"),
-                Prerequisite("switch-to-raft", "the server would start on file storage again"),
-                Deadline("await-storage: {storage: raft}", "no member reports Raft before that"),
-                Deadline("init", "only an empty Raft server can be initialised"),
-            ],
-            Self::AwaitStorage { storage: StorageKind::Raft } => &[
-                Prerequisite("switch-to-raft", "no member reports Raft before that"),
-            ],
-            Self::AwaitStorage { .. } => &[
-                Deadline("replace-source", "no member reports the old storage after that"),
-            ],
-            Self::Init {} => &[
-                Prerequisite("switch-to-raft", "only an empty Raft server can be initialised"),
-                FollowUp("restore or store-keys", "the temporary cluster would stay"),
-                FollowUp("delete-temporary-keys or store-keys", "the temporary keys would stay"),
-            ],
-            Self::StoreKeys {} => &[
-                Prerequisite("abandon-data", "the operator must agree to leave the data behind"),
-                Prerequisite("seal-source", "a snapshot is restored with its old keys"),
-                Prerequisite("init", "the new keys come from it"),
-                FollowUp("unseal: {key: new}", "the new cluster would stay sealed"),
-                FollowUp("list-lost-data", "missing data would go unnoticed"),
-            ],
-            Self::Join {} | Self::AwaitVoters { .. } => &[
-                Prerequisite("init or operator-migrate or write-store or add-members", "there is no cluster before that"),
-            ],
-            Self::JoinCluster {} => &[
-                Prerequisite("preflight", "the server must be empty, and the cluster within reach"),
-                FollowUp("compare-members", "missing entries would go unnoticed"),
-            ],
-            Self::CompareMembers {} => &[
-                Prerequisite("join-cluster", "there is nothing to compare before that"),
-            ],
-            Self::Unseal { key: Key::Temporary, .. } => &[
-                Prerequisite("init", "the temporary key comes from it"),
-                Deadline("restore", "the temporary key opens nothing after that"),
-                FollowUp("restore", "a temporary cluster must not serve clients"),
-            ],
-            Self::Unseal { key: Key::Old, .. } => &[
-                Prerequisite("restore or operator-migrate or write-store", "the old key opens only the old data"),
-                Deadline("resume-automation", "a Job could initialise the sealed server"),
-            ],
-            Self::Unseal { key: Key::New, .. } => &[
-                Prerequisite("store-keys", "keys must be stored before they are used"),
-                Deadline("resume-automation", "a Job could initialise the sealed server"),
-            ],
-            Self::Restore { .. } => &[
-                Prerequisite("init", "the data is restored into the temporary cluster"),
-                FollowUp("unseal: {key: old}", "the data would stay sealed"),
-                FollowUp("compare-entries", "missing entries would go unnoticed"),
-            ],
-            Self::MoveNamespaces { .. } => &[
-                Prerequisite("restore", "there is nothing to move before that"),
-                Deadline("unseal: {key: old}", "the server would break at its next unseal"),
-            ],
-            Self::ReturnUnsealKey {} => &[
-                Prerequisite("stash-unseal-key", "there is no stashed key before that"),
-                Prerequisite("unseal: {key: old}", "an auto-unseal hook could serve too early"),
-                Deadline("resume-automation", "a Job that finds no key could write its own"),
-            ],
-            Self::DeleteTemporaryKeys {} => &[
-                Prerequisite("unseal: {key: old}", "they are needed until the old key works"),
-            ],
-            Self::CompareEntries {} => &[
-                Prerequisite("unseal: {key: old} or add-members", "only unsealed data can be compared"),
-            ],
-            Self::CompareConfiguration {} => &[
-                Prerequisite("unseal: {key: old}", "only unsealed data can be compared"),
-                Prerequisite("seal-source", "a snapshot has no server to compare with"),
-            ],
-            Self::RunJobs { .. } => &[
-                Prerequisite("unseal: {key: new}", "the new cluster must serve the Jobs"),
-                Deadline("resume-automation", "a resumed Job would run beside its copy"),
-            ],
-            Self::RunBackupJobs {} => &[
-                Prerequisite("resume-automation", "its CronJobs are suspended until then"),
-                FollowUp("verify-backups", "its Jobs would stay"),
-            ],
-            Self::VerifyBackups {} => &[
-                Prerequisite("run-backup-jobs", "there is no snapshot before that"),
-            ],
-            Self::CheckGuardRails {} => &[
-                Prerequisite("resume-automation", "it reports Jobs that are still suspended"),
-            ],
-            Self::ListLostData {} => &[
-                Prerequisite("unseal: {key: new}", "the new cluster must be open to be compared"),
-            ],
-            Self::BackUpVolume {} => &[
-                Deadline("seal-source", "clients would wait for it"),
-            ],
-            Self::ListClients {} => &[
-                Deadline("seal-source", "clients fail once the source is sealed"),
-            ],
-            Self::SyncClients {} => &[
-                Prerequisite("list-clients", "it compares the clients with those before the outage"),
-                Prerequisite("compare-entries", "clients would get data that is not compared"),
-            ],
-            Self::TryChange {} => &[
-                Prerequisite("preflight", "the cluster must be checked first"),
-                Prerequisite("back-up", "the copy is made of its snapshot"),
-            ],
-            Self::SetVersion {} => &[
-                Prerequisite("try-change", "the new version may not open the data"),
-                Prerequisite("suspend-automation", "a reconciler would set the version back"),
-                FollowUp("roll-members: {to: all}", "members would keep the old version"),
-            ],
-            Self::SaveReturnPoint {} => &[
-                Prerequisite("set-version", "only an upgrade returns to it"),
-                Deadline("roll-members: {to: new-leader} or roll-members: {to: all}", "the old version must still lead"),
-            ],
-            Self::AddSeal {} => &[
-                Prerequisite("try-change", "the members may not reach the seal"),
-                Prerequisite("suspend-automation", "a reconciler would remove the seal"),
-                FollowUp("settle-seal", "the probes would stay away"),
-            ],
-            Self::SettleSeal {} => &[
-                Prerequisite("add-seal", "there is no new seal before that"),
-                Prerequisite("roll-members: {to: new-leader}", "only a new leader migrates the data"),
-                FollowUp("roll-members: {to: all}", "no member would have started with the new seal alone"),
-            ],
-            Self::RollMembers { .. } => &[
-                Prerequisite("set-version or add-seal", "no member is outdated before that"),
-            ],
-            Self::MakeKeys {} => &[
-                Prerequisite("try-change", "the snapshot must open with the old keys"),
-                Prerequisite("suspend-automation", "a reconciler would write the old key back"),
-                FollowUp("activate-keys", "the stored shares would never be in force"),
-            ],
-            Self::ActivateKeys {} => &[
-                Prerequisite("make-keys", "shares must be stored before they are in force"),
-                FollowUp("update-unseal-secret", "a hook would keep the old key"),
-            ],
-            Self::UpdateUnsealSecret {} => &[
-                Prerequisite("activate-keys or roll-members: {to: all}", "a hook needs its key until then"),
-            ],
-            Self::WriteRepository {} => &[
-                Prerequisite("restore or operator-migrate or write-store or store-keys or add-members or roll-members: {to: all} or activate-keys",
-                    "a merge would start an empty cluster"),
-            ],
-            Self::ResumeAutomation {} => &[
-                Prerequisite("suspend-automation", "nothing is suspended before that"),
-                Prerequisite("restore or operator-migrate or write-store or store-keys or add-members or roll-members: {to: all} or activate-keys",
-                    "a Job could initialise the empty server"),
-            ],
         }
     }
 }
@@ -352,7 +79,7 @@ pub(super) fn check_order(actions: &[LocatedAction], findings: &mut Findings) {
         };
         let name = it.action.rule_name();
         for rule in it.action.rules() {
-            let is_broken = match *rule {
+            let is_broken = match rule {
                 Prerequisite(names, _) => !missing.contains(&names) && !has(earlier, names),
                 Deadline(names, _) => has(earlier, names),
                 FollowUp(names, _) => !has(later, names),
@@ -364,7 +91,7 @@ pub(super) fn check_order(actions: &[LocatedAction], findings: &mut Findings) {
             if let Prerequisite(names, _) = rule
                 && is_broken
             {
-                missing.push(*names);
+                missing.push(names);
             }
         }
     }
@@ -426,8 +153,8 @@ mod tests {
         let actions = actions();
         let rules = actions.values().flat_map(ActionSpec::rules);
         let named = rules.flat_map(|rule| match rule {
-            Prerequisite(it, _) | Deadline(it, _) | FollowUp(it, _) => vec![*it],
-            SafeData(before, after) => vec![*before, *after],
+            Prerequisite(it, _) | Deadline(it, _) | FollowUp(it, _) => vec![it],
+            SafeData(before, after) => vec![before, after],
         });
         for name in named
             .chain(ONE_OF)
@@ -462,7 +189,7 @@ mod tests {
     /// `UPDATE=1` writes the rules to the page.
     #[test]
     fn documented_rules_match_the_code() {
-        const BEGIN: &str = "<!-- rules, from src/runbook/order.rs -->\n";
+        const BEGIN: &str = "<!-- rules, from src/action/kinds.rs -->\n";
         const END: &str = "\n<!-- end of rules -->";
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/runbook-format.md");
         let text = std::fs::read_to_string(path).unwrap();
