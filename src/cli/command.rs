@@ -50,7 +50,7 @@ Exit codes:
 Documentation: `baoctl docs` lists the guides, and `man baoctl` has the commands";
 
 /// The commands that change a cluster on Raft as it is.
-const ON_RAFT: [&str; 3] = ["migrate-seal", "rotate-keys", "upgrade"];
+pub(super) const ON_RAFT: [&str; 3] = ["migrate-seal", "rotate-keys", "upgrade"];
 
 /// True for a flag that a command shares with others and has no use for.
 fn is_useless(command: &str, flag: &str) -> bool {

@@ -13,6 +13,7 @@ use clap::{ArgAction, ArgMatches, FromArgMatches};
 
 use self::ssh::Machine;
 use self::status::{Next, Status};
+use super::command::ON_RAFT;
 use super::keys::KeysArgs;
 use crate::bao::CliToken;
 use crate::context::Keys;
@@ -292,8 +293,19 @@ impl Hosts<'_> {
 
     /// Starts or continues the run of a machine.
     fn advance(&self, machine: &Machine, status: &Status, start: &[String]) -> Result<Exit> {
+        let other = status
+            .run
+            .as_ref()
+            .filter(|it| self.command != "resume" && ON_RAFT.contains(&&*it.runbook));
         match status.next() {
             Next::Start => self.run(machine, start),
+            Next::Resume if let Some(run) = other => {
+                let why = format!(
+                    "{} has an unfinished run of `{}`: resume it or roll it back",
+                    machine.0, run.runbook
+                );
+                Err(CommandError::new(Exit::Preflight, why).hint(self.again("history")))
+            }
             Next::Resume => self.run(machine, &["resume".to_owned()]),
             Next::Attach => {
                 let words = ["attach".to_owned(), "--platform=host".to_owned()];
@@ -375,7 +387,14 @@ impl Hosts<'_> {
         let text = machine.read(&[&words[..], &self.server, &run].concat(), None)?;
         let status = serde_json::from_str(&text);
         let what = || format!("{}: cannot read its status", machine.0);
-        status.with_context(what).or_exit(Exit::Failed, &[])
+        let mut status: Status = status.with_context(what).or_exit(Exit::Failed, &[])?;
+        if ["check", "migrate-raft"].contains(&self.command) {
+            // Such a run says nothing about the migration, and blocks it only with changes.
+            status
+                .run
+                .take_if(|it| ON_RAFT.contains(&&*it.runbook) && !it.finished && !it.has_changes);
+        }
+        Ok(status)
     }
 }
 

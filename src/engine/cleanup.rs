@@ -1,14 +1,14 @@
 //! The removal of the leftovers of a run that has ended.
 
 use super::execution_plan::{ExecutionPlan, Step, number_actions};
-use super::{Engine, Result, RunOutcome};
+use super::{Engine, Error, Result, RunOutcome};
 use crate::action::cleanup::{
     CheckNewCluster, KeepSnapshot, RemoveDataCopies, RemoveLeftovers, RemoveMovedRaftFiles,
     RemoveSourceData,
 };
 use crate::action::{Action, ActionSpec, DeleteRetiredKeys, Observation};
 use crate::event::{Confirmation, Level, Question};
-use crate::journal::{CLEANUP, Record};
+use crate::journal::{CLEANUP, KEEP_SNAPSHOT, Record};
 use crate::model::Impact;
 
 /// The parts of a cleanup.
@@ -50,7 +50,7 @@ impl ExecutionPlan {
         }
         let mut add = |kind, action: Box<dyn Action>| actions.push((kind, Impact::Change, action));
         if let Some(snapshot) = scope.snapshot {
-            add("keep-snapshot", Box::new(snapshot));
+            add(KEEP_SNAPSHOT, Box::new(snapshot));
         }
         if !scope.keeps_data {
             add("remove-source-data", Box::new(RemoveSourceData));
@@ -138,7 +138,12 @@ impl Engine {
             self.stop_if_interrupted()?;
             let ctx = self.context(action);
             self.show_start(action, action.inner.title(&ctx));
-            self.run_action(action, ctx).await?;
+            let outcome = self.run_action(action, ctx).await;
+            // The operator has just learnt that the keys fail, and may need the rollback.
+            if matches!(outcome, Err(Error::Action { .. })) && self.state().can_cancel_cleanup() {
+                self.record(Record::Finished)?;
+            }
+            outcome?;
         }
         self.record(Record::Finished)?;
         Ok(RunOutcome::CleanedUp)

@@ -19,6 +19,7 @@ pub use copy::{JournalCopy, JournalCopyError, parse_copy, restore_from_copy};
 pub use error::{Error, Result};
 pub use file::{Journal, read, records};
 pub use lock::{Holder, is_locked, user_and_host};
+pub(crate) use record::KEEP_SNAPSHOT;
 pub use record::{
     ActionId, CLEANUP, FORMAT, Header, LAND, LostWrites, Mark, Record, RunbookText, millis,
 };

@@ -26,6 +26,9 @@ pub(crate) const RETURN_TO_SOURCE: &str = "return-to-source";
 /// The kind of the action that ends each operation. It is in no runbook either.
 pub(crate) const VERIFY_KEYS: &str = "verify-keys";
 
+/// The kind of the action that a cleanup runs before it removes anything.
+pub(crate) const KEEP_SNAPSHOT: &str = "keep-snapshot";
+
 /// The first record: the run and its target.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Header {

@@ -109,7 +109,7 @@ async fn check_has_landed(target: &OpenTarget, chain: &Chain, options: &RunOptio
         .runs
         .iter()
         .rfind(|it| !it.is_closed() && !it.state.is_refused());
-    let Some(last) = last.filter(|it| it.has_finished() && it.needs_cleanup()) else {
+    let Some(last) = last.filter(|it| it.has_finished() && !it.state.is_cleaning_up()) else {
         return Ok(());
     };
     // The checks of the run report automation that cannot be read.

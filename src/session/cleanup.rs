@@ -64,16 +64,22 @@ impl RunSession {
         let mut others = chain.list_uncleaned().filter(|it| it.id != self.run);
         let follows_move = others.any(|it| it.has_finished() && it.profile.replaces_data());
         let is_seal = |it: &ChainRun| matches!(it.request(), Some(Request::Seal(..)));
+        let had_cluster = own.is_some_and(ChainRun::has_finished);
+        let last_move = chain.runs.iter().rfind(|it| it.replaces_data());
         let snapshot = KeepSnapshot {
             later_keys: later_keys.map(|it| Arc::new(it.state.clone())),
             has_later_seal: self.list_later().any(is_seal),
+            had_cluster,
+            data_since: last_move
+                .and_then(|it| it.state.started_at())
+                .map(Into::into),
             is_unwanted: self.cleanup.drops_snapshot,
             fresh_since: self.cleanup.all_since,
         };
         let has_cluster = !(is_superseded || is_rolled_back && profile.replaces_data());
         ExecutionPlan::cleanup_of(CleanupScope {
             keeps_data: !has_cluster || matches!(profile.old_data, OldData::Absent | OldData::Kept),
-            snapshot: has_cluster.then_some(snapshot),
+            snapshot: (has_cluster || had_cluster).then_some(snapshot),
             secrets: match later_keys {
                 _ if is_superseded || follows_move && !profile.replaces_data() => {
                     RunSecrets::OfOtherRun
@@ -81,17 +87,25 @@ impl RunSession {
                 Some(_) => RunSecrets::Retired,
                 None => RunSecrets::Own,
             },
-            keeps_leftovers: is_superseded
-                || follows_move && !own.is_some_and(ChainRun::has_finished),
+            keeps_leftovers: is_superseded || follows_move && !had_cluster,
         })
     }
 
-    /// Says which other rollbacks this cleanup ends.
+    /// Says which other rollbacks this cleanup ends, or which of all runs is next.
     pub(super) fn describe_cleanup_of_chain(&self) -> Option<String> {
-        self.chain
-            .selected()
-            .filter(|it| it.has_finished() && self.cleanup.all_since.is_none())?;
-        let names = self.chain.name_reversible(self.run)?;
+        let own = self.chain.selected()?;
+        if self.cleanup.all_since.is_some() {
+            let more = self
+                .chain
+                .list_uncleaned()
+                .filter(|it| it.id > own.id)
+                .count();
+            return Some(format!("this is the cleanup of {own}; {more} more follow"));
+        }
+        let names = self
+            .chain
+            .name_reversible(self.run)
+            .filter(|_| own.has_finished())?;
         Some(format!(
             "this cleanup also ends the rollback of {names}, which needs that of this run first"
         ))

@@ -76,6 +76,11 @@ fn clean_up_from_two_machines(release: &Release) {
     assert!(said.contains("--from-cluster"), "{said}");
     run(release, &[&all[..], &["--from-cluster"]].concat());
     assert_eq!(list_own_objects(release), [""; 0]);
+    let own = release
+        .work()
+        .join("runs")
+        .join(history["runs"][0]["run"].as_str().unwrap());
+    assert!(own.join("report.md").exists() && !own.join("final.tar").exists());
     release.verify();
 }
 

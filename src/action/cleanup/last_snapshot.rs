@@ -28,6 +28,10 @@ pub(crate) struct KeepSnapshot {
     /// The last later run that has changed the seal or the keys. The context has its request.
     pub(crate) later_keys: Option<Arc<State>>,
     pub(crate) has_later_seal: bool,
+    /// True if the run has left a cluster on Raft, whatever has become of that.
+    pub(crate) had_cluster: bool,
+    /// When the target last got other data. A snapshot from before that is not replaced.
+    pub(crate) data_since: Option<SystemTime>,
     /// True if the operator wants none, nor that of an earlier cleanup.
     pub(crate) is_unwanted: bool,
     /// A snapshot that was kept after this time is new enough.
@@ -93,7 +97,15 @@ fn keep_own_copy(ctx: &Context, why: &Error) -> Result<String> {
     Ok(message)
 }
 
+fn read_time_of_latest(ctx: &Context) -> Option<SystemTime> {
+    path_of_latest(ctx).metadata().ok()?.modified().ok()
+}
+
 impl KeepSnapshot {
+    fn has_other_data(&self, ctx: &Context) -> bool {
+        read_time_of_latest(ctx).is_some_and(|saved| Some(saved) < self.data_since)
+    }
+
     /// Shares may be with their holders, so only a seal that fails is an error.
     async fn keep(&self, ctx: &Context, today: &Context, armed: &Armed) -> Result<String> {
         let file = match save_opened(today).await {
@@ -124,6 +136,15 @@ impl KeepSnapshot {
             }
         }
         let latest = path_of_latest(ctx);
+        if self.has_other_data(ctx) {
+            let kept = latest.with_file_name(format!("kept-{}-earlier.snap", ctx.run));
+            rename(&latest, &kept)?;
+            let message = format!(
+                "{} has the data from before a later run replaced it",
+                kept.display()
+            );
+            ctx.note(Level::Warn, message);
+        }
         rename(&file.path, &latest)?;
         let keys = if has_auto_seal(&file) {
             "needs today's seal"
@@ -147,7 +168,11 @@ impl Action for KeepSnapshot {
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
         let latest = path_of_latest(ctx);
-        let verb = if latest.exists() { "replace" } else { "keep" };
+        let verb = if latest.exists() && !self.has_other_data(ctx) {
+            "replace"
+        } else {
+            "keep"
+        };
         let latest = latest.display();
         Ok(if self.is_unwanted {
             calls!["remove {latest}"]
@@ -159,10 +184,7 @@ impl Action for KeepSnapshot {
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
-        let saved = path_of_latest(ctx)
-            .metadata()
-            .and_then(|it| it.modified())
-            .ok();
+        let saved = read_time_of_latest(ctx);
         if self.is_unwanted {
             return Ok(Observation::done_if(saved.is_none(), "no snapshot is kept"));
         }
@@ -171,8 +193,9 @@ impl Action for KeepSnapshot {
         }
         let is_over = ctx.state.is_cleaning_up() && ctx.state.ended_at().is_some();
         let is_fresh = self.fresh_since.is_some() && saved >= self.fresh_since;
-        let is_needless =
-            is_over || is_fresh || ctx.platform.release().await?.storage != StorageKind::Raft;
+        let is_needless = is_over
+            || is_fresh
+            || !self.had_cluster && ctx.platform.release().await?.storage != StorageKind::Raft;
         Ok(Observation::done_if(
             is_needless,
             "no new snapshot is needed",

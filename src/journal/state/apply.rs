@@ -7,7 +7,9 @@ use serde_json::Value;
 
 use super::outage::{Outage, seconds};
 use super::{ActionResult, ActionState, Fact, Span, State};
-use crate::journal::record::{ActionId, CLEANUP, Mark, RETURN_TO_SOURCE, Record, RunbookText};
+use crate::journal::record::{
+    ActionId, CLEANUP, KEEP_SNAPSHOT, Mark, RETURN_TO_SOURCE, Record, RunbookText,
+};
 use crate::model::ActionStatus;
 
 /// The exit codes for missing rights and for failed checks.
@@ -145,6 +147,7 @@ impl State {
             } => {
                 self.clear_previous_end();
                 self.add_facts(action, facts);
+                self.removal_started |= self.cleaning_up && action.kind != KEEP_SNAPSHOT;
                 let state = self.entry(action);
                 state.intents = state.intents.saturating_add(1);
                 state.open_intents = state.open_intents.saturating_add(1);
@@ -184,9 +187,7 @@ impl State {
             }
             Record::Mark { mark } => self.mark(*mark, time),
             Record::Rewound { steps, .. } => self.rewind(steps),
-            Record::Finished | Record::RolledBack => {
-                self.ended_at = Some(*self.previous_end.get_or_insert(time));
-            }
+            Record::Finished | Record::RolledBack => self.end(time),
             Record::RollingBack { lost_writes, why } => {
                 // A later process continues the rollback of an earlier one: the first reason
                 // counts.
@@ -198,12 +199,7 @@ impl State {
                 self.lost_writes.clone_from(lost_writes);
             }
             Record::Undoing { .. } => self.undo_started = true,
-            Record::Stopped(failure) => {
-                let has_acted = |it: &ActionState| it.intents > 0 || it.result.is_some();
-                self.refused = REFUSALS.contains(&failure.exit_code)
-                    && !self.rolling_back
-                    && !self.actions.values().any(has_acted);
-            }
+            Record::Stopped(failure) => self.stop(failure.exit_code),
             Record::Undone { action, summary } => {
                 self.undo_summaries.push(summary.clone());
                 self.confirm_outage();
@@ -213,6 +209,21 @@ impl State {
                 state.open_intents = 0;
             }
         }
+    }
+
+    fn end(&mut self, time: Timestamp) {
+        self.ended_at = Some(*self.previous_end.get_or_insert(time));
+        if self.can_cancel_cleanup() {
+            self.cleaning_up = false;
+            self.actions.retain(|(step, _), _| step != CLEANUP);
+        }
+    }
+
+    fn stop(&mut self, exit_code: u8) {
+        let has_acted = |it: &ActionState| it.intents > 0 || it.result.is_some();
+        self.refused = REFUSALS.contains(&exit_code)
+            && !self.rolling_back
+            && !self.actions.values().any(has_acted);
     }
 
     fn resume(&mut self, runbook: Option<&RunbookText>, cleanup: bool, before: Option<Timestamp>) {

@@ -14,7 +14,7 @@ use serde_json::Value;
 pub use apply::OrderError;
 use outage::Outage;
 
-use super::record::{ActionId, Header, LostWrites, RETURN_TO_SOURCE, RunbookText};
+use super::record::{ActionId, Header, KEEP_SNAPSHOT, LostWrites, RETURN_TO_SOURCE, RunbookText};
 use crate::model::ActionStatus;
 
 /// An action by its step's id and its index in the step, from 0.
@@ -68,6 +68,7 @@ pub struct State {
     /// The outage ended during the rollback: the source serves.
     source_serves_again: bool,
     cleaning_up: bool,
+    removal_started: bool,
     refused: bool,
 }
 
@@ -249,6 +250,12 @@ impl State {
     /// True from the removal of the leftovers on; with [`State::ended_at`] they are removed.
     pub const fn is_cleaning_up(&self) -> bool {
         self.cleaning_up
+    }
+
+    /// True if a cleanup has neither its snapshot nor removed anything. Its end then cancels it.
+    pub(crate) fn can_cancel_cleanup(&self) -> bool {
+        let has_failed = |it: &ActionState| it.kind == KEEP_SNAPSHOT && it.result.is_none();
+        !self.removal_started && self.actions.values().any(has_failed)
     }
 
     /// True if its last process was refused before any action.

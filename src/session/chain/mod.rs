@@ -120,7 +120,9 @@ impl Chain {
 
     /// Returns what keeps a run from its rollback, as far as the journals show.
     pub(crate) fn find_obstacle(&self, run: &ChainRun) -> Option<RollbackObstacle<'_>> {
-        let own = run.explain_no_rollback().map(str::to_owned);
+        let is_whole = self.runs.iter().any(|it| it.is_newest);
+        let missing = (!is_whole).then_some("the journal of the newest run is missing or damaged");
+        let own = run.explain_no_rollback().or(missing).map(str::to_owned);
         let own = own.map(RollbackObstacle::Final);
         own.or_else(|| self.find_later_obstacle(run))
     }

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use uuid::Uuid;
 
 use super::PARENT;
+use crate::action::cleanup::list_copies_in;
 use crate::context::{CheckedCluster, Request, fact};
 use crate::engine::ExecutionPlan;
 use crate::journal::State;
@@ -91,7 +92,7 @@ impl ChainRun {
         has_ended && !self.state.is_rolling_back() && self.profile.marker.is_some()
     }
 
-    pub(super) fn replaces_data(&self) -> bool {
+    pub(crate) fn replaces_data(&self) -> bool {
         self.profile.replaces_data() && (self.has_changes || self.has_finished())
     }
 
@@ -113,6 +114,9 @@ impl ChainRun {
     pub(crate) fn needs_cleanup(&self) -> bool {
         // A cleanup that has started reopens the run.
         let is_due = self.has_ended() != self.state.is_cleaning_up();
+        // Another machine removes only its own files.
+        let has_files = |it| self.has_ended() && !list_copies_in(it).is_empty();
+        let is_due = is_due || self.journal.parent().is_some_and(has_files);
         is_due && !self.is_closed() && (self.is_newest || self.owns_copies())
     }
 

@@ -169,6 +169,10 @@ fn run_without_a_rollback_ends_those_before_it() {
     assert_eq!(runs.choose(Purpose::RollBack, None), Ok(ids[2]));
     fs::write(journal, "damaged\n").unwrap();
     assert_eq!(runs.list_rollbacks(), ["no", "no", "yes"]);
+
+    let (runs, _) = Runs::of(&["migrate-raft", "scale"]);
+    fs::remove_file(runs.path(JOURNAL)).unwrap();
+    assert_eq!(runs.list_rollbacks(), ["no"]);
 }
 
 #[test]

@@ -164,6 +164,10 @@ fn old_storage_stays_while_a_later_seal_opens_nothing() {
         .expect_code(1)
         .expect_words(&["Restart no member"]);
     assert!(has_old_data(&target));
+    assert_eq!(
+        history(&target, "rollback")[0],
+        "after that of `migrate-seal`"
+    );
     fs::write(&key, &seal.credential).unwrap();
     run(&target, &cleanup).expect_code(0);
     assert!(!has_old_data(&target));
@@ -185,4 +189,43 @@ fn full_old_keys_of_a_reseed_outlast_later_runs_and_their_cleanups() {
     assert!(target.keys(SecretName::Stash).is_some() && has_old_data(&target));
     run(&target, &["cleanup", "--all", "--grace=0s"]).expect_code(0);
     assert!(target.keys(SecretName::Stash).is_none() && !has_old_data(&target));
+}
+
+#[test]
+fn full_copies_of_a_lost_cluster_outlast_its_restore_and_each_cleanup() {
+    let target = migrated();
+    let keys = format!("--keys-file={}", target.keys_file(&target.token()));
+    clean_up(&target);
+    install(&target, "2.7.2");
+    run(&target, &["upgrade", "--to=2.7.2"]).expect_code(0);
+    let file = |name: &str| target.work().join("run").join(name).display().to_string();
+    let latest = fs::read(file("latest.snap")).unwrap();
+    kill(&target, "openbao-0");
+    let data = target.work().join("nodes/openbao-0/data");
+    fs::remove_dir_all(&data).unwrap();
+    fs::create_dir(&data).unwrap();
+    restart(&target, "openbao-0").unwrap();
+    let restore = |name: &str, more: &[&str]| {
+        run(
+            &target,
+            &[&["restore", &file(name), "--voters=1", &keys], more].concat(),
+        )
+        .expect_code(0);
+    };
+
+    restore("backup.snap", &["--until=switch"]);
+    run(&target, &["rollback"]).expect_code(0);
+    run(&target, &["cleanup", "--all", "--grace=0s"])
+        .expect_code(0)
+        .expect_words(&["not shown to open"]);
+    let kept = list_copies(&target).remove(0);
+    assert!(kept.starts_with("kept-"), "{kept}");
+    restore(&kept, &[]);
+    clean_up(&target);
+    assert_ne!(fs::read(file("latest.snap")).unwrap(), latest);
+    assert!(
+        list_copies(&target)
+            .iter()
+            .any(|it| fs::read(file(it)).unwrap() == latest)
+    );
 }
