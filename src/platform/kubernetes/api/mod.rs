@@ -10,4 +10,5 @@ pub mod forward;
 pub mod labels;
 pub mod objects;
 mod proxy;
+pub mod wait;
 mod workload;

@@ -3,22 +3,22 @@
 use std::fmt::Debug;
 use std::time::Duration;
 
+use futures_util::future::try_join_all;
 use k8s_openapi::NamespaceResourceScope;
 use kube::api::{DeleteParams, ListParams, PostParams};
 use kube::{Resource, ResourceExt};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use tokio::time::{Instant, sleep};
 
 use super::client::{Cluster, call, change, ignore_missing};
 use super::labels::is_ours;
+use super::wait::{POLL_INTERVAL, wait_until};
 use crate::journal::Armed;
 use crate::platform::{Error, Result};
 
 /// Time for an object to go after it was deleted.
-const DELETE_TIMEOUT: Duration = Duration::from_mins(1);
-const POLL_INTERVAL: Duration = Duration::from_millis(250);
+pub(crate) const DELETE_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// An object in a namespace.
 pub trait Object:
@@ -75,28 +75,39 @@ impl Cluster {
         armed: &Armed,
     ) -> Result<()> {
         let what = format!("{} {name}", K::kind(&()));
-        let end = Instant::now() + DELETE_TIMEOUT;
-        let mut deleted = false;
-        while let Some(found) = self.find::<K>(name).await? {
-            if !is_ours(&found) {
-                return Err(Error::Refused(format!(
-                    "{what} exists and was not created by baoctl; rename or remove it, then resume"
-                )));
-            }
-            if !deleted {
-                let params = DeleteParams::default().grace_period(grace);
-                let (doing, objects) = (format!("deleting {what}"), self.api::<K>());
-                ignore_missing(change(armed, doing, objects.delete(name, &params)).await)?;
-                deleted = true;
-            } else if Instant::now() >= end {
-                return Err(Error::Refused(format!(
-                    "{what} still exists {} s after it was deleted",
-                    DELETE_TIMEOUT.as_secs()
-                )));
-            } else {
-                sleep(POLL_INTERVAL).await;
-            }
+        let Some(found) = self.find::<K>(name).await? else {
+            return Ok(());
+        };
+        if !is_ours(&found) {
+            return Err(Error::Refused(format!(
+                "{what} exists and was not created by baoctl; rename or remove it, then resume"
+            )));
         }
-        Ok(())
+        let params = DeleteParams::default().grace_period(grace);
+        let (doing, objects) = (format!("deleting {what}"), self.api::<K>());
+        ignore_missing(change(armed, doing, objects.delete(name, &params)).await)?;
+        if self.await_gone::<K>(name, DELETE_TIMEOUT).await? {
+            return Ok(());
+        }
+        Err(Error::Refused(format!(
+            "{what} still exists {} s after it was deleted",
+            DELETE_TIMEOUT.as_secs()
+        )))
+    }
+
+    /// Discards several objects at the same time, without a grace period.
+    pub(crate) async fn discard_all<K: Object>(
+        &self,
+        names: &[String],
+        armed: &Armed,
+    ) -> Result<()> {
+        let each = names.iter().map(|it| self.discard::<K>(it, 0, armed));
+        try_join_all(each).await.map(drop)
+    }
+
+    /// Waits until an object is gone. Returns false if it still exists after `limit`.
+    pub(crate) async fn await_gone<K: Object>(&self, name: &str, limit: Duration) -> Result<bool> {
+        let is_gone = || async { Ok(self.find::<K>(name).await?.is_none()) };
+        wait_until(limit, POLL_INTERVAL, is_gone).await
     }
 }

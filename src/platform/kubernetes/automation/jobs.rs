@@ -7,7 +7,6 @@ use k8s_openapi::api::batch::v1::{CronJob, Job, JobSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::api::{DeleteParams, ListParams, PostParams};
 use sha2::{Digest as _, Sha256};
-use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
 use crate::journal::Armed;
@@ -28,7 +27,6 @@ const OF_ONE_JOB: [&str; 4] = [
 const LONGEST: usize = 63;
 /// Time for a Job's pods to go.
 const DELETE_TIMEOUT: Duration = Duration::from_mins(2);
-const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Returns the name of a run's copy of a Job. It is unique to the run.
 fn copy_name(job: &str, run: Uuid) -> String {
@@ -78,18 +76,12 @@ fn job_state(job: &Job, log_command: &str) -> JobState {
 }
 
 impl KubernetesPlatform {
-    async fn find_job(&self, name: &str) -> Result<Option<Job>> {
-        let jobs = self.cluster.api::<Job>();
-        ignore_missing(call(format!("reading Job {name}"), jobs.get(name)).await)
-    }
-
     /// Returns the spec of the Job or CronJob of this name.
     async fn read_job_spec(&self, job: &str) -> Result<Option<JobSpec>> {
-        if let Some(found) = self.find_job(job).await? {
+        if let Some(found) = self.cluster.find::<Job>(job).await? {
             return Ok(found.spec);
         }
-        let crons = self.cluster.api::<CronJob>();
-        let found = ignore_missing(call(format!("reading CronJob {job}"), crons.get(job)).await)?;
+        let found = self.cluster.find::<CronJob>(job).await?;
         Ok(found.and_then(|cron| cron.spec?.job_template.spec))
     }
 
@@ -105,24 +97,20 @@ impl KubernetesPlatform {
 
     /// Removes a copy with its pods and waits until they are gone.
     pub(crate) async fn remove_job_copy(&self, name: &str, armed: &Armed) -> Result<()> {
-        let jobs = self.cluster.api::<Job>();
-        let end = Instant::now() + DELETE_TIMEOUT;
-        let (mut deleted, params) = (false, DeleteParams::foreground());
-        while self.find_job(name).await?.is_some() {
-            if !deleted {
-                let removed = jobs.delete(name, &params);
-                ignore_missing(change(armed, format!("deleting Job {name}"), removed).await)?;
-                deleted = true;
-            } else if Instant::now() >= end {
-                return Err(Error::Refused(format!(
-                    "Job {name} still exists {} s after it was deleted, and its pods may act on the servers: find out why they do not \
-                     end, then resume",
-                    DELETE_TIMEOUT.as_secs()
-                )));
-            }
-            sleep(POLL_INTERVAL).await;
+        if self.cluster.find::<Job>(name).await?.is_none() {
+            return Ok(());
         }
-        Ok(())
+        let (jobs, params) = (self.cluster.api::<Job>(), DeleteParams::foreground());
+        let removed = jobs.delete(name, &params);
+        ignore_missing(change(armed, format!("deleting Job {name}"), removed).await)?;
+        if self.cluster.await_gone::<Job>(name, DELETE_TIMEOUT).await? {
+            return Ok(());
+        }
+        Err(Error::Refused(format!(
+            "Job {name} still exists {} s after it was deleted, and its pods may act on the servers: find out why they do not \
+             end, then resume",
+            DELETE_TIMEOUT.as_secs()
+        )))
     }
 }
 
@@ -152,13 +140,13 @@ impl Jobs for KubernetesPlatform {
     async fn job_state(&self, job: &str, run: Uuid) -> Result<Option<JobState>> {
         let copy = copy_name(job, run);
         let log_command = format!("{} logs job/{copy}", self.cluster.kubectl());
-        let found = self.find_job(&copy).await?;
+        let found = self.cluster.find::<Job>(&copy).await?;
         Ok(found.map(|found| job_state(&found, &log_command)))
     }
 
     async fn run_job(&self, job: &str, run: Uuid, armed: &Armed) -> Result<()> {
         let copy = copy_name(job, run);
-        if self.find_job(&copy).await?.is_some() {
+        if self.cluster.find::<Job>(&copy).await?.is_some() {
             return Ok(());
         }
         let spec = self.read_job_spec(job).await?;

@@ -19,6 +19,7 @@ use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::apply::merge_patch;
 use crate::platform::kubernetes::api::client::call;
 use crate::platform::kubernetes::api::dynamic::{ready_condition, short_message};
+use crate::platform::kubernetes::api::wait::wait_for;
 use crate::platform::kubernetes::release::spec::ReleaseSpec;
 use crate::platform::{
     Automation, AutomationControl, ClusterRelease, Error, Instance, PreviousRelease,
@@ -225,10 +226,9 @@ impl KubernetesPlatform {
         above: &[Automation],
         meter: &dyn Meter,
     ) -> Result<()> {
-        let end = Instant::now() + SOURCE_LIMIT;
-        loop {
+        let observe = || async {
             let found = match self.find_changes(now).await {
-                Ok(found) if found.is_empty() => return Ok(()),
+                Ok(found) if found.is_empty() => return Ok(Ok(())),
                 Ok(mut found) => {
                     found.extend(self.find_failure(above).await.or_else(patient)?);
                     found.join("; ")
@@ -236,15 +236,16 @@ impl KubernetesPlatform {
                 Err(error) if error.is_transient() => error.to_string(),
                 Err(error) => return Err(error),
             };
-            if Instant::now() >= end {
-                return Err(Error::Refused(format!(
-                    "Git would still change the release: {found}. Merge the branch of `baoctl land`, wait \
-                     until Flux or Argo CD has fetched it, then repeat the command"
-                )));
-            }
             meter.waiting(&format!("Git to have what runs: {found}"));
-            sleep(PAUSE).await;
-        }
+            Ok(Err(found))
+        };
+        let last = wait_for(SOURCE_LIMIT, PAUSE, observe).await?;
+        last.map_err(|found| {
+            Error::Refused(format!(
+                "Git would still change the release: {found}. Merge the branch of `baoctl land`, wait \
+                 until Flux or Argo CD has fetched it, then repeat the command"
+            ))
+        })
     }
 
     async fn find_changes(&self, now: &ReleaseSpec) -> Result<Vec<String>> {

@@ -111,7 +111,8 @@ impl KubernetesPlatform {
         let node = running.as_ref().or(placed);
         let pod = test_pod(set, &name, node, &self.options.release, test)?;
         ignore_existing(self.cluster.create(&pod, armed).await)?;
-        match self.await_server(&name, self.port).await {
+        let api = self.plain_node(&name, self.port)?;
+        let started = match self.await_container(&name, CONTAINER, Some(&api)).await {
             Err(Error::DidNotStart { why, .. }) => {
                 return Err(Error::Refused(format!(
                     "{member} would not start during the outage: its test pod {name} did not start: {why}"
@@ -119,11 +120,8 @@ impl KubernetesPlatform {
             }
             answers => answers?,
         };
-        let started = self.pod(&name).await?;
-        let node = started
-            .as_ref()
-            .and_then(|it| it.spec.as_ref()?.node_name.clone());
-        let address = started.and_then(|it| it.status?.pod_ip);
+        let node = started.spec.and_then(|it| it.node_name);
+        let address = started.status.and_then(|it| it.pod_ip);
         let (Some(node), Some(address)) = (node, address) else {
             return Err(Error::Refused(format!(
                 "pod {name} was deleted while it started"
@@ -193,11 +191,7 @@ impl KubernetesPlatform {
     /// Removes the test pods and their configuration.
     pub(crate) async fn remove_test_pods(&self, armed: &Armed) -> Result<()> {
         let pods = self.test_pods();
-        try_join_all(
-            pods.iter()
-                .map(|it| self.cluster.discard::<Pod>(it, 0, armed)),
-        )
-        .await?;
+        self.cluster.discard_all::<Pod>(&pods, armed).await?;
         self.cluster.discard::<ConfigMap>(NAME, 0, armed).await
     }
 }

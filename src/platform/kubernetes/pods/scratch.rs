@@ -6,17 +6,16 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
 use async_trait::async_trait;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{ConfigMap, Container, Pod};
 use serde_json::json;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use super::placement::attach_seconds;
 use super::probe::{image_of_version, server_of, template_image};
-use super::status::{self, instance_of};
+use super::status::{self, START_TIMEOUT, await_pod, instance_of};
 use crate::bao::{HttpNode, Node};
 use crate::files::remove_file;
 use crate::journal::Armed;
@@ -43,9 +42,6 @@ const AWAIT_STORE: &str =
 const DATA: &str = "/scratch/data";
 const VOTER: &str = "scratch";
 const PORT: u16 = 8200;
-/// Time for the server to answer. Its image may have to be pulled.
-const START_TIMEOUT: Duration = Duration::from_mins(3);
-const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The configuration: no audit devices, open `sys/raw`, a root token for holders of unseal keys.
 const CONFIG: &str = r#"ui = false
@@ -74,7 +70,7 @@ impl ScratchServer for KubernetesPlatform {
         self.discard_scratch(armed).await?;
         let pod = self.build_scratch().await?;
         self.create_scratch(pod, CONFIG, version, armed).await?;
-        Ok(Arc::new(self.await_server(NAME, PORT).await?))
+        Ok(Arc::new(self.await_server(CONTAINER).await?))
     }
 
     async fn start_scratch_on(
@@ -86,7 +82,7 @@ impl ScratchServer for KubernetesPlatform {
         self.discard_scratch(armed).await?;
         let pod = self.add_receiver(self.build_scratch().await?, DATA);
         self.create_scratch(pod, CONFIG, version, armed).await?;
-        self.send_store(snapshot, DATA, armed).await
+        self.send_store(snapshot, DATA, CONTAINER, armed).await
     }
 
     async fn start_scratch_with_seal(
@@ -151,7 +147,8 @@ impl KubernetesPlatform {
         let pod = Box::pin(self.build_like_member(set, NAME, VOTER, &config, armed)).await?;
         self.create_scratch(self.add_receiver(pod, &data), &config, version, armed)
             .await?;
-        self.send_store(snapshot, &data, armed).await
+        self.send_store(snapshot, &data, &self.layout.container, armed)
+            .await
     }
 
     async fn build_scratch(&self) -> Result<Pod> {
@@ -232,9 +229,14 @@ impl KubernetesPlatform {
         &self,
         snapshot: &Path,
         path: &str,
+        container: &str,
         armed: &Armed,
     ) -> Result<(Arc<dyn Node>, f64)> {
-        let data = self.await_receiver(path).await?;
+        self.await_container(NAME, RECEIVER, None).await?;
+        let data = DataDirectory {
+            shell: Shell::new(&self.cluster, NAME, RECEIVER),
+            path: path.to_owned(),
+        };
         let (began, store) = (Instant::now(), snapshot.with_added_extension("db"));
         let voter = StoreVoter {
             id: VOTER.to_owned(),
@@ -249,65 +251,37 @@ impl KubernetesPlatform {
         let seconds = began.elapsed().as_secs_f64();
         // The container may end before it has answered. The server's start shows the effect.
         let _ = data.shell.run(r#": > "$1/.received""#, &[path]).await;
-        Ok((Arc::new(self.await_server(NAME, PORT).await?), seconds))
+        Ok((Arc::new(self.await_server(container).await?), seconds))
     }
 
-    /// Waits for the container that receives a store, and opens the data directory in it.
-    async fn await_receiver(&self, path: &str) -> Result<DataDirectory> {
-        let end = Instant::now() + START_TIMEOUT;
-        while self
-            .pod(NAME)
-            .await?
-            .and_then(|pod| instance_of(&pod, RECEIVER))
-            .is_none()
-        {
-            if Instant::now() >= end {
-                return Err(Error::DidNotStart {
-                    member: NAME.to_owned(),
-                    why: format!("its container `{RECEIVER}` does not run"),
-                    log: status::explain_pod(&self.cluster, NAME, RECEIVER).await,
-                });
+    /// Waits until a container of a temporary pod runs, and its API answers. Returns the pod.
+    pub(crate) async fn await_container(
+        &self,
+        name: &str,
+        container: &str,
+        api: Option<&HttpNode>,
+    ) -> Result<Pod> {
+        let observe = |pod| async move {
+            instance_of(&pod, container).ok_or_else(|| status::container_state(&pod, container))?;
+            if let Some(api) = api {
+                api.seal_status().await.map_err(|it| it.to_string())?;
             }
-            sleep(POLL_INTERVAL).await;
-        }
-        let shell = Shell::new(&self.cluster, NAME, RECEIVER);
-        Ok(DataDirectory {
-            shell,
-            path: path.to_owned(),
-        })
+            Ok(pod)
+        };
+        let why = match await_pod(&self.cluster, name, START_TIMEOUT, observe).await? {
+            Ok(pod) => return Ok(pod),
+            Err(fault) => fault.to_string(),
+        };
+        let pod = self.pod(name).await?.unwrap_or_default();
+        let failed = status::failed_container(&pod).map_or(container, |it| it.0);
+        Err(self.explain_start(name, failed, why).await)
     }
 
-    /// Waits until the server in a pod of [`server_pod`] answers.
-    pub(crate) async fn await_server(&self, name: &str, port: u16) -> Result<HttpNode> {
-        let node = self.plain_node(name, port)?;
-        let end = Instant::now() + START_TIMEOUT;
-        loop {
-            let pod = self.pod(name).await?.ok_or_else(|| {
-                Error::Refused(format!("pod {name} was deleted while it started"))
-            })?;
-            let server = pod.spec.as_ref().and_then(|it| it.containers.first());
-            let container = &server.map_or(CONTAINER, |it| &it.name).to_owned();
-            let last = if instance_of(&pod, container).is_some() {
-                match node.seal_status().await {
-                    Ok(_) => return Ok(node),
-                    Err(error) => error.to_string(),
-                }
-            } else {
-                status::container_state(&pod, container)
-            };
-            let phase = pod.status.and_then(|status| status.phase);
-            let ended = matches!(phase.as_deref(), Some("Failed" | "Succeeded"));
-            if ended || Instant::now() >= end {
-                let mut log = status::explain_pod(&self.cluster, name, container).await;
-                log.extend(self.log_of(name, container, 5).await.unwrap_or_default());
-                return Err(Error::DidNotStart {
-                    member: name.to_owned(),
-                    why: last,
-                    log,
-                });
-            }
-            sleep(POLL_INTERVAL).await;
-        }
+    /// Waits until the scratch server answers.
+    async fn await_server(&self, container: &str) -> Result<HttpNode> {
+        let node = self.plain_node(NAME, PORT)?;
+        self.await_container(NAME, container, Some(&node)).await?;
+        Ok(node)
     }
 }
 

@@ -10,7 +10,8 @@ use async_trait::async_trait;
 use futures_util::future::try_join_all;
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::{DeleteParams, Preconditions};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::sync::Mutex;
+use tokio::time::timeout;
 
 use super::exits::Exits;
 use super::probe;
@@ -20,6 +21,7 @@ use crate::journal::Armed;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::client::change;
 use crate::platform::kubernetes::api::exec::Shell;
+use crate::platform::kubernetes::api::wait::{Observed, tolerate_transient, wait_for, wait_until};
 use crate::platform::kubernetes::volume;
 use crate::platform::{Error, Instance, Result, Servers};
 
@@ -106,12 +108,9 @@ impl Servers for KubernetesPlatform {
             return Ok(false);
         };
         self.end_server(member).await;
-        let end = Instant::now() + KILL_TIMEOUT;
-        while self.instance(member).await?.as_ref() == Some(&before) {
-            if Instant::now() >= end {
-                return Ok(false);
-            }
-            sleep(POLL_INTERVAL).await;
+        let has_ended = || async { Ok(self.instance(member).await?.as_ref() != Some(&before)) };
+        if !wait_until(KILL_TIMEOUT, POLL_INTERVAL, has_ended).await? {
+            return Ok(false);
         }
         self.await_answer(member, None).await?;
         Ok(true)
@@ -236,21 +235,21 @@ impl KubernetesPlatform {
     }
 
     async fn await_deleted(&self, name: &str, uid: &str) -> Result<()> {
-        let end = Instant::now() + DELETE_TIMEOUT;
-        loop {
+        let observe = || async {
             match self.pod(name).await {
-                Ok(pod) if pod.as_ref().and_then(|it| it.metadata.uid.as_deref()) != Some(uid) => {
-                    return Ok(());
-                }
-                Err(error) if !error.is_transient() || Instant::now() >= end => return Err(error),
-                _ => {}
+                Ok(Some(pod)) if pod.metadata.uid.as_deref() == Some(uid) => Ok(Err(None)),
+                Err(error) if error.is_transient() => Ok(Err(Some(error))),
+                gone => gone.map(|_| Ok(())),
             }
-            if Instant::now() >= end {
+        };
+        match wait_for(DELETE_TIMEOUT, POLL_INTERVAL, observe).await? {
+            Ok(()) => Ok(()),
+            Err(Some(error)) => Err(error),
+            Err(None) => {
                 let timeout = DELETE_TIMEOUT.as_secs();
                 let why = format!("its old pod still exists after {timeout} s");
-                return Err(self.start_error(name, why).await);
+                Err(self.start_error(name, why).await)
             }
-            sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -268,22 +267,18 @@ impl KubernetesPlatform {
     ///
     /// Until then it creates pods from the old one.
     async fn await_observed(&self) -> Result<()> {
-        let end = Instant::now() + OBSERVE_TIMEOUT;
-        loop {
+        let is_observed = || async {
             let set = self.stateful_set().await?;
-            let observed = set.status.and_then(|status| status.observed_generation);
-            if observed >= set.metadata.generation {
-                return Ok(());
-            }
-            if Instant::now() >= end {
-                return Err(Error::Refused(format!(
-                    "the controller did not observe StatefulSet {} within {} s: check that the controller manager runs",
-                    self.layout.set,
-                    OBSERVE_TIMEOUT.as_secs()
-                )));
-            }
-            sleep(POLL_INTERVAL).await;
+            Ok(set.status.and_then(|it| it.observed_generation) >= set.metadata.generation)
+        };
+        if wait_until(OBSERVE_TIMEOUT, POLL_INTERVAL, is_observed).await? {
+            return Ok(());
         }
+        Err(Error::Refused(format!(
+            "the controller did not observe StatefulSet {} within {} s: check that the controller manager runs",
+            self.layout.set,
+            OBSERVE_TIMEOUT.as_secs()
+        )))
     }
 
     /// Waits until the member's server answers `sys/seal-status`, sealed or not.
@@ -292,62 +287,60 @@ impl KubernetesPlatform {
     /// wait.
     async fn await_answer(&self, member: &str, old: Option<&str>) -> Result<()> {
         let node = self.http_node(member)?;
-        let end = Instant::now() + START_TIMEOUT;
-        let mut exits = Exits::default();
-        loop {
-            let last = match self.check_answer(member, &node, old, &mut exits).await {
-                Ok(None) => return Ok(()),
-                Ok(Some(why)) => why,
-                Err(error) if error.is_transient() => error.to_string(),
-                Err(error) => return Err(error),
-            };
-            if Instant::now() >= end {
-                let why = format!(
-                    "its server did not answer within {} s: {last}",
-                    START_TIMEOUT.as_secs()
-                );
-                return Err(self.start_error(member, why).await);
-            }
-            sleep(POLL_INTERVAL).await;
-        }
+        let exits = Mutex::new(Exits::default());
+        let observe = || async {
+            let mut exits = exits.lock().await;
+            tolerate_transient(self.check_answer(member, &node, old, &mut exits).await)
+        };
+        let Err(last) = wait_for(START_TIMEOUT, POLL_INTERVAL, observe).await? else {
+            return Ok(());
+        };
+        let timeout = START_TIMEOUT.as_secs();
+        let why = format!("its server did not answer within {timeout} s: {last}");
+        Err(self.start_error(member, why).await)
     }
 
-    /// Returns why the member's server does not answer yet; `None` if it does.
+    /// Observes whether the member's server answers.
     async fn check_answer(
         &self,
         member: &str,
         node: &dyn Node,
         old: Option<&str>,
         exits: &mut Exits,
-    ) -> Result<Option<String>> {
+    ) -> Result<Observed<()>> {
         let Some(pod) = self.pod(member).await? else {
-            return Ok(Some("the pod does not exist yet".to_owned()));
+            return Ok(Err("the pod does not exist yet".to_owned()));
         };
         if pod.metadata.deletion_timestamp.is_some()
             || (old.is_some() && pod.metadata.uid.as_deref() == old)
         {
-            return Ok(Some("the old pod is not gone yet".to_owned()));
+            return Ok(Err("the old pod is not gone yet".to_owned()));
         }
         let container = &self.layout.container;
         Ok(match node.seal_status().await {
-            Ok(_) => None,
-            Err(error) if error.is_other_seal() => None,
+            Ok(_) => Ok(()),
+            Err(error) if error.is_other_seal() => Ok(()),
             Err(_) if instance_of(&pod, container).is_none() => {
                 if let Some(why) = exits.find_repeated(self, &pod).await {
                     return Err(self.start_error(member, why).await);
                 }
-                Some(status::container_state(&pod, container))
+                Err(status::container_state(&pod, container))
             }
-            Err(error) => Some(error.to_string()),
+            Err(error) => Err(error.to_string()),
         })
     }
 
-    /// Adds the pod's state, events and log to the reason why it did not start.
     async fn start_error(&self, member: &str, why: String) -> Error {
-        let mut log = status::explain_pod(&self.cluster, member, &self.layout.container).await;
-        log.extend(self.log_tail(member, 5).await.unwrap_or_default());
+        self.explain_start(member, &self.layout.container, why)
+            .await
+    }
+
+    /// Adds the pod's state, its events and a container's log to the reason why it did not start.
+    pub(super) async fn explain_start(&self, pod: &str, container: &str, why: String) -> Error {
+        let mut log = status::explain_pod(&self.cluster, pod, container).await;
+        log.extend(self.log_of(pod, container, 5).await.unwrap_or_default());
         Error::DidNotStart {
-            member: member.to_owned(),
+            member: pod.to_owned(),
             why,
             log,
         }

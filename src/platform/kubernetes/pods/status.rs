@@ -1,11 +1,16 @@
 //! The state of pods and containers, and why a pod does not run.
 
+use std::time::Duration;
+
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Event, Pod};
 use kube::api::ListParams;
 
-use crate::platform::Instance;
 use crate::platform::kubernetes::api::client::{Cluster, call};
+use crate::platform::kubernetes::api::wait::{Observed, POLL_INTERVAL, wait_for};
+use crate::platform::{self, Instance};
 
+/// Time for a temporary pod to start. Its image may have to be pulled.
+pub(crate) const START_TIMEOUT: Duration = Duration::from_mins(3);
 /// The number of events that are shown.
 const EVENTS: usize = 5;
 /// Reasons that waiting does not cure.
@@ -83,6 +88,39 @@ pub(crate) fn check_start(pod: &Pod) -> Result<String, String> {
         return Err(state);
     }
     Ok(state)
+}
+
+/// The reason why a temporary pod did not reach a state.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum PodFault {
+    /// It is gone, has ended or cannot start.
+    #[error("{0}")]
+    Stopped(String),
+    /// The time is over. The text is the last observation.
+    #[error("{0}")]
+    Late(String),
+}
+
+/// Waits for a state of a temporary pod. One that cannot run ends the wait at once.
+pub(crate) async fn await_pod<T, F: Future<Output = Observed<T>>>(
+    cluster: &Cluster,
+    name: &str,
+    limit: Duration,
+    observe: impl Fn(Pod) -> F,
+) -> platform::Result<Observed<T, PodFault>> {
+    let stop = |why| Ok(Ok(Err(PodFault::Stopped(why))));
+    let observe = || async {
+        let Some(pod) = cluster.find(name).await? else {
+            return stop("it was deleted".to_owned());
+        };
+        // An injected sidecar may fail in a pod that does its work.
+        match (check_start(&pod), observe(pod).await) {
+            (Err(why), Err(_)) => stop(why),
+            (_, observed) => Ok(observed.map(Ok)),
+        }
+    };
+    let last = wait_for(limit, POLL_INTERVAL, observe).await?;
+    Ok(last.unwrap_or_else(|state| Err(PodFault::Late(state))))
 }
 
 /// Describes the state of a pod's container in one line.

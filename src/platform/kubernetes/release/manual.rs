@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep};
+use futures_util::FutureExt;
 
 use super::objects::ReleaseObjects;
 use super::spec::ReleaseSpec;
 use crate::model::Meter;
 use crate::platform::config::seal;
 use crate::platform::kubernetes::KubernetesPlatform;
+use crate::platform::kubernetes::api::wait::{tolerate_transient, wait_for};
 use crate::platform::kubernetes::pods::members::spec_replicas;
 use crate::platform::{Error, RaftSwitch, ReleaseChange, Result};
 
@@ -106,29 +107,26 @@ pub(super) async fn await_change<F>(
 where
     F: Future<Output = Result<Vec<String>>> + Send,
 {
-    let end = Instant::now() + MANUAL_TIMEOUT;
-    loop {
-        let last = match missing().await {
-            Ok(missing) if missing.is_empty() => return Ok(()),
-            Ok(missing) => missing.join("; "),
-            Err(error) if error.is_transient() => error.to_string(),
-            Err(error) => return Err(error),
-        };
-        if Instant::now() >= end {
-            return Err(Error::Refused(format!(
-                "{what} was not made within {} minutes; still missing: {last}. `baoctl {command}` repeats the instructions and waits \
-                 again",
-                MANUAL_TIMEOUT.as_secs() / 60
-            )));
-        }
-        meter.waiting(&format!("{what}, a manual step: {last}"));
-        sleep(POLL_INTERVAL).await;
-    }
+    let report = |missing: Result<Vec<String>>| {
+        let observed = missing.map(|it| it.is_empty().then_some(()).ok_or(it.join("; ")));
+        let show = |last: &String| meter.waiting(&format!("{what}, a manual step: {last}"));
+        Ok(tolerate_transient(observed)?.inspect_err(show))
+    };
+    let last = wait_for(MANUAL_TIMEOUT, POLL_INTERVAL, || missing().map(report)).await?;
+    last.map_err(|last| {
+        Error::Refused(format!(
+            "{what} was not made within {} minutes; still missing: {last}. `baoctl {command}` repeats the instructions and waits \
+             again",
+            MANUAL_TIMEOUT.as_secs() / 60
+        ))
+    })
 }
 
 #[cfg(test)]
 mod tests {
     use std::sync::Mutex;
+
+    use tokio::time::Instant;
 
     use super::*;
     use crate::model::{SilentMeter, Unit};

@@ -9,12 +9,12 @@ use kube::ResourceExt;
 use kube::api::{Api, ListParams};
 use secrecy::ExposeSecret;
 use serde_json::Value;
-use tokio::time::{Instant, sleep};
 
 use super::helm::{History, Revision, parse_manifest};
 use super::record;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::client::{call, ignore_missing};
+use crate::platform::kubernetes::api::wait::wait_for;
 use crate::platform::{Error, Result};
 
 /// Time for an earlier operation to end: its program may still run.
@@ -49,14 +49,13 @@ impl KubernetesPlatform {
 
     /// Lists the revisions once none is pending. One that stays so belongs to a program that died.
     pub(super) async fn await_revisions(&self) -> Result<History> {
-        let end = Instant::now() + PENDING_TIMEOUT;
-        loop {
+        let observe = || async {
             let history = self.list_revisions().await?;
-            if history.pending().is_none() || Instant::now() >= end {
-                return Ok(history);
-            }
-            sleep(Duration::from_secs(1)).await;
-        }
+            let is_idle = history.pending().is_none();
+            Ok(if is_idle { Ok(history) } else { Err(history) })
+        };
+        let last = wait_for(PENDING_TIMEOUT, Duration::from_secs(1), observe).await?;
+        Ok(last.unwrap_or_else(|pending| pending))
     }
 
     /// Returns the revision in force, or the last one: a failed `helm rollback` leaves none in

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{Container, PodSpec, Volume, VolumeMount};
-use tokio::time::{Instant, sleep};
 
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::exec::Shell;
+use crate::platform::kubernetes::api::wait::wait_until;
 use crate::platform::kubernetes::release::layout::server_in;
 use crate::platform::{Error, Result, Servers};
 
@@ -47,22 +47,19 @@ impl KubernetesPlatform {
             return Ok(());
         }
         let files: Vec<&str> = files.iter().map(String::as_str).collect();
-        let end = Instant::now() + MOUNT_TIMEOUT;
         // Prints a word for each file that is not empty.
         let script = r#"for file; do [ ! -s "$file" ] || echo key; done"#;
-        while !shell.run(script, &files).await?.is_empty() {
-            if Instant::now() >= end {
-                return Err(Error::Refused(format!(
-                    "{member}, container {container}: the unseal key is still in {}, {} s after Secret {} was emptied. A restart would \
-                     unseal the server. Check that the kubelet on the node of {member} runs, then resume",
-                    files.join(", "),
-                    MOUNT_TIMEOUT.as_secs(),
-                    self.secrets.unseal
-                )));
-            }
-            sleep(POLL_INTERVAL).await;
+        let are_empty = || async { Ok(shell.run(script, &files).await?.is_empty()) };
+        if wait_until(MOUNT_TIMEOUT, POLL_INTERVAL, are_empty).await? {
+            return Ok(());
         }
-        Ok(())
+        Err(Error::Refused(format!(
+            "{member}, container {container}: the unseal key is still in {}, {} s after Secret {} was emptied. A restart would \
+             unseal the server. Check that the kubelet on the node of {member} runs, then resume",
+            files.join(", "),
+            MOUNT_TIMEOUT.as_secs(),
+            self.secrets.unseal
+        )))
     }
 }
 

@@ -4,24 +4,22 @@ use std::time::Duration;
 
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::timeout;
 
 use crate::bao::{Health, HttpNode, Keys, Node};
 use crate::journal::Armed;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::exec::Shell;
 use crate::platform::kubernetes::pods::status::{
-    check_start, container_state, container_status, explain_pod, failed_container, instance_of,
+    PodFault, START_TIMEOUT, await_pod, check_start, container_state, container_status,
+    explain_pod, failed_container, instance_of,
 };
 use crate::platform::{Error, Result};
 
-/// Time for the container to run. Its image may have to be pulled.
-const START_LIMIT: Duration = Duration::from_mins(3);
 /// Time for each state after that.
 const LIMIT: Duration = Duration::from_secs(45);
 /// Time for a name server to answer.
 const DNS_LIMIT: Duration = Duration::from_secs(8);
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Lines of the log that are searched, and that are shown.
 const SEARCHED: usize = 300;
 const SHOWN: usize = 4;
@@ -46,7 +44,7 @@ impl TrialMember<'_> {
             instance_of(&pod, self.container())?;
             pod.status?.pod_ip
         };
-        self.await_state("does not start", START_LIMIT, observe)
+        self.await_state("does not start", START_TIMEOUT, observe)
             .await
     }
 
@@ -174,21 +172,21 @@ impl TrialMember<'_> {
     where
         F: Future<Output = Option<T>>,
     {
-        let end = Instant::now() + limit;
-        while Instant::now() < end {
-            let Some(pod) = self.platform.pod(&self.name).await? else {
-                return Err(self.failure("was deleted").await);
-            };
+        let observe = &observe;
+        // A member needs each of its containers.
+        let observe = |pod: Pod| async move {
             let failed = failed_container(&pod).map(|(name, _)| container_state(&pod, name));
-            if let Some(why) = failed.or(check_start(&pod).err()) {
-                return Err(self.failure(&format!("does not run: {why}")).await);
+            match failed.or(check_start(&pod).err()) {
+                Some(why) => Ok(Err(why)),
+                None => observe(pod).await.map(Ok).ok_or(otherwise.to_owned()),
             }
-            if let Some(found) = observe(pod).await {
-                return Ok(found);
-            }
-            sleep(POLL_INTERVAL).await;
-        }
-        Err(self.failure(otherwise).await)
+        };
+        let what = match await_pod(&self.platform.cluster, &self.name, limit, observe).await? {
+            Ok(Ok(found)) => return Ok(found),
+            Ok(Err(why)) | Err(PodFault::Stopped(why)) => format!("does not run: {why}"),
+            Err(PodFault::Late(what)) => what,
+        };
+        Err(self.failure(&what).await)
     }
 
     async fn or_explain<T>(&self, what: &str, result: crate::bao::Result<T>) -> Result<T> {

@@ -10,7 +10,6 @@ mod policies;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use futures_util::future::try_join_all;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{ConfigMap, Pod, Service};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
@@ -356,13 +355,8 @@ impl KubernetesPlatform {
     /// Removes the trial members, then their policy.
     pub(super) async fn remove_trial(&self, armed: &Armed) -> Result<()> {
         let (cluster, names) = (&self.cluster, [0, 1].map(|it| self.trial_name(it)));
-        try_join_all(names.iter().map(|it| cluster.discard::<Pod>(it, 0, armed))).await?;
-        try_join_all(
-            names
-                .iter()
-                .map(|it| cluster.discard::<ConfigMap>(it, 0, armed)),
-        )
-        .await?;
+        cluster.discard_all::<Pod>(&names, armed).await?;
+        cluster.discard_all::<ConfigMap>(&names, armed).await?;
         cluster.discard::<NetworkPolicy>(&names[0], 0, armed).await
     }
 }

@@ -5,20 +5,20 @@
 
 use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
-use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, PodTemplateSpec};
 use kube::ResourceExt;
 use kube::api::{DeleteParams, PostParams};
-use tokio::time::{Instant, sleep};
 
 use super::helper_pod::{self, RunningContainer};
 use crate::journal::Armed;
 use crate::platform::kubernetes::api::client::{Cluster, call, ignore_existing, ignore_missing};
 use crate::platform::kubernetes::api::exec::Shell;
 use crate::platform::kubernetes::api::labels::{MANAGED_BY, OURS, labels};
-use crate::platform::kubernetes::pods::status::check_start;
+use crate::platform::kubernetes::api::objects::DELETE_TIMEOUT;
+use crate::platform::kubernetes::api::wait::Observed;
+use crate::platform::kubernetes::pods::status::{START_TIMEOUT, await_pod, check_start};
 use crate::platform::{Error, Result};
 
 /// Programs that the scripts need beside a POSIX shell.
@@ -37,11 +37,6 @@ const PROGRAMS: [&str; 9] = [
 pub(crate) const IMAGE_HINT: &str = "name an image that has them with --helper-image, for example OpenBao's Alpine image of the same version";
 /// Shell functions for scripts that change a data directory.
 pub(crate) const FUNCTIONS: &str = include_str!("scripts/functions.sh");
-/// Time for a helper pod to start. Its image may have to be pulled.
-const START_TIMEOUT: Duration = Duration::from_mins(3);
-/// Time for a helper pod to go.
-const DELETE_TIMEOUT: Duration = Duration::from_mins(1);
-const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Settings for the whole run.
 #[derive(Debug, Clone)]
@@ -410,25 +405,13 @@ impl VolumeAccess {
     }
 
     /// Waits for the pod's container to run; the inner error says why it does not.
-    async fn await_container(
-        &self,
-        name: &str,
-        pvc: &str,
-    ) -> Result<std::result::Result<RunningContainer, String>> {
-        let started = Instant::now();
-        loop {
-            let pod: Option<Pod> = self.cluster.find(name).await?;
-            let container = pod.as_ref();
-            if let Some(container) = container.and_then(|it| helper_pod::container_with(it, pvc)) {
-                return Ok(Ok(container));
-            }
-            let state =
-                pod.map_or_else(|| Ok("it does not exist".to_owned()), |it| check_start(&it));
-            match state {
-                Ok(_) if started.elapsed() < START_TIMEOUT => sleep(POLL_INTERVAL).await,
-                Ok(why) | Err(why) => return Ok(Err(why)),
-            }
-        }
+    async fn await_container(&self, name: &str, pvc: &str) -> Result<Observed<RunningContainer>> {
+        let observe = |pod| async move {
+            let state = check_start(&pod)?;
+            helper_pod::container_with(&pod, pvc).ok_or(state)
+        };
+        let started = await_pod(&self.cluster, name, START_TIMEOUT, observe).await?;
+        Ok(started.map_err(|fault| fault.to_string()))
     }
 
     fn helper_error(&self, name: &str, why: &str) -> Error {
@@ -456,22 +439,18 @@ impl VolumeAccess {
         let params = DeleteParams::default().grace_period(1);
         let doing = format!("deleting helper pod {name}");
         ignore_missing(call(&doing, pods.delete(name, &params)).await)?;
-        let started = Instant::now();
-        while self.cluster.find::<Pod>(name).await?.is_some() {
-            if started.elapsed() >= DELETE_TIMEOUT {
-                return Err(Error::Cluster {
-                    doing,
-                    why: format!(
-                        "it still exists after {} s; is its node gone? See `{} get pod {name} -o wide`",
-                        DELETE_TIMEOUT.as_secs(),
-                        self.cluster.kubectl()
-                    ),
-                    status: None,
-                });
-            }
-            sleep(POLL_INTERVAL).await;
+        if self.cluster.await_gone::<Pod>(name, DELETE_TIMEOUT).await? {
+            return Ok(());
         }
-        Ok(())
+        Err(Error::Cluster {
+            doing,
+            why: format!(
+                "it still exists after {} s; is its node gone? See `{} get pod {name} -o wide`",
+                DELETE_TIMEOUT.as_secs(),
+                self.cluster.kubectl()
+            ),
+            status: None,
+        })
     }
 }
 
