@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use k8s_openapi::api::apps::v1::StatefulSet;
-use k8s_openapi::api::core::v1::{ConfigMap, EnvVar, Pod};
+use k8s_openapi::api::core::v1::{ConfigMap, Pod};
 use serde_json::json;
 use tokio::time::Instant;
 
@@ -19,6 +19,7 @@ use crate::platform::kubernetes::api::client::ignore_existing;
 use crate::platform::kubernetes::api::exec::Shell;
 use crate::platform::kubernetes::api::labels::labels;
 use crate::platform::kubernetes::api::objects::from_json;
+use crate::platform::kubernetes::pods::builder::{TemporaryPod, variable};
 use crate::platform::kubernetes::pods::placement::schedule_like_member;
 use crate::platform::kubernetes::pods::scratch::{CONTAINER, server_pod};
 use crate::platform::kubernetes::volume::helper_pod::limits_of;
@@ -223,15 +224,19 @@ fn test_pod(
 ) -> Result<Pod> {
     let mut all = test.labels.clone();
     all.extend(labels(release));
-    let mut pod = server_pod(set, name, NAME, &all)?;
+    let pod = TemporaryPod {
+        name,
+        labels: all,
+        node: node.map(String::as_str),
+        lifetime: Some(LIFETIME_SECONDS),
+    };
+    let mut pod = server_pod(set, pod, NAME)?;
     if node.is_none() {
         schedule_like_member(&mut pod, set);
     }
     let spec = pod.spec.get_or_insert_default();
-    spec.node_name = node.cloned();
     // Policies may select by it. Its token is not mounted.
     spec.service_account_name.clone_from(&test.service_account);
-    spec.active_deadline_seconds = Some(LIFETIME_SECONDS);
     let resources = set.spec.as_ref().and_then(|it| limits_of(&it.template));
     let settings = [("BAO_CLIENT_TIMEOUT", "2s"), ("BAO_MAX_RETRIES", "0")];
     for container in &mut spec.containers {
@@ -239,11 +244,7 @@ fn test_pod(
         container
             .env
             .get_or_insert_default()
-            .extend(settings.map(|(name, value)| EnvVar {
-                name: name.to_owned(),
-                value: Some(value.to_owned()),
-                value_from: None,
-            }));
+            .extend(settings.map(|(name, value)| variable(name, value)));
     }
     Ok(pod)
 }

@@ -3,7 +3,6 @@
 //! It has the release's image, an `emptyDir`, and a listener on the loopback that only a
 //! port-forward reaches. With a seal its pod is that of a trial member.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -13,6 +12,7 @@ use k8s_openapi::api::core::v1::{ConfigMap, Container, Pod};
 use serde_json::json;
 use tokio::time::Instant;
 
+use super::builder::{TemporaryPod, containers_of};
 use super::placement::attach_seconds;
 use super::probe::{image_of_version, server_of, template_image};
 use super::status::{self, START_TIMEOUT, await_pod, instance_of};
@@ -153,7 +153,7 @@ impl KubernetesPlatform {
 
     async fn build_scratch(&self) -> Result<Pod> {
         let set = self.stateful_set().await?;
-        server_pod(&set, NAME, NAME, &labels(&self.options.release))
+        scratch_pod(&set, &self.options.release)
     }
 
     /// Lets the server of a pod start only after a store has arrived in its data directory.
@@ -209,12 +209,7 @@ impl KubernetesPlatform {
             template_image(&self.stateful_set().await?).to_owned(),
             pod.spec.get_or_insert_default(),
         );
-        for container in spec
-            .init_containers
-            .iter_mut()
-            .flatten()
-            .chain(&mut spec.containers)
-        {
+        for container in containers_of(spec) {
             if container.image.as_ref() == Some(&image) {
                 container.image = Some(image_of_version(&image, version));
             }
@@ -289,12 +284,7 @@ impl KubernetesPlatform {
 ///
 /// It takes from the template what the server needs to run, and nothing that makes it serve
 /// clients.
-pub(crate) fn server_pod(
-    set: &StatefulSet,
-    name: &str,
-    config: &str,
-    labels: &BTreeMap<String, String>,
-) -> Result<Pod> {
+pub(crate) fn server_pod(set: &StatefulSet, own: TemporaryPod<'_>, config: &str) -> Result<Pod> {
     let template = set.spec.as_ref().map(|spec| &spec.template);
     let pod = template.and_then(|template| template.spec.as_ref());
     let (Some(pod), Some(server)) = (pod, server_of(set)) else {
@@ -305,42 +295,44 @@ pub(crate) fn server_pod(
     let mut pod_security = json!(pod.security_context.clone().unwrap_or_default());
     pod_security["seccompProfile"] = json!({"type": "RuntimeDefault"});
     let mut security = json!(server.security_context.clone().unwrap_or_default());
-    security["allowPrivilegeEscalation"] = json!(false);
     security["privileged"] = json!(false);
-    security["capabilities"] = json!({"drop": ["ALL"]});
-    from_json(json!({
-        "metadata": {"name": name, "labels": labels},
-        "spec": {
-            "restartPolicy": "Never",
-            "terminationGracePeriodSeconds": 0,
-            "automountServiceAccountToken": false,
-            "enableServiceLinks": false,
-            "securityContext": pod_security,
-            "imagePullSecrets": pod.image_pull_secrets,
-            "nodeSelector": pod.node_selector,
-            "tolerations": pod.tolerations,
-            "priorityClassName": pod.priority_class_name,
-            "containers": [{
-                "name": CONTAINER,
-                "image": server.image,
-                "imagePullPolicy": server.image_pull_policy,
-                "command": ["bao", "server", "-config=/scratch/config/config.hcl"],
-                "env": [{"name": "HOME", "value": "/tmp"}],
-                "securityContext": security,
-                "resources": server.resources,
-                "volumeMounts": [
-                    {"name": "config", "mountPath": "/scratch/config", "readOnly": true},
-                    {"name": "data", "mountPath": "/scratch/data"},
-                    {"name": "tmp", "mountPath": "/tmp"}
-                ]
-            }],
-            "volumes": [
-                {"name": "config", "configMap": {"name": config}},
-                {"name": "data", "emptyDir": {}},
-                {"name": "tmp", "emptyDir": {}}
+    let spec = json!({
+        "terminationGracePeriodSeconds": 0,
+        "securityContext": pod_security,
+        "nodeSelector": pod.node_selector,
+        "priorityClassName": pod.priority_class_name,
+        "containers": [{
+            "name": CONTAINER,
+            "image": server.image,
+            "imagePullPolicy": server.image_pull_policy,
+            "command": ["bao", "server", "-config=/scratch/config/config.hcl"],
+            "env": [{"name": "HOME", "value": "/tmp"}],
+            "securityContext": security,
+            "resources": server.resources,
+            "volumeMounts": [
+                {"name": "config", "mountPath": "/scratch/config", "readOnly": true},
+                {"name": "data", "mountPath": "/scratch/data"},
+                {"name": "tmp", "mountPath": "/tmp"}
             ]
-        }
-    }))
+        }],
+        "volumes": [
+            {"name": "config", "configMap": {"name": config}},
+            {"name": "data", "emptyDir": {}},
+            {"name": "tmp", "emptyDir": {}}
+        ]
+    });
+    own.build_beside(pod, spec)
+}
+
+/// Builds the pod of a scratch server that has only the program of the members.
+fn scratch_pod(set: &StatefulSet, release: &str) -> Result<Pod> {
+    let pod = TemporaryPod {
+        name: NAME,
+        labels: labels(release),
+        node: None,
+        lifetime: None,
+    };
+    server_pod(set, pod, NAME)
 }
 
 #[cfg(test)]
@@ -357,7 +349,7 @@ mod tests {
                         "securityContext": {"capabilities": {"add": ["IPC_LOCK"]}}}]}}}
         }))
         .unwrap();
-        let pod = server_pod(&set, NAME, NAME, &labels("openbao")).unwrap();
+        let pod = scratch_pod(&set, "openbao").unwrap();
         assert_eq!(pod.metadata.labels, Some(labels("openbao")));
         let spec = pod.spec.as_ref().unwrap();
         assert_eq!(spec.automount_service_account_token, Some(false));

@@ -2,7 +2,7 @@
 //! has to change.
 
 use k8s_openapi::api::apps::v1::StatefulSet;
-use k8s_openapi::api::core::v1::{Container, EnvVar, EnvVarSource, ObjectFieldSelector};
+use k8s_openapi::api::core::v1::{Container, EnvVar};
 use serde_json::{Value, json};
 
 use super::change::Budget;
@@ -15,6 +15,7 @@ use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::apply::is_applied;
 use crate::platform::kubernetes::api::labels::{MANAGED_BY, OURS};
 use crate::platform::kubernetes::inspect::cluster;
+use crate::platform::kubernetes::pods::builder::{field_variable, variable};
 use crate::platform::kubernetes::pods::members::spec_replicas;
 use crate::platform::{RaftSwitch, Result};
 
@@ -163,22 +164,7 @@ fn missing_variables(container: &Container, config: &ServerConfig, service: &str
     let present = || container.env.iter().flatten();
     let pod = present().find(|it| is_pod_name(it) && it.name != NODE_ID[0]);
     let pod = pod.map_or(NODE_ID[0], |it| it.name.as_str());
-    let literal = |name: &str, value: String| EnvVar {
-        name: name.to_owned(),
-        value: Some(value),
-        value_from: None,
-    };
-    let node_id = EnvVar {
-        name: NODE_ID[0].to_owned(),
-        value: None,
-        value_from: Some(EnvVarSource {
-            field_ref: Some(ObjectFieldSelector {
-                api_version: Some("v1".to_owned()),
-                field_path: "metadata.name".to_owned(),
-            }),
-            ..EnvVarSource::default()
-        }),
-    };
+    let node_id = field_variable(NODE_ID[0], "metadata.name");
     let scheme = if config.tls { "https" } else { "http" };
     let api = format!("{scheme}://$({pod}).{service}:{}", config.port);
     let cluster = format!("https://$({pod}).{service}:8201");
@@ -189,12 +175,12 @@ fn missing_variables(container: &Container, config: &ServerConfig, service: &str
         (
             &API_ADDRESS,
             config.api_addr.is_some(),
-            literal(API_ADDRESS[0], api),
+            variable(API_ADDRESS[0], &api),
         ),
         (
             &CLUSTER_ADDRESS,
             is_clustered,
-            literal(CLUSTER_ADDRESS[0], cluster),
+            variable(CLUSTER_ADDRESS[0], &cluster),
         ),
     ]
     .into_iter()

@@ -4,14 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use k8s_openapi::api::core::v1::{
-    Container, EmptyDirVolumeSource, EnvVar, EnvVarSource, HostAlias, ObjectFieldSelector, Pod,
-    PodSpec, Volume,
+    Container, EmptyDirVolumeSource, HostAlias, Pod, PodSpec, PodTemplateSpec, Volume,
 };
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use kube::ResourceExt;
 
 use super::config::is_host_name;
 use crate::platform::config::ServerConfig;
+use crate::platform::kubernetes::pods::builder::{
+    TemporaryPod, containers_of, field_variable, variable,
+};
 use crate::platform::kubernetes::release::layout::{
     CLUSTER_ADDRESS, POD_NAME, ServerLayout, first_env, has_env, with_pod_name,
 };
@@ -71,10 +73,7 @@ impl TrialPods<'_> {
             self.redirect_addresses(server, member);
         }
         self.redirect_hosts(&mut spec, peers);
-        spec.restart_policy = Some("Never".to_owned());
-        spec.active_deadline_seconds = Some(LIFETIME_SECONDS);
         spec.termination_grace_period_seconds = Some(0);
-        spec.node_name = node.cloned();
         // They would keep the pod from the node of the member that it stands for.
         spec.topology_spread_constraints = None;
         if let Some(affinity) = &mut spec.affinity {
@@ -88,14 +87,16 @@ impl TrialPods<'_> {
                 of.is_none_or(|of| names.iter().any(|it| it == of))
             });
         }
-        metadata.name = Some(name.to_owned());
-        metadata.labels = Some(self.labels.clone());
-        metadata.finalizers = None;
-        Pod {
-            metadata,
+        let pod = TemporaryPod {
+            name,
+            labels: self.labels.clone(),
+            node: node.map(String::as_str),
+            lifetime: Some(LIFETIME_SECONDS),
+        };
+        pod.build_like(PodTemplateSpec {
+            metadata: Some(metadata),
             spec: Some(spec),
-            status: None,
-        }
+        })
     }
 
     /// Replaces the configuration and the unseal key. Storage that outlives the pod is not written.
@@ -189,11 +190,7 @@ impl TrialPods<'_> {
         let address = format!("https://{open}$({POD_IP}){close}:{}", port.unwrap_or(8201));
         let mut new = vec![
             field_variable(POD_IP, "status.podIP"),
-            EnvVar {
-                name: CLUSTER_ADDRESS[0].to_owned(),
-                value: Some(address),
-                value_from: None,
-            },
+            variable(CLUSTER_ADDRESS[0], &address),
         ];
         if has_env(server, &REGISTERED_POD) || self.release.config.contains("pod_name") {
             new.insert(0, field_variable(REGISTERED_POD[0], "metadata.name"));
@@ -242,30 +239,11 @@ fn leave_host_network(spec: &mut PodSpec) {
     }
 }
 
-fn containers_of(spec: &mut PodSpec) -> impl Iterator<Item = &mut Container> {
-    let before = spec.init_containers.iter_mut().flatten();
-    before.chain(&mut spec.containers)
-}
-
 fn empty_volume(name: &str) -> Volume {
     Volume {
         name: name.to_owned(),
         empty_dir: Some(EmptyDirVolumeSource::default()),
         ..Volume::default()
-    }
-}
-
-fn field_variable(name: &str, path: &str) -> EnvVar {
-    EnvVar {
-        name: name.to_owned(),
-        value: None,
-        value_from: Some(EnvVarSource {
-            field_ref: Some(ObjectFieldSelector {
-                api_version: None,
-                field_path: path.to_owned(),
-            }),
-            ..EnvVarSource::default()
-        }),
     }
 }
 

@@ -1,14 +1,14 @@
 //! Helper pods: how they are built, and how they are recognised.
 
 use k8s_openapi::api::core::v1::{
-    Capabilities, Container, PersistentVolumeClaimVolumeSource, Pod, PodSecurityContext, PodSpec,
+    Container, PersistentVolumeClaimVolumeSource, Pod, PodSecurityContext, PodSpec,
     PodTemplateSpec, ResourceRequirements, SeccompProfile, SecurityContext, Volume, VolumeMount,
 };
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use serde_json::json;
 
 use crate::platform::kubernetes::api::labels::{MANAGED_BY, OURS, is_ours};
-use crate::platform::kubernetes::api::objects::from_json;
+use crate::platform::kubernetes::pods::builder::TemporaryPod;
 use crate::platform::kubernetes::pods::status::{check_start, instance_of};
 use crate::platform::kubernetes::release::layout::server_in;
 use crate::platform::{Error, Result};
@@ -76,32 +76,29 @@ pub(crate) fn build(
         "limits": {"cpu": "1", "memory": "512Mi"}
     });
     let of_server = limits_of(template).filter(|it| it.limits.is_some());
-    from_json(json!({
-        "metadata": {"name": name, "labels": {MANAGED_BY: OURS}},
-        "spec": {
-            "containers": [{
-                "name": CONTAINER,
-                "image": image,
-                "imagePullPolicy": "IfNotPresent",
-                "command": ["sleep", LIFETIME_SECONDS.to_string()],
-                "securityContext": restricted(server, &security),
-                "volumeMounts": mounts,
-                "resources": of_server.map_or(resources, |it| json!(it))
-            }],
-            "volumes": [pvc_volume(pvc_template, pvc), {"name": WORK_VOLUME, "emptyDir": {}}],
-            "securityContext": security,
-            "nodeName": node,
-            "tolerations": server_pod.tolerations,
-            "imagePullSecrets": server_pod.image_pull_secrets,
-            "restartPolicy": "Never",
-            "activeDeadlineSeconds": LIFETIME_SECONDS,
-            "automountServiceAccountToken": false,
-            "enableServiceLinks": false,
-            // Else `sleep` is process 1, which gets no signal, and the pod ends 2 s later.
-            "shareProcessNamespace": true,
-            "terminationGracePeriodSeconds": 1
-        }
-    }))
+    let spec = json!({
+        "containers": [{
+            "name": CONTAINER,
+            "image": image,
+            "imagePullPolicy": "IfNotPresent",
+            "command": ["sleep", LIFETIME_SECONDS.to_string()],
+            "securityContext": restricted(server, &security),
+            "volumeMounts": mounts,
+            "resources": of_server.map_or(resources, |it| json!(it))
+        }],
+        "volumes": [pvc_volume(pvc_template, pvc), {"name": WORK_VOLUME, "emptyDir": {}}],
+        "securityContext": security,
+        // Else `sleep` is process 1, which gets no signal, and the pod ends 2 s later.
+        "shareProcessNamespace": true,
+        "terminationGracePeriodSeconds": 1
+    });
+    let pod = TemporaryPod {
+        name,
+        labels: [(MANAGED_BY.to_owned(), OURS.to_owned())].into(),
+        node,
+        lifetime: Some(LIFETIME_SECONDS),
+    };
+    pod.build_beside(server_pod, spec)
 }
 
 /// Returns the volume of a PVC.
@@ -183,11 +180,6 @@ fn restricted(server: &Container, pod: &PodSecurityContext) -> SecurityContext {
     let own = server.security_context.clone().unwrap_or_default();
     let user = own.run_as_user.or(pod.run_as_user);
     SecurityContext {
-        allow_privilege_escalation: Some(false),
-        capabilities: Some(Capabilities {
-            add: None,
-            drop: Some(vec!["ALL".to_owned()]),
-        }),
         privileged: None,
         proc_mount: None,
         read_only_root_filesystem: Some(true),
