@@ -6,6 +6,7 @@ use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::config::seal;
 use super::{Platform, Result, ServerSettings};
 use crate::bao::{AuditDevice, SealStatus};
 use crate::journal::Armed;
@@ -154,6 +155,18 @@ pub struct SwitchPlan {
     pub diff: String,
     /// True if the operator has to make the calls.
     pub is_manual: bool,
+}
+
+impl SwitchPlan {
+    /// Returns calls that baoctl makes, with their change of a text. `label` names the new text.
+    pub(super) fn new(calls: Vec<String>, name: &str, texts: [&str; 2], label: &str) -> Self {
+        let [now, then] = ["now", label].map(|it| format!("{name} ({it})"));
+        Self {
+            calls,
+            diff: seal::diff(texts[0], texts[1], [&now, &then], 3),
+            is_manual: false,
+        }
+    }
 }
 
 /// The release before its change: all that is needed to return to it.

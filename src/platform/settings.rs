@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 
+use super::config::change_seals;
 use super::{Error, Result, SwitchPlan};
 use crate::bao::{HttpNode, Keys, Node, Transport};
 use crate::files;
@@ -158,6 +159,28 @@ pub(super) fn keep(run_dir: &Path, text: &str) -> Result<()> {
         &run_dir.join(KEPT_SETTINGS),
         text.as_bytes(),
     )?)
+}
+
+/// A configuration before the run, now, and after a change. It may hold credentials.
+pub(super) struct PlannedText {
+    pub before: String,
+    pub now: String,
+    pub then: String,
+}
+
+impl PlannedText {
+    /// Computes a change of the text `now`. `before` names the text from before the run.
+    pub fn new(run_dir: &Path, before: &str, now: String, change: &ServerChange) -> Result<Self> {
+        let before = recall(run_dir, before, &now)?;
+        let then = change_seals(&now, &before, change)?;
+        Ok(Self { before, now, then })
+    }
+
+    /// Describes the write of a file that has this text under a name.
+    pub fn describe(&self, file: &Path, name: &str) -> SwitchPlan {
+        let call = (self.now != self.then).then(|| format!("write {}", file.display()));
+        SwitchPlan::new(Vec::from_iter(call), name, [&self.now, &self.then], "then")
+    }
 }
 
 impl TransitAccess {

@@ -1,7 +1,7 @@
 //! Switches the server between storages, by an edit of its configuration file.
 
 use std::fs::DirEntry;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use async_trait::async_trait;
 use serde_json::json;
@@ -14,7 +14,6 @@ use super::writable::check_replaceable;
 use crate::files;
 use crate::journal::Armed;
 use crate::model::{Meter, StorageKind, quote};
-use crate::platform::config::seal;
 use crate::platform::local::Machine;
 use crate::platform::prelude::*;
 use crate::platform::{
@@ -71,28 +70,15 @@ impl ReleaseControl for HostPlatform {
     async fn preview_switch(&self, switch: &RaftSwitch) -> Result<SwitchPlan> {
         let config = self.configuration()?;
         let text = self.edit(&config, switch)?;
-        if text != config.text {
-            check_replaceable(&config.file)?;
-            if let Runner::Unit(unit) = &self.installation.runner
-                && unit.writes_at_start(&config.file)
-            {
-                let why = self.describe_overwrite(&config.file);
-                return Err(Error::Refused(format!(
-                    "{why}. If the step is gone, or keeps the storage stanza, `touch` the file"
-                )));
-            }
+        if text != config.text && !self.can_keep_edit(&config.file)? {
+            let why = self.describe_overwrite(&config.file);
+            return Err(Error::Refused(format!(
+                "{why}. If the step is gone, or keeps the storage stanza, `touch` the file"
+            )));
         }
         let file = config.file.display().to_string();
-        Ok(SwitchPlan {
-            calls: self.switch_calls(switch).await?,
-            diff: seal::diff(
-                &config.text,
-                &text,
-                [&format!("{file} (now)"), &format!("{file} (raft)")],
-                3,
-            ),
-            is_manual: false,
-        })
+        let calls = self.switch_calls(switch).await?;
+        Ok(SwitchPlan::new(calls, &file, [&config.text, &text], "raft"))
     }
 
     async fn switch_to_raft(
@@ -228,6 +214,12 @@ impl HostPlatform {
             is_edited: switched != config.text,
             old: old.text,
         }))
+    }
+
+    /// True unless each start overwrites the file. Refuses one that cannot be replaced.
+    pub(super) fn can_keep_edit(&self, file: &Path) -> Result<bool> {
+        check_replaceable(file)?;
+        Ok(!matches!(&self.installation.runner, Runner::Unit(it) if it.writes_at_start(file)))
     }
 
     /// Stops a server that something else started while the configuration was on Raft.

@@ -10,27 +10,17 @@ use super::installation::Runner;
 use super::platform::HostPlatform;
 use super::process::read_variable;
 use super::program::blocking;
-use super::writable::check_replaceable;
 use super::{automation, next_start};
 use crate::bao::{Keys, Node};
 use crate::files;
 use crate::journal::Armed;
 use crate::model::{Finding, Meter};
-use crate::platform::config::{change_seals, list_seals, seal};
+use crate::platform::config::{change_seals, list_seals};
 use crate::platform::next_start::read_audit;
-use crate::platform::settings::{keep, name_of, recall};
+use crate::platform::settings::{PlannedText, keep, name_of};
 use crate::platform::{
     Error, NewSeal, Platform, Result, ServerChange, ServerSettings, SwitchPlan, TransitAccess,
 };
-
-/// The file that has the seal, or gets it.
-struct SealFile {
-    path: PathBuf,
-    /// Its text before the run, now, and after a change.
-    before: String,
-    now: String,
-    then: String,
-}
 
 /// Returns a configuration with this seal alone.
 pub(super) fn set_seal(text: &str, seal: &NewSeal) -> Result<String> {
@@ -84,18 +74,11 @@ impl HostPlatform {
     }
 
     /// `before` has the path: a file whose seal is gone can no longer be found by it.
-    fn plan_seal(&self, before: &str, change: &ServerChange) -> Result<SealFile> {
+    fn plan_seal(&self, before: &str, change: &ServerChange) -> Result<(PathBuf, PlannedText)> {
         let (name, path) = before.split_once(' ').unwrap_or_default();
         let path = PathBuf::from(path);
         let now = files::read_text(&path).map_err(files::file_error("read", &path))?;
-        let before = recall(self.run_dir(), name, &now)?;
-        let then = change_seals(&now, &before, change)?;
-        Ok(SealFile {
-            path,
-            before,
-            now,
-            then,
-        })
+        Ok((path, PlannedText::new(self.run_dir(), name, now, change)?))
     }
 }
 
@@ -144,35 +127,20 @@ impl ServerSettings for HostPlatform {
     }
 
     async fn preview_change(&self, before: &str, change: &ServerChange) -> Result<SwitchPlan> {
-        let SealFile {
-            path, now, then, ..
-        } = self.plan_seal(before, change)?;
-        let (file, mut calls) = (path.display().to_string(), Vec::new());
-        if now != then {
-            check_replaceable(&path)?;
-            if matches!(&self.installation.runner, Runner::Unit(it) if it.writes_at_start(&path)) {
-                return Err(Error::Refused(format!(
-                    "{file} is written whenever the server starts, which would undo the change: take that step out \
-                     of its start for the run, and put the new seal into its template afterwards"
-                )));
-            }
-            calls.push(format!("write {file}"));
+        let (path, text) = self.plan_seal(before, change)?;
+        let file = path.display().to_string();
+        if text.now != text.then && !self.can_keep_edit(&path)? {
+            return Err(Error::Refused(format!(
+                "{file} is written whenever the server starts, which would undo the change: take that step out \
+                 of its start for the run, and put the new seal into its template afterwards"
+            )));
         }
-        let diff = seal::diff(
-            &now,
-            &then,
-            [&format!("{file} (now)"), &format!("{file} (then)")],
-            3,
-        );
-        Ok(SwitchPlan {
-            calls,
-            diff,
-            is_manual: false,
-        })
+        Ok(text.describe(&path, &file))
     }
 
     async fn has_change(&self, before: &str, change: &ServerChange) -> Result<bool> {
-        self.plan_seal(before, change).map(|it| it.now == it.then)
+        self.plan_seal(before, change)
+            .map(|(_, it)| it.now == it.then)
     }
 
     async fn apply_change(
@@ -182,13 +150,13 @@ impl ServerSettings for HostPlatform {
         _: &dyn Meter,
         _: &Armed,
     ) -> Result<()> {
-        let file = self.plan_seal(before, change)?;
-        keep(self.run_dir(), &file.before)?;
-        Ok(files::replace_content(&file.path, file.then.as_bytes())?)
+        let (path, text) = self.plan_seal(before, change)?;
+        keep(self.run_dir(), &text.before)?;
+        Ok(files::replace_content(&path, text.then.as_bytes())?)
     }
 
     async fn recall_seal(&self, before: &str) -> Result<NewSeal> {
-        NewSeal::in_force(&self.plan_seal(before, &ServerChange::default())?.before)
+        NewSeal::in_force(&self.plan_seal(before, &ServerChange::default())?.1.before)
     }
 
     async fn start_scratch_with(

@@ -11,8 +11,8 @@ use super::servers::start_own_scratch_on;
 use crate::bao::Node;
 use crate::journal::Armed;
 use crate::model::{Finding, Meter};
-use crate::platform::config::{change_seals, seal};
-use crate::platform::settings::{keep, name_of, recall};
+use crate::platform::config::change_seals;
+use crate::platform::settings::{PlannedText, keep, name_of};
 use crate::platform::{
     NewSeal, Platform, Result, ScratchServer, ServerChange, ServerSettings, SwitchPlan,
     TransitAccess,
@@ -20,11 +20,9 @@ use crate::platform::{
 
 impl LocalPlatform {
     /// Returns the stanzas of the seal before the run, now, and after a change.
-    fn plan_seal(&self, before: &str, change: &ServerChange) -> Result<[String; 3]> {
+    fn plan_seal(&self, before: &str, change: &ServerChange) -> Result<PlannedText> {
         let now = self.topology().seal.clone();
-        let before = recall(self.run_dir(), before, &now)?;
-        let then = change_seals(&now, &before, change)?;
-        Ok([before, now, then])
+        PlannedText::new(self.run_dir(), before, now, change)
     }
 }
 
@@ -43,21 +41,12 @@ impl ServerSettings for LocalPlatform {
     }
 
     async fn preview_change(&self, before: &str, change: &ServerChange) -> Result<SwitchPlan> {
-        let [_, now, then] = self.plan_seal(before, change)?;
         let file = self.work_dir().join("local.json");
-        Ok(SwitchPlan {
-            calls: (now != then)
-                .then(|| format!("write {}", file.display()))
-                .into_iter()
-                .collect(),
-            diff: seal::diff(&now, &then, ["seal (now)", "seal (then)"], 3),
-            is_manual: false,
-        })
+        Ok(self.plan_seal(before, change)?.describe(&file, "seal"))
     }
 
     async fn has_change(&self, before: &str, change: &ServerChange) -> Result<bool> {
-        let [_, now, then] = self.plan_seal(before, change)?;
-        Ok(now == then)
+        self.plan_seal(before, change).map(|it| it.now == it.then)
     }
 
     async fn apply_change(
@@ -67,7 +56,7 @@ impl ServerSettings for LocalPlatform {
         _: &dyn Meter,
         _: &Armed,
     ) -> Result<()> {
-        let [before, _, then] = self.plan_seal(before, change)?;
+        let PlannedText { before, then, .. } = self.plan_seal(before, change)?;
         keep(self.run_dir(), &before)?;
         let mut topology = self.topology();
         topology.seal = then;
@@ -75,7 +64,7 @@ impl ServerSettings for LocalPlatform {
     }
 
     async fn recall_seal(&self, before: &str) -> Result<NewSeal> {
-        NewSeal::in_force(&self.plan_seal(before, &ServerChange::default())?[0])
+        NewSeal::in_force(&self.plan_seal(before, &ServerChange::default())?.before)
     }
 
     async fn start_scratch_with(

@@ -93,15 +93,13 @@ pub(crate) fn change_release(
         (_, Budget::OffForSingle) => Some(true),
         (_, Budget::OfChart) => None,
     };
-    // A configuration that was a map stays one.
-    let map = serde_json::from_str(&config).ok().filter(Value::is_object);
     let mut values = vec![
         ("standalone.enabled", json!(false)),
         ("ha.enabled", json!(true)),
         (REPLICAS, json!(switch.replicas)),
         ("ha.raft.enabled", json!(true)),
         ("ha.raft.setNodeId", json!(true)),
-        (CONFIG, map.unwrap_or_else(|| json!(config))),
+        (CONFIG, config_value(&config)),
         (BUDGET, json!(budget)),
         // The kubelet would restart sealed members, which unseals none.
         (
@@ -141,6 +139,12 @@ pub(super) fn set_values(mut all: Value, values: Vec<(&str, Value)>) -> Value {
             .fold(&mut all["server"], |it, key| &mut it[key]) = value;
     }
     all
+}
+
+/// Returns a configuration as a value of the chart. One that was a map stays one.
+pub(super) fn config_value(config: &str) -> Value {
+    let map = serde_json::from_str(config).ok().filter(Value::is_object);
+    map.unwrap_or_else(|| json!(config))
 }
 
 /// True for a value that switches a part of the chart on.

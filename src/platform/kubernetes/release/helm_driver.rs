@@ -1,6 +1,7 @@
 //! Changes the release by `helm`, which also keeps its history.
 
-use k8s_openapi::api::apps::v1::StatefulSet;
+use std::fmt;
+
 use kube::ResourceExt;
 use kube::api::DynamicObject;
 use serde_json::Value;
@@ -9,18 +10,30 @@ use super::ca_bundles::{keep_ca_bundles, list_webhooks};
 use super::change::{Budget, find_config};
 use super::driver::DriverKind;
 use super::helm::{Chart, ChartSource, Rendered, Upgrade, Values};
-use super::layout::ConfigKey;
 use super::post_render::find_patches;
 use super::record;
-use super::server_change::PodSettings;
 use super::spec::ReleaseSpec;
+use super::target::ReleaseState;
 use crate::journal::Armed;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::pods::members::spec_replicas;
-use crate::platform::kubernetes::pods::probe::server_of;
 use crate::platform::{
     AutomationControl, Error, PreviousRelease, RaftSwitch, ReleaseControl, Result, Servers,
 };
+
+/// An upgrade of the installed chart to other values, with the objects that it makes.
+pub(super) struct UpgradePlan {
+    installed: Chart,
+    upgrade: Upgrade,
+    pub(super) rendered: Rendered,
+}
+
+/// Leaves out values and objects, which may hold secrets.
+impl fmt::Debug for UpgradePlan {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("UpgradePlan")
+    }
+}
 
 /// An upgrade that succeeded as a dry run. It is not tried again while clients wait.
 #[derive(Debug)]
@@ -28,9 +41,7 @@ pub(crate) struct TriedUpgrade {
     switch: RaftSwitch,
     /// The revision in force at that time.
     revision: u64,
-    upgrade: Upgrade,
-    /// The webhook configurations of the chart.
-    webhooks: Vec<Value>,
+    plan: UpgradePlan,
     /// What the switch does, for people.
     pub(super) calls: Vec<String>,
 }
@@ -68,7 +79,7 @@ impl KubernetesPlatform {
     }
 
     /// Returns the named chart, or the installed one from helm's record.
-    pub(super) async fn find_chart(&self, installed: &Chart) -> Result<ChartSource> {
+    async fn find_chart(&self, installed: &Chart) -> Result<ChartSource> {
         if let Some(chart) = &self.options.chart {
             return Ok(ChartSource::Named(chart.clone()));
         }
@@ -86,37 +97,71 @@ impl KubernetesPlatform {
     }
 
     /// Returns a chart with the version that it has in its repository.
-    pub(super) fn published(&self, chart: &Chart) -> Chart {
+    fn published(&self, chart: &Chart) -> Chart {
         match self.driver {
             DriverKind::Flux => chart.without_digest(),
             _ => chart.clone(),
         }
     }
 
-    /// Renders the upgrade of the installed chart to Raft.
-    pub(super) async fn render_upgrade(
+    /// Renders the installed chart with these values.
+    ///
+    /// The patches are those in the `spec` of a `HelmRelease`, by default of the one in force.
+    pub(super) async fn plan_upgrade(
         &self,
-        switch: &RaftSwitch,
-        installed: &Chart,
-    ) -> Result<(Upgrade, Rendered)> {
-        let maker = self.find_maker().await?;
-        let set = self.stateful_set().await?;
-        let mut upgrade = Upgrade {
-            chart: self.find_chart(installed).await?,
-            version: self.published(installed).version,
-            values: self.raft_values(switch, true).await?,
-            patches: maker.map_or_else(Vec::new, |it| find_patches(&it.spec, set.labels())),
+        values: Values,
+        spec: Option<&Value>,
+    ) -> Result<UpgradePlan> {
+        let installed = self.helm.chart().await?;
+        let spec = match spec {
+            Some(spec) => Some(spec.clone()),
+            None => self.find_maker().await?.map(|it| it.spec),
         };
-        let mut rendered = self.helm.dry_run(&upgrade).await?;
+        let labels = self.stateful_set().await?.labels().clone();
+        let upgrade = Upgrade {
+            chart: self.find_chart(&installed).await?,
+            version: self.published(&installed).version,
+            values,
+            patches: spec.map_or_else(Vec::new, |it| find_patches(&it, &labels)),
+        };
+        Ok(UpgradePlan {
+            rendered: self.helm.dry_run(&upgrade).await?,
+            installed,
+            upgrade,
+        })
+    }
+
+    /// Tries the writes of an upgrade from this revision, and returns its command.
+    pub(super) async fn try_plan(&self, plan: &UpgradePlan, revision: u64) -> Result<String> {
+        let installed = self.read_objects(revision).await?;
+        self.try_upgrade(&installed, &plan.rendered).await?;
+        Ok(self.helm.upgrade_command(&plan.upgrade))
+    }
+
+    /// Calls `helm upgrade`.
+    pub(super) async fn apply_plan(&self, plan: &UpgradePlan, armed: &Armed) -> Result<()> {
+        let webhooks = list_webhooks(&plan.rendered.objects);
+        let upgrade = self.helm.upgrade(&plan.upgrade, armed);
+        keep_ca_bundles(&self.cluster, &webhooks, upgrade, armed).await
+    }
+
+    /// Renders the upgrade of the installed chart to Raft.
+    pub(super) async fn plan_switch(&self, switch: &RaftSwitch) -> Result<UpgradePlan> {
+        let values = self.raft_values(switch, true).await?;
+        let mut plan = self.plan_upgrade(values, None).await?;
         // Members register for the leader's Service. Some charts have none, or only with several replicas.
-        let services = rendered.objects.iter().filter(|it| it["kind"] == "Service");
-        let mut services = services.filter_map(|it| serde_json::from_value(it.clone()).ok());
-        let selected = services.any(|it| self.is_leader_service(&it));
-        if self.options.values.is_none() && !selected {
-            upgrade.values = self.raft_values(switch, false).await?;
-            rendered = self.helm.dry_run(&upgrade).await?;
+        if self.options.values.is_none() && !self.has_leader_service_in(&plan.rendered.objects) {
+            plan.upgrade.values = self.raft_values(switch, false).await?;
+            plan.rendered = self.helm.dry_run(&plan.upgrade).await?;
         }
-        Ok((upgrade, rendered))
+        Ok(plan)
+    }
+
+    /// True if a Service among the objects of a chart selects the leader.
+    pub(crate) fn has_leader_service_in(&self, objects: &[Value]) -> bool {
+        let services = objects.iter().filter(|it| it["kind"] == "Service");
+        let mut services = services.filter_map(|it| serde_json::from_value(it.clone()).ok());
+        services.any(|it| self.is_leader_service(&it))
     }
 
     /// Renders the upgrade and tries its objects. Returns the release afterwards.
@@ -133,44 +178,35 @@ impl KubernetesPlatform {
                 self.helm.history_command()
             )));
         }
-        let installed = self.helm.chart().await?;
-        let (upgrade, rendered) = self.render_upgrade(switch, &installed).await?;
-        if self.published(&rendered.chart) != self.published(&installed) {
+        let plan = self.plan_switch(switch).await?;
+        let (chart, installed) = (&plan.rendered.chart, &plan.installed);
+        if self.published(chart) != self.published(installed) {
             return Err(Error::Refused(format!(
                 "the chart {} is {} {}, but {} {} is installed. The migration must not change the version: name the installed chart \
                  with --chart",
-                upgrade.chart,
-                rendered.chart.name,
-                rendered.chart.version,
-                installed.name,
-                installed.version
+                plan.upgrade.chart, chart.name, chart.version, installed.name, installed.version
             )));
         }
         let revision = self.deployed_in(&history)?;
-        self.try_upgrade(&self.read_objects(revision).await?, &rendered)
-            .await?;
-        let spec = self.rendered_spec(&rendered)?;
-        let calls = vec![self.helm.upgrade_command(&upgrade)];
+        let calls = vec![self.try_plan(&plan, revision).await?];
+        let spec = self.release_in(&plan.rendered.objects)?.spec();
         let tried = TriedUpgrade {
             switch: switch.clone(),
             revision,
-            webhooks: list_webhooks(&rendered.objects),
-            upgrade,
+            plan,
             calls,
         };
         Ok((spec, tried))
     }
 
     /// Renders the installed chart as Flux would for this `HelmRelease`.
-    pub(super) async fn render_helm_release(&self, release: &DynamicObject) -> Result<Rendered> {
-        let installed = self.helm.chart().await?;
-        let upgrade = Upgrade {
-            chart: self.find_chart(&installed).await?,
-            version: self.published(&installed).version,
-            values: Values::Whole(self.values_of(release).await?),
-            patches: find_patches(&release.data["spec"], self.stateful_set().await?.labels()),
-        };
-        self.helm.dry_run(&upgrade).await
+    pub(super) async fn render_helm_release(
+        &self,
+        release: &DynamicObject,
+    ) -> Result<ReleaseState> {
+        let values = Values::Whole(self.values_of(release).await?);
+        let plan = self.plan_upgrade(values, Some(&release.data["spec"]));
+        self.release_in(&plan.await?.rendered.objects)
     }
 
     /// Lists what a `HelmRelease` would change in the release on Raft.
@@ -180,15 +216,14 @@ impl KubernetesPlatform {
         now: &ReleaseSpec,
     ) -> Result<Vec<String>> {
         let rendered = self.render_helm_release(release).await?;
-        let found = now.list_changes(&self.rendered_spec(&rendered)?)?;
+        let found = now.list_changes(&rendered.spec())?;
         if !found.is_empty() {
             return Ok(found);
         }
-        let set = self.rendered_set(&rendered)?;
-        if has_unseal_hook(&set) && !has_unseal_hook(&self.stateful_set().await?) {
+        if rendered.settings().has_hook() && !self.read_release().await?.settings().has_hook() {
             return Ok(vec!["the pods would get an unseal hook".to_owned()]);
         }
-        let fields = self.changes_of_pods(&set).await?;
+        let fields = self.changes_of_pods(&rendered.set).await?;
         let fields = fields.into_iter();
         Ok(fields
             .map(|it| format!("{it} of the pods would change"))
@@ -237,8 +272,7 @@ impl KubernetesPlatform {
         let tried = tried.ok_or_else(|| {
             Error::Refused("the upgrade was not tried; run the command again".to_owned())
         })?;
-        let upgrade = self.helm.upgrade(&tried.upgrade, armed);
-        keep_ca_bundles(&self.cluster, &tried.webhooks, upgrade, armed).await?;
+        self.apply_plan(&tried.plan, armed).await?;
         self.forget_replicas(armed).await
     }
 
@@ -251,36 +285,6 @@ impl KubernetesPlatform {
     pub(super) fn config_map_in<'a>(&self, objects: &'a [Value]) -> Result<&'a Value> {
         find_object(objects, "ConfigMap", &self.config_source.object)
     }
-
-    pub(super) fn rendered_set(&self, rendered: &Rendered) -> Result<StatefulSet> {
-        parse_set(self.set_in(&rendered.objects)?)
-    }
-
-    /// Returns the release as an upgrade makes it.
-    pub(super) fn rendered_spec(&self, rendered: &Rendered) -> Result<ReleaseSpec> {
-        self.spec_in(&rendered.objects)
-    }
-
-    /// Returns the release as the objects of a chart make it.
-    pub(super) fn spec_in(&self, objects: &[Value]) -> Result<ReleaseSpec> {
-        let set = parse_set(self.set_in(objects)?)?;
-        let ConfigKey { object, key, .. } = &self.config_source;
-        let config = self.config_map_in(objects)?["data"][key].as_str();
-        let config = config.ok_or_else(|| {
-            Error::Refused(format!(
-                "the chart renders no ConfigMap {object} with {key}"
-            ))
-        })?;
-        Ok(ReleaseSpec::new(&set, config.to_owned()))
-    }
-}
-
-fn has_unseal_hook(set: &StatefulSet) -> bool {
-    let settings = PodSettings {
-        config: String::new(),
-        server: server_of(set).cloned().unwrap_or_default(),
-    };
-    settings.has_hook()
 }
 
 fn find_object<'a>(objects: &'a [Value], kind: &str, name: &str) -> Result<&'a Value> {
@@ -288,9 +292,4 @@ fn find_object<'a>(objects: &'a [Value], kind: &str, name: &str) -> Result<&'a V
         .iter()
         .find(|it| it["kind"] == kind && it["metadata"]["name"] == name);
     found.ok_or_else(|| Error::Refused(format!("the chart renders no {kind} {name}")))
-}
-
-pub(super) fn parse_set(set: &Value) -> Result<StatefulSet> {
-    serde_json::from_value(set.clone())
-        .map_err(|error| Error::Refused(format!("cannot parse the rendered StatefulSet: {error}")))
 }

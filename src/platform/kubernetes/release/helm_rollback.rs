@@ -29,7 +29,7 @@ impl KubernetesPlatform {
             return Ok(());
         }
         let objects = self.read_objects(number).await?;
-        let wanted = self.spec_in(&objects)?;
+        let wanted = self.release_in(&objects)?.spec();
         let (map, set) = (self.config_map_in(&objects)?, self.set_in(&objects)?);
         let write = async |manifest| {
             let object = ChartObject::locate(&self.cluster, manifest).await?;
@@ -58,7 +58,7 @@ impl KubernetesPlatform {
     pub(super) async fn try_restoring_objects(&self, now: &ReleaseSpec) -> Result<()> {
         let revision = self.deployed_revision().await?;
         let objects = self.read_objects(revision).await?;
-        let recorded = ServerConfig::parse(&self.spec_in(&objects)?.config)?;
+        let recorded = ServerConfig::parse(&self.release_in(&objects)?.config)?;
         let live = ServerConfig::parse(&now.config)?;
         if live.kind()? != StorageKind::Raft
             && (&recorded.storage, &recorded.path) != (&live.storage, &live.path)

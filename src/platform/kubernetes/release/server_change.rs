@@ -7,7 +7,7 @@ use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::change::{CONFIG, IMAGE_TAG, find_config, is_on};
+use super::change::{CONFIG, IMAGE_TAG, config_value, find_config, is_on};
 use crate::platform::config::{ServerConfig, change_seals, has_raw_endpoint, list_seals};
 use crate::platform::kubernetes::pods::probe::{image_of_version, tag_of_version};
 use crate::platform::{Error, Result, ServerChange};
@@ -181,12 +181,8 @@ pub(crate) fn change_values(
     })?;
     let config = change_seals(&before, &before, change)?;
     let is_ha = is_on(&server["ha"]["enabled"]) && is_on(&server["ha"]["raft"]["enabled"]);
-    // A configuration that was a map stays one.
-    let map = serde_json::from_str(&config).ok().filter(Value::is_object);
-    values.push((
-        if is_ha { CONFIG } else { "standalone.config" },
-        map.unwrap_or_else(|| json!(config)),
-    ));
+    let path = if is_ha { CONFIG } else { "standalone.config" };
+    values.push((path, config_value(&config)));
     if is_unseal_hook(&server["postStart"]) {
         values.push(("postStart", json!([])));
     }

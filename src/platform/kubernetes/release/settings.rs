@@ -10,59 +10,46 @@ use kube::ResourceExt;
 use kube::api::{Patch, PatchParams};
 use serde_json::{Value, json};
 
-use super::ca_bundles::{keep_ca_bundles, list_webhooks};
 use super::change::set_values;
 use super::driver::DriverKind;
-use super::helm::{Upgrade, Values};
+use super::helm::Values;
+use super::helm_driver::UpgradePlan;
 use super::helm_rollback::parse_revision;
 use super::manual::await_change;
-use super::post_render::find_patches;
 use super::server_change::{PodSettings, change_values};
+use super::target::ReleaseState;
 use crate::bao::{Keys, Node};
 use crate::journal::Armed;
 use crate::model::{Finding, Meter};
+use crate::platform::config::ServerConfig;
 use crate::platform::config::hcl::Object;
-use crate::platform::config::{ServerConfig, seal};
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::apply::MANAGER;
 use crate::platform::kubernetes::api::client::{call, retry_on_conflict};
 use crate::platform::kubernetes::api::exec::Shell;
 use crate::platform::kubernetes::inspect::inspect_rolling;
 use crate::platform::kubernetes::pods::members::wanted_replicas;
-use crate::platform::kubernetes::pods::probe::{server_of, tag_of_version, template_image};
+use crate::platform::kubernetes::pods::probe::{tag_of_version, template_image};
 use crate::platform::kubernetes::pods::scratch;
 use crate::platform::next_start::{FIND_UNWRITABLE, check_audit, list_written, read_audit};
 use crate::platform::settings::{keep, name_of, recall};
 use crate::platform::{
-    AutomationControl, Error, NewSeal, Platform, Result, ServerChange, ServerSettings, SwitchPlan,
-    TransitAccess,
+    Error, NewSeal, Platform, Result, ServerChange, ServerSettings, SwitchPlan, TransitAccess,
 };
 
 const READ_AT_TRANSIT: &str = include_str!("read_at_transit.sh");
 
 /// The settings of a release before the run, now, and after a change.
 struct PlannedChange {
-    set: StatefulSet,
     before: PodSettings,
-    now: PodSettings,
+    now: ReleaseState,
     then: PodSettings,
 }
 
-impl PodSettings {
-    fn of(set: &StatefulSet, config: String) -> Self {
-        let server = server_of(set).cloned().unwrap_or_default();
-        Self { config, server }
-    }
-
-    /// Returns a StatefulSet with this container.
-    fn put_into(&self, mut set: StatefulSet) -> StatefulSet {
-        let pod = set.spec.iter_mut().flat_map(|it| &mut it.template.spec);
-        for container in pod.flat_map(|it| &mut it.containers) {
-            if container.name == self.server.name {
-                container.clone_from(&self.server);
-            }
-        }
-        set
+impl PlannedChange {
+    /// Lists what a release lacks of the change.
+    fn list_missing(&self, release: &ReleaseState) -> Result<Vec<String>> {
+        release.settings().list_changes(&self.then)
     }
 }
 
@@ -77,19 +64,15 @@ impl ServerSettings for KubernetesPlatform {
         if self.driver.uses_helm() {
             return Ok(self.deployed_revision().await?.to_string());
         }
-        Ok(name_of(&json!(self.read_settings().await?.1).to_string()))
+        let now = self.read_release().await?.settings();
+        Ok(name_of(&json!(now).to_string()))
     }
 
     async fn inspect_for(&self, change: &ServerChange, writes_key: bool) -> Result<Vec<Finding>> {
-        let (set, now) = self.read_settings().await?;
-        Ok(Box::pin(inspect_rolling(
-            self,
-            &set,
-            change,
-            writes_key,
-            now.has_hook(),
-        ))
-        .await)
+        let now = self.read_release().await?;
+        let has_hook = now.settings().has_hook();
+        let findings = inspect_rolling(self, &now.set, change, writes_key, has_hook);
+        Ok(Box::pin(findings).await)
     }
 
     async fn inspect_next_start(
@@ -130,7 +113,7 @@ impl ServerSettings for KubernetesPlatform {
 
     async fn preview_change(&self, before: &str, change: &ServerChange) -> Result<SwitchPlan> {
         let plan = self.plan_change(before, change).await?;
-        let mut calls = plan.now.list_changes(&plan.then)?;
+        let mut calls = plan.list_missing(&plan.now)?;
         match self.driver {
             _ if calls.is_empty() => {}
             DriverKind::Helm | DriverKind::Flux
@@ -142,24 +125,19 @@ impl ServerSettings for KubernetesPlatform {
                 );
             }
             DriverKind::Helm | DriverKind::Flux => {
-                let (upgrade, _) = Box::pin(self.render_change(before, change, &plan)).await?;
-                calls.insert(0, self.helm.upgrade_command(&upgrade));
+                let (_, command) = Box::pin(self.render_change(before, change, &plan)).await?;
+                calls.insert(0, command);
             }
             DriverKind::Manifests => self.patch_objects(before, change, None).await?,
             DriverKind::Manual => {}
         }
-        let names = ["server configuration (now)", "server configuration (then)"];
-        Ok(SwitchPlan {
-            calls,
-            diff: seal::diff(&plan.now.config, &plan.then.config, names, 3),
-            is_manual: self.is_manual(),
-        })
+        Ok(self.describe_plan(calls, [&plan.now.config, &plan.then.config], "then"))
     }
 
     async fn has_change(&self, before: &str, change: &ServerChange) -> Result<bool> {
         let plan = self.plan_change(before, change).await?;
         let is_settled = !self.driver.uses_helm() || self.list_revisions().await?.is_settled();
-        Ok(is_settled && plan.now.list_changes(&plan.then)?.is_empty())
+        Ok(is_settled && plan.list_missing(&plan.now)?.is_empty())
     }
 
     async fn apply_change(
@@ -177,7 +155,7 @@ impl ServerSettings for KubernetesPlatform {
         if self.driver == DriverKind::Manifests {
             return self.patch_objects(before, change, Some(armed)).await;
         }
-        let missing = || async { self.read_settings().await?.1.list_changes(&plan.then) };
+        let missing = || async { plan.list_missing(&self.read_release().await?) };
         await_change(meter, "the change of the release", "resume", missing).await
     }
 
@@ -192,21 +170,18 @@ impl ServerSettings for KubernetesPlatform {
         change: &ServerChange,
         armed: &Armed,
     ) -> Result<Arc<dyn Node>> {
-        let (set, now) = self.read_settings().await?;
+        let release = self.read_release().await?;
+        let now = release.settings();
         let tag = change
             .version
             .as_deref()
-            .map(|it| tag_of_version(template_image(&set), it));
+            .map(|it| tag_of_version(template_image(&release.set), it));
         let mut then = now.change(&now, change)?;
         // Each container with the server's image gets the tag.
         then.server.image = now.server.image;
-        let started = self.start_like_member(
-            then.put_into(set),
-            &then.config,
-            snapshot,
-            tag.as_deref(),
-            armed,
-        );
+        let then = release.with_settings(then);
+        let started =
+            self.start_like_member(then.set, &then.config, snapshot, tag.as_deref(), armed);
         Ok(Box::pin(started).await?.0)
     }
 
@@ -226,67 +201,40 @@ impl ServerSettings for KubernetesPlatform {
 }
 
 impl KubernetesPlatform {
-    async fn read_settings(&self) -> Result<(StatefulSet, PodSettings)> {
-        let set = self.stateful_set().await?;
-        let settings = PodSettings::of(&set, self.config_text().await?);
-        Ok((set, settings))
-    }
-
     async fn plan_change(&self, before: &str, change: &ServerChange) -> Result<PlannedChange> {
-        let (set, now) = self.read_settings().await?;
+        let now = self.read_release().await?;
         let before = if self.driver.uses_helm() {
             self.list_revisions().await?.check_has(before)?;
-            self.settings_in(&self.read_objects(parse_revision(before)?).await?)?
-                .1
+            let objects = self.read_objects(parse_revision(before)?).await?;
+            self.release_in(&objects)?.settings()
         } else {
-            serde_json::from_str(&recall(self.run_dir(), before, &json!(now).to_string())?)
-                .map_err(|_| {
-                    Error::Refused("cannot read the kept settings of the servers".to_owned())
-                })?
+            let kept = recall(self.run_dir(), before, &json!(now.settings()).to_string())?;
+            serde_json::from_str(&kept).map_err(|_| {
+                Error::Refused("cannot read the kept settings of the servers".to_owned())
+            })?
         };
-        let then = before.change(&now, change)?;
-        Ok(PlannedChange {
-            set,
-            before,
-            now,
-            then,
-        })
-    }
-
-    /// Returns the settings that the objects of a chart make.
-    fn settings_in(&self, objects: &[Value]) -> Result<(StatefulSet, PodSettings)> {
-        let set = super::helm_driver::parse_set(self.set_in(objects)?)?;
-        let settings = PodSettings::of(&set, self.spec_in(objects)?.config);
-        Ok((set, settings))
+        let then = before.change(&now.settings(), change)?;
+        Ok(PlannedChange { before, now, then })
     }
 
     /// Renders the values from before the run with a change. Refuses a chart that makes something else of them.
     ///
-    /// Returns the upgrade and its webhook configurations.
+    /// Returns the upgrade and its command, once its writes have passed as a dry run.
     async fn render_change(
         &self,
         before: &str,
         change: &ServerChange,
         plan: &PlannedChange,
-    ) -> Result<(Upgrade, Vec<Value>)> {
+    ) -> Result<(UpgradePlan, String)> {
         let (own, all) = self.helm.values_at(before).await?;
         let image = plan.before.server.image.as_deref().unwrap_or_default();
-        let (installed, maker) = (self.helm.chart().await?, self.find_maker().await?);
-        let upgrade = Upgrade {
-            chart: self.find_chart(&installed).await?,
-            version: self.published(&installed).version,
-            values: Values::Whole(set_values(
-                own,
-                change_values(&all["server"], image, change)?,
-            )),
-            patches: maker.map_or_else(Vec::new, |it| find_patches(&it.spec, plan.set.labels())),
-        };
-        let rendered = self.helm.dry_run(&upgrade).await?;
-        let (set, after) = self.settings_in(&rendered.objects)?;
-        let mut problems = after.list_changes(&plan.then)?;
-        let [now, then] = [&plan.then, &after].map(|it| ServerConfig::parse(&it.config));
+        let values = set_values(own, change_values(&all["server"], image, change)?);
+        let upgrade = self.plan_upgrade(Values::Whole(values), None).await?;
+        let after = self.release_in(&upgrade.rendered.objects)?;
+        let mut problems = plan.list_missing(&after)?;
+        let [now, then] = [&plan.then.config, &after.config].map(|it| ServerConfig::parse(it));
         problems.extend(now?.unexpected_changes(&then?));
-        let [now, then] = [&plan.set, &set].map(wanted_replicas);
+        let [now, then] = [&plan.now.set, &after.set].map(wanted_replicas);
         problems.extend((now != then).then(|| format!("replicas: {now}, in place of {then}")));
         if !problems.is_empty() {
             return Err(Error::Refused(format!(
@@ -295,12 +243,9 @@ impl KubernetesPlatform {
                 problems.join("; ")
             )));
         }
-        self.try_upgrade(
-            &self.read_objects(self.deployed_revision().await?).await?,
-            &rendered,
-        )
-        .await?;
-        Ok((upgrade, list_webhooks(&rendered.objects)))
+        let revision = self.deployed_revision().await?;
+        let command = self.try_plan(&upgrade, revision).await?;
+        Ok((upgrade, command))
     }
 
     async fn upgrade_with_change(
@@ -316,14 +261,8 @@ impl KubernetesPlatform {
                 .await?;
         }
         let plan = self.plan_change(before, change).await?;
-        let (upgrade, webhooks) = self.render_change(before, change, &plan).await?;
-        keep_ca_bundles(
-            &self.cluster,
-            &webhooks,
-            self.helm.upgrade(&upgrade, armed),
-            armed,
-        )
-        .await
+        let (upgrade, _) = self.render_change(before, change, &plan).await?;
+        self.apply_plan(&upgrade, armed).await
     }
 
     /// Writes the container and the configuration; as a dry run without `armed`.
@@ -348,10 +287,10 @@ impl KubernetesPlatform {
             dry_run: armed.is_none(),
             ..PatchParams::apply(MANAGER)
         };
-        let set = json!(plan.then.put_into(plan.set.clone()));
+        let set = json!(plan.now.clone().with_settings(plan.then.clone()).set);
         let containers = &set["spec"]["template"]["spec"]["containers"];
         let patch = Patch::Merge(json!({
-            "metadata": {"resourceVersion": plan.set.resource_version()},
+            "metadata": {"resourceVersion": plan.now.set.resource_version()},
             "spec": {"template": {"spec": {"containers": containers}}},
         }));
         let (sets, name) = (self.cluster.api::<StatefulSet>(), &self.layout.set);

@@ -2,7 +2,6 @@
 
 use async_trait::async_trait;
 use k8s_openapi::api::core::v1::Service;
-use kube::api::ListParams;
 use serde_json::Value;
 
 use super::change::{Budget, CurrentRelease, ReleaseEdit, WantedRelease, change_release};
@@ -14,7 +13,6 @@ use crate::journal::Armed;
 use crate::model::{Finding, Meter, StorageKind};
 use crate::platform::config::{ServerConfig, seal};
 use crate::platform::kubernetes::KubernetesPlatform;
-use crate::platform::kubernetes::api::client::call;
 use crate::platform::kubernetes::automation::owners::list_helm_releases;
 use crate::platform::kubernetes::inspect::inspect_release;
 use crate::platform::kubernetes::pods::members::spec_replicas;
@@ -81,7 +79,7 @@ impl ReleaseControl for KubernetesPlatform {
         for field in ["values", "postRenderers"] {
             release.data["spec"][field] = spec[field].clone();
         }
-        let after = self.rendered_spec(&self.render_helm_release(&release).await?)?;
+        let after = self.render_helm_release(&release).await?.spec();
         let change = ReleaseChange::SwitchToRaft(switch);
         Ok(Some(
             self.release_spec().await?.problems_after(change, &after),
@@ -318,13 +316,20 @@ impl KubernetesPlatform {
             tried.calls.clone_from(&calls);
             *self.tried_upgrade.lock().await = Some(tried);
         }
-        let names = ["server configuration (now)", "server configuration (raft)"];
-        let diff = seal::diff(&now.config, &after.config, names, 3);
-        Ok(SwitchPlan {
-            calls,
-            diff,
+        Ok(self.describe_plan(calls, [&now.config, &after.config], "raft"))
+    }
+
+    /// Returns the calls of any change, with the difference of the configuration.
+    pub(super) fn describe_plan(
+        &self,
+        calls: Vec<String>,
+        texts: [&str; 2],
+        label: &str,
+    ) -> SwitchPlan {
+        SwitchPlan {
             is_manual: self.driver == DriverKind::Manual,
-        })
+            ..SwitchPlan::new(calls, "server configuration", texts, label)
+        }
     }
 
     /// Accepts a refused write of a rollback if the old server can run without it.
@@ -393,9 +398,8 @@ impl KubernetesPlatform {
 
     /// True if an existing Service selects the leader by its labels.
     pub(crate) async fn has_leader_service(&self) -> Result<bool> {
-        let services = self.cluster.api::<Service>();
-        let all = call("listing Services", services.list(&ListParams::default())).await?;
-        Ok(all.items.iter().any(|it| self.is_leader_service(it)))
+        let all: Vec<Service> = self.cluster.list().await?;
+        Ok(all.iter().any(|it| self.is_leader_service(it)))
     }
 
     /// True if a Service selects the leader of this release by its labels.
@@ -411,10 +415,7 @@ impl KubernetesPlatform {
 
     /// Reads the release as it is now.
     pub(crate) async fn release_spec(&self) -> Result<ReleaseSpec> {
-        Ok(ReleaseSpec::new(
-            &self.stateful_set().await?,
-            self.config_text().await?,
-        ))
+        Ok(self.read_release().await?.spec())
     }
 }
 

@@ -25,7 +25,7 @@ use super::network::policy::PLAIN;
 use super::network::ports::{may_select, uncovered};
 use super::pods::probe::accept_standbys;
 use super::release::layout::NODE_ID;
-use super::release::target::SwitchedRelease;
+use super::release::target::ReleaseState;
 use crate::journal::Armed;
 use crate::model::{Meter, kubectl};
 use crate::platform::config::ServerConfig;
@@ -101,7 +101,7 @@ impl KubernetesPlatform {
         config: &str,
         armed: &Armed,
     ) -> Result<Pod> {
-        let release = SwitchedRelease {
+        let release = ReleaseState {
             set,
             config: config.to_owned(),
             objects: Vec::new(),
@@ -125,7 +125,7 @@ impl KubernetesPlatform {
     /// policies.
     async fn prepare_trial<'a>(
         &'a self,
-        release: &'a SwitchedRelease,
+        release: &'a ReleaseState,
         warnings: &mut Vec<String>,
         armed: &Armed,
     ) -> Result<TrialPods<'a>> {
@@ -296,7 +296,7 @@ impl KubernetesPlatform {
     async fn check_registration(
         &self,
         leader: &TrialMember<'_>,
-        release: &SwitchedRelease,
+        release: &ReleaseState,
         tried: &mut TriedTarget,
     ) -> Result<()> {
         let body = Object::parse(&release.config)?;
@@ -318,10 +318,8 @@ impl KubernetesPlatform {
             "{} {why}. Otherwise the leader's Service leads nowhere.",
             leader.name
         );
-        let services = release.objects.iter().filter(|it| it["kind"] == "Service");
-        let mut services = services.filter_map(|it| from_json(it.clone()).ok());
         // With that Service, the chart moves its Ingress and routes there.
-        if services.any(|it| self.is_leader_service(&it)) {
+        if self.has_leader_service_in(&release.objects) {
             return Err(Error::Refused(why));
         }
         tried
@@ -362,7 +360,7 @@ impl KubernetesPlatform {
 }
 
 /// True if the switch itself lets the servers label pods, which they may not do before it.
-fn grants_labels(release: &SwitchedRelease) -> bool {
+fn grants_labels(release: &ReleaseState) -> bool {
     let pod = release
         .set
         .spec

@@ -17,7 +17,7 @@ use crate::platform::kubernetes::pods::builder::{
 use crate::platform::kubernetes::release::layout::{
     CLUSTER_ADDRESS, POD_NAME, ServerLayout, first_env, has_env, with_pod_name,
 };
-use crate::platform::kubernetes::release::target::SwitchedRelease;
+use crate::platform::kubernetes::release::target::ReleaseState;
 
 pub(super) const LOOPBACK: &str = "127.0.0.1";
 /// Seconds after which a forgotten trial pod ends by itself.
@@ -28,7 +28,7 @@ const POD_IP: &str = "BAOCTL_POD_IP";
 
 /// Everything that the pods of one trial share.
 pub(super) struct TrialPods<'a> {
-    pub(super) release: &'a SwitchedRelease,
+    pub(super) release: &'a ReleaseState,
     pub(super) config: ServerConfig,
     pub(super) layout: &'a ServerLayout,
     /// The real `ConfigMap`, for which each pod has one of its own name.
@@ -297,7 +297,7 @@ spec:
     fn trial_spec() -> Value {
         let config = r#"storage "raft" { path = "/data" }
             audit "file" "file" { options { file_path = "/logs/audit" } }"#;
-        let release = SwitchedRelease {
+        let release = ReleaseState {
             set: serde_saphyr::from_str(SET).unwrap(),
             config: config.to_owned(),
             objects: Vec::new(),
