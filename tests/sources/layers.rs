@@ -234,15 +234,23 @@ fn shared_directories_have_no_import_circle() {
         "gitops/edit",
         "gitops/render",
         "gitops/publish",
+        "platform/host",
     ] {
         let mut files: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
         for (file, code) in sources() {
-            if file.starts_with(directory) && !file.ends_with("mod.rs") {
-                let name = file.file_stem().unwrap().to_str().unwrap().to_owned();
-                let paths = paths_below(&code, "super::");
-                let modules = paths.iter().map(|path| ident(path).to_owned());
-                files.insert(name, modules.collect());
+            let Ok(inside) = file.strip_prefix(directory) else {
+                continue;
+            };
+            // A subdirectory counts as one file.
+            let name = ident(inside.to_str().unwrap());
+            let depth = inside.iter().count() - usize::from(inside.ends_with("mod.rs"));
+            let mut paths = paths_below(&code, &"super::".repeat(depth.max(1)));
+            if directory == "platform/host" {
+                paths.extend(paths_below(&code, "crate::platform::host::"));
             }
+            let modules = paths.iter().map(|path| ident(path).to_owned());
+            let imports = files.entry(name.to_owned()).or_default();
+            imports.extend(modules.filter(|it| it != name));
         }
         assert!(files.len() > 2, "{directory} moved");
         // Files that import none of the remaining ones go, until none is left.

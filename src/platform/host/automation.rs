@@ -3,13 +3,14 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use super::companions::Companions;
 use super::configuration::Configuration;
 use super::container::Container;
 use super::installation::{Installation, Runner};
+use super::names::{PLAIN_TRIAL, is_plain_trial};
 use super::next_start::find_hooks;
+use super::process::Companions;
 use super::supervisor::find_supervisors;
-use super::trial::{self, PLAIN_TRIAL};
+use super::text_files::read_short_file;
 use super::unit::{Unit, find_property};
 use crate::model::{CheckStatus, Finding};
 use crate::platform::{Result, ServerChange};
@@ -21,8 +22,6 @@ const PLACES: [&str; 4] = [
     "/etc/crontab",
     "/var/spool/cron/crontabs",
 ];
-/// Such files are short.
-const MAX_BYTES: u64 = 1 << 16;
 
 /// Checks the server's service, and looks for commands that unseal it.
 pub(super) fn inspect(installation: &Installation) -> Result<Vec<Finding>> {
@@ -80,7 +79,7 @@ pub(super) fn inspect(installation: &Installation) -> Result<Vec<Finding>> {
         let message = format!("restarted together with {name}: {}", names.join(", "));
         findings.push(Finding::pass("host-dependents", message));
     }
-    if trial::is_plain() {
+    if is_plain_trial() {
         findings.push(Finding::warn(
             "host-trial",
             format!("{PLAIN_TRIAL} is set: the trial runs only the program of {name}"),
@@ -139,7 +138,7 @@ fn check_unit(installation: &Installation, unit: &Unit) -> Result<Finding> {
     }
     let mode = find_property(&shown, "KillMode");
     Ok(
-        if installation.process.is_child && ["process", "none"].contains(&mode) {
+        if installation.setup.process.is_child && ["process", "none"].contains(&mode) {
             Finding::fail(
                 "host-service",
                 format!(
@@ -159,7 +158,7 @@ fn check_unit(installation: &Installation, unit: &Unit) -> Result<Finding> {
 fn check_volume(installation: &Installation, container: &Container) -> Result<Option<Finding>> {
     let data = Configuration::read(installation)?.parsed.path;
     let anonymous =
-        container.find_anonymous_volume(&installation.process.resolve(Path::new(&data)));
+        container.find_anonymous_volume(&installation.setup.process.resolve(Path::new(&data)));
     Ok(anonymous.map(|(volume, hint)| {
         let why = format!(
             "{data} is in the anonymous volume {volume}: a new container, for example of OpenBao \
@@ -213,15 +212,6 @@ fn has_unseal_command(path: &Path) -> bool {
     read_short_file(path)
         .to_ascii_lowercase()
         .contains("unseal")
-}
-
-/// Returns the text of a script or a unit; empty for any other file.
-pub(super) fn read_short_file(path: &Path) -> String {
-    let is_short = path
-        .metadata()
-        .is_ok_and(|it| it.is_file() && it.len() <= MAX_BYTES);
-    let text = is_short.then(|| fs::read_to_string(path).unwrap_or_default());
-    text.unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -7,40 +7,24 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tokio::time::Instant;
 
 use super::installation::Runner;
-use super::platform::HostPlatform;
-use super::program::{blocking, run};
+use super::process::Companions;
+use super::program::blocking;
 use super::supervisor::find_supervisors;
 use super::unit::{find_property, show_units, systemctl};
 use crate::files;
-use crate::journal::Armed;
 use crate::model::quote;
 use crate::platform::local::Service;
-use crate::platform::{
-    Automation, AutomationControl, Error, Instance, Platform, Result, SuspendedBy,
-};
+use crate::platform::{Error, Instance, Result};
 
 /// The relations along which systemd passes a stop on.
 const STOPPED_WITH: &str = "RequiredBy,RequisiteOf,BoundBy,ConsistsOf,PropagatesStopTo";
 /// Time for a unit to start, or to start its container.
 const START_LIMIT: Duration = Duration::from_secs(15);
 const PAUSE: Duration = Duration::from_millis(100);
-const UNIT: &str = "unit";
-
-/// The names of what stops together with the server.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Companions {
-    /// Units that would start the server's container again.
-    pub supervisors: BTreeSet<String>,
-    /// Units that depend on the server's unit, or on a supervisor.
-    pub units: BTreeSet<String>,
-    /// Containers in the network namespace of the server's, which ends with it.
-    pub containers: BTreeSet<String>,
-}
 
 impl Companions {
     /// Finds those that run; for a container, those that ran at the first call.
@@ -83,14 +67,15 @@ impl Companions {
         Ok(found)
     }
 
-    fn read(file: &Path) -> Result<Self> {
+    /// Reads those in the file.
+    pub fn read(file: &Path) -> Result<Self> {
         let read = files::read_if_exists(file)?.map(|it| serde_json::from_slice(&it));
         let read = read.transpose().map(Option::unwrap_or_default);
         read.map_err(|error| Error::Refused(format!("cannot read {}: {error}", file.display())))
     }
 
     /// Changes those in the file, and returns them.
-    fn update(file: &Path, change: impl FnOnce(&mut Self)) -> Result<Self> {
+    pub fn update(file: &Path, change: impl FnOnce(&mut Self)) -> Result<Self> {
         let mut all = Self::read(file)?;
         change(&mut all);
         if all == Self::default() {
@@ -158,7 +143,7 @@ impl Service for HostService {
 }
 
 /// Starts a unit, unless it is masked or gone. One that takes long is left to systemd.
-async fn start_unit(unit: &str) -> Result<()> {
+pub(super) async fn start_unit(unit: &str) -> Result<()> {
     let show = || systemctl(&["show", "--property=LoadState,ActiveState,Job", "--", unit]);
     if matches!(find_property(&show()?, "LoadState"), "masked" | "not-found") {
         return Ok(());
@@ -178,56 +163,4 @@ async fn start_unit(unit: &str) -> Result<()> {
         )));
     }
     Ok(())
-}
-
-impl HostPlatform {
-    /// Returns the file with the companions that are stopped.
-    pub(super) fn companions_file(&self) -> PathBuf {
-        self.run_dir().join("stopped-with-server.json")
-    }
-}
-
-/// Only stopped companions count: those that run need no suspension before the seal.
-#[async_trait]
-impl AutomationControl for HostPlatform {
-    async fn find_automation(&self) -> Result<Vec<Automation>> {
-        let all = Companions::read(&self.companions_file())?;
-        let describe = |kind: &str, verb: &str, name: &String| Automation {
-            kind: kind.to_owned(),
-            namespace: self.installation.host.clone(),
-            name: name.clone(),
-            suspended: Some(SuspendedBy::Run),
-            busy: false,
-            reconciles: false,
-            obstacle: None,
-            patch: json!({}),
-            command: format!("{verb} {}", quote(name)),
-        };
-        let restart = format!("{} restart", self.installation.runner.manager());
-        let units = all.supervisors.iter().chain(&all.units);
-        let units = units.map(|it| describe(UNIT, "systemctl start", it));
-        let containers = all
-            .containers
-            .iter()
-            .map(|it| describe("container", &restart, it));
-        Ok(units.chain(containers).collect())
-    }
-
-    async fn toggle(&self, stopped: &Automation, _: &Armed) -> Result<()> {
-        let (name, engine) = (stopped.name.clone(), self.installation.runner.manager());
-        if stopped.kind == UNIT {
-            start_unit(&name).await?;
-        } else if run(engine, &["ps", "--all", "--format={{.Names}}"])?
-            .lines()
-            .any(|it| it == name)
-        {
-            blocking(move || run(engine, &["restart", &name])).await?;
-        }
-        let forget = |all: &mut Companions| {
-            for names in [&mut all.supervisors, &mut all.units, &mut all.containers] {
-                names.remove(&stopped.name);
-            }
-        };
-        Companions::update(&self.companions_file(), forget).map(drop)
-    }
 }

@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use sha2::{Digest, Sha256};
-
 use super::edit::repair_for_raft;
 use super::installation::{Installation, Runner};
+use super::text_files::is_configuration;
 use crate::files::{self, file_error};
 use crate::model::ClusterAddress;
 use crate::platform::config::hcl::Object;
 use crate::platform::config::{self, RaftPeers, ServerConfig};
 use crate::platform::local::{NODE_ID, RaftMember};
+use crate::platform::settings::name_of;
 use crate::platform::{Error, RaftSwitch, Result};
 
 /// The file of OpenBao's images with the text of `BAO_LOCAL_CONFIG`.
@@ -39,7 +39,8 @@ impl Configuration {
         let mut other_texts = BTreeMap::new();
         for path in list_files(installation)? {
             // The image writes its variable to this file at each start.
-            let is_inline = installation.inline_config.is_some() && path.ends_with(INLINE_FILE);
+            let is_inline =
+                installation.setup.inline_config.is_some() && path.ends_with(INLINE_FILE);
             if is_inline || matches!(path.try_exists(), Ok(false)) {
                 continue;
             }
@@ -59,7 +60,7 @@ impl Configuration {
                 other_texts.insert(path, text);
             }
         }
-        if let Some(text) = &installation.inline_config {
+        if let Some(text) = &installation.setup.inline_config {
             others.push(parse(text, "BAO_LOCAL_CONFIG")?);
         }
         let Some((file, text, object)) = storage else {
@@ -127,7 +128,7 @@ impl Configuration {
 
     /// Returns `api_addr` and `cluster_addr` as they are on Raft.
     fn addresses(&self, installation: &Installation) -> [String; 2] {
-        let (host, now) = (&installation.host, &self.parsed);
+        let (host, now) = (&installation.setup.host, &self.parsed);
         let scheme = if now.tls { "https" } else { "http" };
         let [api, cluster] = [&now.api_addr, &now.cluster_addr].map(Option::clone);
         [
@@ -166,12 +167,12 @@ impl Configuration {
 
     /// Returns a short digest of the file with the storage stanza.
     pub fn revision(&self) -> String {
-        revision(self.text.as_bytes())
+        name_of(&self.text)
     }
 
     /// Returns the text of the file with its storage on Raft, and checks what else that changes.
     pub fn on_raft(&self, switch: &RaftSwitch, installation: &Installation) -> Result<String> {
-        let (host, now) = (&installation.host, &self.parsed);
+        let (host, now) = (&installation.setup.host, &self.parsed);
         // Without these two a server on Raft does not start.
         let [api, cluster] = self.addresses(installation);
         let missing = [
@@ -189,7 +190,7 @@ impl Configuration {
         for (file, text) in self.texts().into_iter().filter(is_kept) {
             ensure_no_initialize(&text, &file.display().to_string())?;
         }
-        if let Some(text) = &installation.inline_config {
+        if let Some(text) = &installation.setup.inline_config {
             ensure_no_initialize(text, "BAO_LOCAL_CONFIG")?;
         }
         // A file that is on Raft already is never written.
@@ -224,11 +225,6 @@ fn ensure_no_initialize(text: &str, origin: &str) -> Result<()> {
     )))
 }
 
-/// Returns a short digest of a configuration file.
-pub(super) fn revision(text: &[u8]) -> String {
-    hex::encode(&Sha256::digest(text)[..6])
-}
-
 fn merge(storage: &Object, others: &[Object]) -> Result<ServerConfig> {
     ServerConfig::of(&join(storage, others))
 }
@@ -261,7 +257,7 @@ fn no_storage(installation: &Installation, others: &[Object]) -> Error {
              unseal it. Then repeat this command"
         ));
     }
-    let paths = installation.process.config();
+    let paths = installation.setup.process.config();
     if let Runner::Container(container) = &installation.runner {
         let mut inside = paths.iter().filter(|it| container.locate(it).is_err());
         if let Some(why) = inside.find_map(|it| container.describe_files_inside(it)) {
@@ -279,7 +275,7 @@ fn no_storage(installation: &Installation, others: &[Object]) -> Error {
 /// Lists the server's configuration files on this machine, in the order that it reads them.
 fn list_files(installation: &Installation) -> Result<Vec<PathBuf>> {
     let mut found = Vec::new();
-    for path in &installation.process.config() {
+    for path in &installation.setup.process.config() {
         // A directory inside a container may have files that are mounted one by one.
         let mounted = match &installation.runner {
             Runner::Unit(_) => Vec::new(),
@@ -303,10 +299,4 @@ fn list_directory(directory: &Path) -> Result<Vec<PathBuf>> {
     let entries = std::fs::read_dir(directory).map_err(file_error("list", directory))?;
     let paths = entries.filter_map(|entry| Some(entry.ok()?.path()));
     Ok(paths.filter(|path| is_configuration(path)).collect())
-}
-
-/// True for the files that a server reads in a configuration directory.
-pub(super) fn is_configuration(path: &Path) -> bool {
-    let extension = path.extension().and_then(|it| it.to_str());
-    matches!(extension, Some("hcl" | "json"))
 }

@@ -13,9 +13,7 @@ use async_trait::async_trait;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::companions::Companions;
-use super::installation::{Installation, Runner};
-use super::process::{RunningServer, ServerProcess, is_bao};
+use super::process::{Companions, RunningServer, ServerProcess, ServerSetup, is_bao};
 use super::program::{blocking, output, run};
 use crate::bao::null_as_default;
 use crate::platform::local::Service;
@@ -275,7 +273,7 @@ impl Container {
     }
 
     /// Finds the files of its server.
-    pub fn describe(self, work_dir: &Path) -> Result<Installation> {
+    pub fn describe(&self, work_dir: &Path) -> Result<ServerSetup> {
         let name = self.name().to_owned();
         if self.found.host_config.auto_remove {
             return Err(Error::Refused(format!(
@@ -307,10 +305,8 @@ impl Container {
             }
         }
         let service = self.found.config.labels.get(COMPOSE_SERVICE).cloned();
-        Ok(Installation {
+        Ok(ServerSetup {
             host: service.unwrap_or_else(|| name.clone()),
-            name,
-            runner: Runner::Container(self),
             process,
             inline_config,
             variables,

@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use super::container::Container;
-use super::process::ServerProcess;
-use super::trial;
+use super::names::TRIAL_PREFIX;
+use super::process::ServerSetup;
 use super::unit::{SYSTEMCTL, Unit};
 use crate::platform::local::Service;
 use crate::platform::{Error, Result};
@@ -16,14 +16,8 @@ pub(super) struct Installation {
     pub name: String,
     /// What runs the server.
     pub runner: Runner,
-    /// The server's process.
-    pub process: ServerProcess,
-    /// Configuration that is in no file, in JSON.
-    pub inline_config: Option<String>,
-    /// Names of the server's own environment variables.
-    pub variables: Vec<String>,
-    /// The name by which other machines or containers reach the server.
-    pub host: String,
+    /// What it starts the server with.
+    pub setup: ServerSetup,
 }
 
 /// What runs the server.
@@ -46,7 +40,7 @@ impl Installation {
 
     /// Returns the path on this machine of the server's data directory.
     pub fn locate_data(&self, path: &str) -> Result<PathBuf> {
-        let path = &self.process.resolve(Path::new(path));
+        let path = &self.setup.process.resolve(Path::new(path));
         self.locate(path).map_err(|error| match &self.runner {
             Runner::Container(it) => it.describe_lost_volumes(path).map_or(error, Error::Refused),
             Runner::Unit(_) => error,
@@ -55,7 +49,7 @@ impl Installation {
 
     /// Returns the path on this machine of a file that the server names.
     pub fn locate(&self, path: &Path) -> Result<PathBuf> {
-        let path = self.process.resolve(path);
+        let path = self.setup.process.resolve(path);
         match &self.runner {
             Runner::Unit(_) => Ok(path),
             Runner::Container(container) => container.locate(&path),
@@ -82,7 +76,7 @@ impl Runner {
         let containers = containers.filter(Container::is_server);
         let mut found: Vec<Self> = units.into_iter().map(Self::Unit).collect();
         found.extend(containers.map(Self::Container));
-        found.retain(|it| !it.flag().contains(trial::PREFIX));
+        found.retain(|it| !it.flag().contains(TRIAL_PREFIX));
         let flags: Vec<String> = found.iter().map(Self::flag).collect();
         match (found.pop(), found.is_empty()) {
             (Some(only), true) => Ok(only),
@@ -106,10 +100,15 @@ impl Runner {
 
     /// Finds the files of its server. `work_dir` keeps what the server's process says.
     pub fn describe(self, work_dir: &Path) -> Result<Installation> {
-        match self {
+        let setup = match &self {
             Self::Unit(unit) => unit.describe(work_dir),
             Self::Container(container) => container.describe(work_dir),
-        }
+        }?;
+        Ok(Installation {
+            name: self.name().to_owned(),
+            runner: self,
+            setup,
+        })
     }
 
     /// Returns the program that starts and stops the server.

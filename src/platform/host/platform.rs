@@ -115,7 +115,7 @@ impl Machine for HostPlatform {
 
     fn program(&self) -> PathBuf {
         match &self.installation.runner {
-            Runner::Unit(_) => PathBuf::from(&self.installation.process.program),
+            Runner::Unit(_) => PathBuf::from(&self.installation.setup.process.program),
             Runner::Container(container) => self
                 .work_dir
                 .join("program")

@@ -3,6 +3,7 @@
 //! The process that runs says them best. While none runs, its last record does, or else the command
 //! of the unit or container.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::os::unix::ffi::OsStringExt;
 use std::os::unix::process::CommandExt;
@@ -11,11 +12,11 @@ use std::process::Command;
 
 use serde::{Deserialize, Serialize};
 
-use super::automation::read_short_file;
-use super::configuration::revision;
 use super::program::output;
+use super::text_files::read_short_file;
 use crate::files;
 use crate::platform::Result;
+use crate::platform::settings::name_of;
 
 /// The record of the process, in the work directory.
 const RECORD: &str = "process.json";
@@ -52,6 +53,30 @@ pub(super) struct ServerProcess {
     pub variables: Vec<String>,
     /// True if it is a child of the service's main process, and not that process.
     pub is_child: bool,
+}
+
+/// All that a unit or container gives its server.
+#[derive(Debug, Clone)]
+pub(super) struct ServerSetup {
+    /// The server's process.
+    pub process: ServerProcess,
+    /// Configuration that is in no file, in JSON.
+    pub inline_config: Option<String>,
+    /// Names of the server's own environment variables.
+    pub variables: Vec<String>,
+    /// The name by which other machines or containers reach the server.
+    pub host: String,
+}
+
+/// The names of what stops together with the server.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Companions {
+    /// Units that would start the server's container again.
+    pub supervisors: BTreeSet<String>,
+    /// Units that depend on the server's unit, or on a supervisor.
+    pub units: BTreeSet<String>,
+    /// Containers in the network namespace of the server's, which ends with it.
+    pub containers: BTreeSet<String>,
 }
 
 /// A process with the digest of the command that started it.
@@ -180,7 +205,7 @@ impl ServerProcess {
     ///
     /// `main` is 0 while the service is stopped, as in the outage.
     pub fn observe(main: u32, command: &str, work_dir: &Path) -> Result<Option<Self>> {
-        let (file, command) = (work_dir.join(RECORD), revision(command.as_bytes()));
+        let (file, command) = (work_dir.join(RECORD), name_of(command));
         let recorded = files::read_if_exists(&file)?;
         let recorded = recorded.and_then(|it| serde_json::from_slice::<Record>(&it).ok());
         let running = RunningServer::find_all();

@@ -47,7 +47,7 @@ impl ReleaseControl for HostPlatform {
 
     fn node_id(&self, _member: &str) -> Result<String> {
         let named = self.configuration()?.parsed.node_id;
-        Ok(named.unwrap_or_else(|| self.installation.host.clone()))
+        Ok(named.unwrap_or_else(|| self.installation.setup.host.clone()))
     }
 
     async fn previous_release(&self) -> Result<PreviousRelease> {
@@ -319,7 +319,7 @@ impl HostPlatform {
             let name = name.strip_prefix("BAO_").or(name.strip_prefix("VAULT_"));
             name.is_some_and(|name| VARIABLES.contains(&name))
         };
-        if let Some(name) = self.installation.variables.iter().find(is_overruled) {
+        if let Some(name) = self.installation.setup.variables.iter().find(is_overruled) {
             return Err(Error::Refused(format!(
                 "the server's variable {name} would overrule its configuration on Raft: remove it"
             )));

@@ -60,6 +60,7 @@ impl HostPlatform {
         with_seal.retain(|_, text| list_seals(text).is_ok_and(|it| !it.is_empty()));
         let inline = self
             .installation
+            .setup
             .inline_config
             .as_deref()
             .map(list_seals)

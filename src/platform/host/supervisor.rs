@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use super::automation::read_short_file;
 use super::container::Container;
+use super::text_files::read_short_file;
 use super::unit::{find_property, show_units, systemctl};
 use crate::platform::Result;
 

@@ -7,8 +7,7 @@ use std::time::{Duration, SystemTime};
 use async_trait::async_trait;
 use sysinfo::System;
 
-use super::installation::{Installation, Runner};
-use super::process::{RunningServer, ServerProcess};
+use super::process::{RunningServer, ServerProcess, ServerSetup};
 use super::program::{blocking, run};
 use crate::platform::local::Service;
 use crate::platform::{Error, Instance, Result};
@@ -139,7 +138,7 @@ impl Unit {
     }
 
     /// Finds the files of its server.
-    pub fn describe(self, work_dir: &Path) -> Result<Installation> {
+    pub fn describe(&self, work_dir: &Path) -> Result<ServerSetup> {
         let id = &self.id;
         let observed = ServerProcess::observe(self.main, &self.command.join(" "), work_dir)?;
         let process = observed.or_else(|| self.read_command()).ok_or_else(|| {
@@ -164,9 +163,7 @@ impl Unit {
         {
             variables.extend(process.variables.iter().cloned());
         }
-        Ok(Installation {
-            name: self.name().to_owned(),
-            runner: Runner::Unit(self),
+        Ok(ServerSetup {
             process,
             inline_config: None,
             variables,

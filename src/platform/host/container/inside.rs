@@ -5,8 +5,8 @@ use std::process::Command;
 
 use super::Container;
 use crate::model::quote;
-use crate::platform::host::configuration::is_configuration;
 use crate::platform::host::program::{output, run};
+use crate::platform::host::text_files::is_configuration;
 
 /// Prints each argument that is a script.
 const READ_SCRIPTS: &str = r#"for it; do it=$(command -v "$it" || echo "$it")

@@ -8,8 +8,8 @@ use serde_json::Value;
 
 use super::Container;
 use crate::files;
+use crate::platform::host::names::OWN_DIRECTORY;
 use crate::platform::host::program::{run, run_command};
-use crate::platform::host::trial::OWN_DIRECTORY;
 use crate::platform::{Error, Result};
 
 /// Fields of `HostConfig` that the twin shares, each with its flag.

@@ -10,8 +10,8 @@ use zeroize::Zeroizing;
 
 use crate::bao::{Keys, decode_share};
 use crate::model::Finding;
-use crate::platform::host::automation::read_short_file;
 use crate::platform::host::installation::{Installation, Runner};
+use crate::platform::host::text_files::read_short_file;
 use crate::platform::{Result, ServerChange};
 use crate::storage::shamir::combine_shares;
 
@@ -85,7 +85,7 @@ pub(in crate::platform::host) fn find_hooks(server: &Installation) -> Result<Vec
     commands.push((
         name,
         start,
-        server.process.is_child,
+        server.setup.process.is_child,
         r"operator\s+unseal|sys/unseal",
     ));
     let read = |it: &Path| read_short_file(&server.locate(it).unwrap_or_default());

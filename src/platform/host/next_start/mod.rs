@@ -61,7 +61,7 @@ pub(super) fn inspect(
 /// Runs a script on some files with the user, the groups and the mounts of the running server.
 fn run_as_server(server: &Installation, script: &str, files: &[String]) -> Result<String> {
     let unseen = || Error::Refused("cannot find the server's process".to_owned());
-    let (user, group) = server.process.owner.ok_or_else(unseen)?;
+    let (user, group) = server.setup.process.owner.ok_or_else(unseen)?;
     let (program, flags) = match &server.runner {
         _ if files.is_empty() => return Ok(String::new()),
         Runner::Container(it) => {
@@ -76,7 +76,11 @@ fn run_as_server(server: &Installation, script: &str, files: &[String]) -> Resul
     };
     let mut command = Command::new(program);
     command.args(&flags).args(["sh", "-c", script, "sh"]);
-    command.args(files.iter().map(|it| server.process.resolve(it.as_ref())));
+    command.args(
+        files
+            .iter()
+            .map(|it| server.setup.process.resolve(it.as_ref())),
+    );
     run_command(&mut command, &format!("{program} {} sh", flags.join(" ")))
 }
 
@@ -97,7 +101,10 @@ fn check_unit(
     let (why, hint) = if unit.show("NeedDaemonReload")?.contains("=yes") {
         let why = format!("systemd has not read the changed files of {id}");
         (why, "type `systemctl daemon-reload`: it restarts nothing")
-    } else if is_plain && is_bao(&unit.command[0]) && next != server.process.arguments.join(" ") {
+    } else if is_plain
+        && is_bao(&unit.command[0])
+        && next != server.setup.process.arguments.join(" ")
+    {
         let why = format!("the next start of {id} has other arguments than the running server");
         (why, "undo that change of `ExecStart` until the run is over")
     } else if let Some(file) = unreadable.lines().next() {
@@ -116,7 +123,7 @@ fn check_unit(
 fn check_out(server: &Installation, out: &Path) -> Option<Finding> {
     let identify = |it: &Path| it.metadata().ok().map(|it| (it.dev(), it.ino()));
     let target = Some(identify(out.parent()?)?);
-    let mut read = server.process.config().into_iter();
+    let mut read = server.setup.process.config().into_iter();
     let read = read.find(|it| server.locate(it).is_ok_and(|it| identify(&it) == target))?;
     let (out, read) = (out.display(), read.display());
     let why = format!("{out} would be in {read}, where the server reads its configuration");

@@ -8,8 +8,8 @@ use super::hooks::{find_all, read_named};
 use crate::files::is_volatile;
 use crate::model::Finding;
 use crate::platform::config::hcl::Object;
-use crate::platform::host::automation::read_short_file;
 use crate::platform::host::installation::{Installation, Runner};
+use crate::platform::host::text_files::read_short_file;
 use crate::platform::host::unit::{Unit, find_property, systemctl};
 use crate::platform::{Result, ServerChange};
 
@@ -34,7 +34,7 @@ pub(super) fn check(
     all.extend(now.clone());
     let files = list_references(&all, "file://").into_iter();
     let mut files: Vec<PathBuf> = files
-        .map(|it| server.process.resolve(it.as_ref()))
+        .map(|it| server.setup.process.resolve(it.as_ref()))
         .collect();
     if let Runner::Unit(unit) = &server.runner {
         add_sources(unit, &all, &mut files)?;

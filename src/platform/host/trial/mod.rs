@@ -13,9 +13,10 @@ use async_trait::async_trait;
 
 use self::mounts::MountCopier;
 use self::redirect::{ConfigFiles, redirect_all};
-use super::configuration::{Configuration, revision};
+use super::configuration::Configuration;
 use super::container::Container;
 use super::installation::Runner;
+use super::names::{OWN_DIRECTORY, PLAIN_TRIAL, TRIAL_PREFIX, is_plain_trial};
 use super::platform::HostPlatform;
 use super::program::blocking;
 use super::unit::Unit;
@@ -25,23 +26,13 @@ use crate::files::{self, file_error};
 use crate::journal::Armed;
 use crate::model::Meter;
 use crate::platform::local::{Machine, NODE_ID, SCRATCH, Service};
+use crate::platform::settings::name_of;
 use crate::platform::{Error, RaftSwitch, Result, ScratchServer, TriedTarget, Volumes};
 use crate::storage::{StoreVoter, write_store};
 
-/// The beginning of the names of trial units and containers.
-pub(super) const PREFIX: &str = "baoctl-trial-";
-/// The variable that lets the trial run the server's program alone.
-pub(super) const PLAIN_TRIAL: &str = "BAOCTL_PLAIN_TRIAL";
-/// The directory of a trial container with its socket and its temporary files.
-pub(super) const OWN_DIRECTORY: &str = "/baoctl-trial";
 const SOCKET: &str = "api.sock";
 /// Time for an empty server to answer.
 const START_LIMIT: Duration = Duration::from_secs(90);
-
-/// True if the operator has switched the trial of the real unit or container off.
-pub(super) fn is_plain() -> bool {
-    std::env::var_os(PLAIN_TRIAL).is_some_and(|it| it == "1")
-}
 
 /// A trial unit or container that is ready to start. The paths are those of this machine.
 struct TrialServer {
@@ -58,7 +49,7 @@ impl ScratchServer for HostPlatform {
     async fn start_scratch(&self, _: Option<&str>, armed: &Armed) -> Result<Arc<dyn Node>> {
         self.discard_scratch(armed).await?;
         self.version().await?;
-        if is_plain() {
+        if is_plain_trial() {
             return self.start_own_scratch().await;
         }
         let config = self.configuration_on_raft()?;
@@ -113,7 +104,7 @@ impl ScratchServer for HostPlatform {
     ) -> Result<Option<TriedTarget>> {
         let (config, name) = (self.configuration()?, &self.installation.name);
         let (mut tried, mut warnings) = (Vec::new(), Vec::new());
-        if is_plain() {
+        if is_plain_trial() {
             tried.push(format!("the program of {name} on Raft"));
             warnings.push(format!(
                 "{PLAIN_TRIAL} is set: the set-up of {name} was not tried"
@@ -158,7 +149,7 @@ impl ScratchServer for HostPlatform {
 
 impl HostPlatform {
     fn trial_name(&self) -> String {
-        format!("{PREFIX}{}", revision(self.flag().as_bytes()))
+        format!("{TRIAL_PREFIX}{}", name_of(&self.flag()))
     }
 
     /// Returns a short path to the trial's socket: the system takes some 100 bytes.
@@ -232,7 +223,7 @@ impl HostPlatform {
         // While it exists, `leftovers` names the trial.
         let directory = self.files(SCRATCH)?.directory().to_owned();
         files::create_private_directory(&directory)?;
-        let (process, name) = (&self.installation.process, self.trial_name());
+        let (process, name) = (&self.installation.setup.process, self.trial_name());
         match &self.installation.runner {
             Runner::Unit(real) => unit::create(real, process, &name, config, has_network),
             Runner::Container(real) => self.create_container(real, config, &directory, has_network),
@@ -309,6 +300,7 @@ impl HostPlatform {
         let resolve = |path: &Path| path.canonicalize().map_err(file_error("resolve", path));
         let data = &self
             .installation
+            .setup
             .process
             .resolve(Path::new(&config.parsed.path));
         let mut texts = ConfigFiles::new();
