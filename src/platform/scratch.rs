@@ -2,16 +2,18 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Instant;
 
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 
 use super::volumes::NO_WRITTEN_STORE;
-use super::{Error, RaftSwitch, Result};
+use super::{Error, RaftSwitch, Result, ServerChange};
 use crate::bao::{Keys, Node};
 use crate::journal::Armed;
 use crate::model::Meter;
 use crate::storage::barrier::offline::EntryEdits;
+use crate::storage::{StoreVoter, write_store};
 
 /// The result of a trial of the members as the switch will make them.
 #[doc(hidden)]
@@ -23,6 +25,40 @@ pub struct TriedTarget {
     pub(crate) warnings: Vec<String>,
     /// The `leader_tls_servername` of the join.
     pub(crate) server_name: Option<String>,
+}
+
+/// The scratch server to start. The default is an empty one.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct ScratchOptions<'a> {
+    /// The snapshot of which its store is written.
+    pub snapshot: Option<&'a Path>,
+    /// The version of [`RaftSwitch::version`].
+    pub version: Option<&'a str>,
+    /// Starts it as a member on Raft would start after this change.
+    pub change: Option<&'a ServerChange>,
+    /// Gives it the seal of the members, and all that they have to reach it.
+    pub needs_seal: bool,
+    /// True if that seal is known to need the network.
+    pub is_remote: bool,
+}
+
+/// A scratch server that answers.
+pub(crate) struct StartedScratch {
+    pub node: Arc<dyn Node>,
+    /// The time that it took to write its store and to put that in place.
+    pub store_seconds: f64,
+}
+
+/// Writes the store of a scratch server, and returns the seconds that it took.
+pub(super) async fn write_scratch_store(
+    snapshot: &Path,
+    voter: StoreVoter,
+    to: &Path,
+) -> Result<f64> {
+    let (from, to, began) = (snapshot.to_owned(), to.to_owned(), Instant::now());
+    let written = tokio::task::spawn_blocking(move || write_store(&from, &voter, &to)).await;
+    written.map_err(|error| Error::Refused(format!("a background task failed: {error}")))??;
+    Ok(began.elapsed().as_secs_f64())
 }
 
 /// Starts and removes the scratch server.

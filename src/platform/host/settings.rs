@@ -15,11 +15,12 @@ use crate::bao::{Keys, Node};
 use crate::files;
 use crate::journal::Armed;
 use crate::model::{Finding, Meter};
-use crate::platform::config::{change_seals, list_seals};
+use crate::platform::config::list_seals;
 use crate::platform::next_start::read_audit;
 use crate::platform::settings::{PlannedText, keep, name_of};
 use crate::platform::{
-    Error, NewSeal, Platform, Result, ServerChange, ServerSettings, SwitchPlan, TransitAccess,
+    Error, NewSeal, Platform, Result, ScratchOptions, ServerChange, ServerSettings, SwitchPlan,
+    TransitAccess,
 };
 
 /// Returns a configuration with this seal alone.
@@ -166,19 +167,14 @@ impl ServerSettings for HostPlatform {
         change: &ServerChange,
         armed: &Armed,
     ) -> Result<Arc<dyn Node>> {
-        let (path, now) = self.find_seal_file()?;
-        let config = self
-            .configuration()?
-            .with_file(&path, change_seals(&now, &now, change)?);
-        let seals = config
-            .texts()
-            .into_values()
-            .flat_map(|it| list_seals(&it).unwrap_or_default());
-        let is_remote = seals.into_iter().any(|(kind, _)| kind != "static");
-        Ok(self
-            .start_trial_on(config, snapshot, is_remote, armed)
-            .await?
-            .0)
+        let options = ScratchOptions {
+            snapshot: Some(snapshot),
+            change: Some(change),
+            needs_seal: true,
+            ..ScratchOptions::default()
+        };
+        let started = Box::pin(self.start_trial(options, armed)).await?;
+        Ok(started.node)
     }
 
     async fn read_at_transit(&self, access: &TransitAccess, path: &str) -> Result<Value> {

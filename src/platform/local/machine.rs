@@ -1,7 +1,6 @@
 //! What platforms share whose servers run on this machine: all roles but the release.
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -10,7 +9,7 @@ use tokio::time::Instant;
 use super::config::RaftMember;
 use super::layout::NodeFiles;
 use super::topology::Member;
-use super::{data_dir, migrate, servers};
+use super::{data_dir, migrate};
 use crate::bao::{HttpNode, Node};
 use crate::model::Meter;
 use crate::platform::{Error, Instance, Result};
@@ -22,7 +21,7 @@ const ERROR_LINES: usize = 15;
 
 /// A platform whose servers run on this machine, with their files within reach.
 ///
-/// `Servers`, `Volumes`, `Secrets` and `ScratchServer` follow from it.
+/// `Servers`, `Volumes` and `Secrets` follow from it.
 #[async_trait]
 pub(in crate::platform) trait Machine: Send + Sync + Sized {
     /// Returns the members' names. The first is the source.
@@ -43,10 +42,6 @@ pub(in crate::platform) trait Machine: Send + Sync + Sized {
     fn service(&self, member: &str) -> Result<Box<dyn Service>>;
     /// Returns the ports of the scratch server.
     fn scratch(&self) -> Result<Member>;
-    /// Returns the stanzas of the seal for a scratch server that runs as a process of its own.
-    fn scratch_seal(&self) -> String {
-        String::new()
-    }
     /// Returns the identity of a member in its Raft files.
     fn raft_member(&self, member: &str) -> Result<RaftMember>;
 
@@ -55,18 +50,6 @@ pub(in crate::platform) trait Machine: Send + Sync + Sized {
         let service = self.service(member)?;
         service.start().await?;
         service.await_api(&self.connect(member)?).await
-    }
-    /// Starts the scratch server as a process with a configuration of its own.
-    async fn start_own_scratch(&self) -> Result<Arc<dyn Node>> {
-        servers::start_own_scratch(self, &self.scratch_seal()).await
-    }
-    /// Starts that process on a store of a snapshot. Also returns the seconds of writing it.
-    async fn start_own_scratch_on(&self, snapshot: &Path) -> Result<(Arc<dyn Node>, f64)> {
-        servers::start_own_scratch_on(self, snapshot, &self.scratch_seal()).await
-    }
-    /// Stops that process, and removes the directory of the scratch server.
-    async fn discard_own_scratch(&self) -> Result<()> {
-        servers::discard_own_scratch(self).await
     }
     /// Tries new files beside a member's data, and with an identity `bao operator migrate` too.
     async fn try_migrate(&self, member: &str, identity: Option<&RaftMember>) -> Result<()> {

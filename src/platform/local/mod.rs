@@ -33,5 +33,6 @@ pub use sample::{
     Sample, SampleData, SampleOptions, copy_source, keep_keys_of, make_source, verify,
 };
 pub(crate) use sample::{keep_keys, start_on_copy};
+pub(super) use servers::{discard_own_scratch, start_own_scratch};
 pub(super) use topology::Member;
 pub(super) use volume::NODE_ID;

@@ -247,10 +247,6 @@ impl Machine for LocalPlatform {
         Ok(self.topology().scratch.clone())
     }
 
-    fn scratch_seal(&self) -> String {
-        self.topology().seal.clone()
-    }
-
     fn raft_member(&self, member: &str) -> Result<RaftMember> {
         let topology = self.topology();
         let switch = topology.applied().switch.clone();

@@ -2,7 +2,6 @@
 
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Instant;
 
 use async_trait::async_trait;
 
@@ -12,15 +11,15 @@ use super::machine::{Machine, Service};
 use super::own_process::OwnProcess;
 use super::platform::LocalPlatform;
 use super::process;
-use super::relay::blocking;
 use super::volume::{RAFT, move_raft_aside};
 use crate::bao::{HttpNode, Keys, Node};
 use crate::files;
 use crate::journal::Armed;
 use crate::model::SilentMeter;
-use crate::platform::{Instance, Result, ScratchServer, Servers};
+use crate::platform::config::change_seals;
+use crate::platform::scratch::write_scratch_store;
+use crate::platform::{Instance, Result, ScratchOptions, ScratchServer, Servers, StartedScratch};
 use crate::storage::barrier::offline::{EntryEdits, StoredCopy};
-use crate::storage::write_store;
 
 #[async_trait]
 impl<T: Machine> Servers for T {
@@ -87,29 +86,46 @@ impl<T: Machine> Servers for T {
 
 #[async_trait]
 impl ScratchServer for LocalPlatform {
-    async fn start_scratch(&self, _: Option<&str>, armed: &Armed) -> Result<Arc<dyn Node>> {
-        self.discard_scratch(armed).await?;
-        self.start_own_scratch().await
+    async fn start_scratch(&self, version: Option<&str>, armed: &Armed) -> Result<Arc<dyn Node>> {
+        let options = ScratchOptions {
+            version,
+            ..ScratchOptions::default()
+        };
+        let started = Box::pin(self.start_trial(options, armed)).await?;
+        Ok(started.node)
     }
 
     async fn start_scratch_on(
         &self,
         snapshot: &Path,
-        _: Option<&str>,
+        version: Option<&str>,
         armed: &Armed,
     ) -> Result<(Arc<dyn Node>, f64)> {
-        self.discard_scratch(armed).await?;
-        self.start_own_scratch_on(snapshot).await
+        let options = ScratchOptions {
+            snapshot: Some(snapshot),
+            version,
+            ..ScratchOptions::default()
+        };
+        let started = Box::pin(self.start_trial(options, armed)).await?;
+        Ok((started.node, started.store_seconds))
     }
 
     async fn start_scratch_with_seal(
         &self,
         snapshot: &Path,
         version: Option<&str>,
-        _: bool,
+        is_remote: bool,
         armed: &Armed,
     ) -> Result<(Arc<dyn Node>, f64)> {
-        self.start_scratch_on(snapshot, version, armed).await
+        let options = ScratchOptions {
+            snapshot: Some(snapshot),
+            version,
+            is_remote,
+            needs_seal: true,
+            ..ScratchOptions::default()
+        };
+        let started = Box::pin(self.start_trial(options, armed)).await?;
+        Ok((started.node, started.store_seconds))
     }
 
     async fn scratch_log(&self, lines: usize) -> Result<Vec<String>> {
@@ -126,10 +142,36 @@ impl ScratchServer for LocalPlatform {
     }
 }
 
+impl LocalPlatform {
+    /// Starts the scratch server, after it has discarded a leftover one.
+    pub(crate) async fn start_trial(
+        &self,
+        options: ScratchOptions<'_>,
+        armed: &Armed,
+    ) -> Result<StartedScratch> {
+        self.discard_scratch(armed).await?;
+        let mut seal = self.topology().seal.clone();
+        if let Some(change) = options.change {
+            seal = change_seals(&seal, &seal, change)?;
+        }
+        start_own_scratch(self, options.snapshot, &seal).await
+    }
+}
+
 /// Starts the scratch server as a process with a configuration of its own.
-pub(super) async fn start_own_scratch(machine: &impl Machine, seal: &str) -> Result<Arc<dyn Node>> {
+pub(in crate::platform) async fn start_own_scratch(
+    machine: &impl Machine,
+    snapshot: Option<&Path>,
+    seal: &str,
+) -> Result<StartedScratch> {
     let files = NodeFiles::new(machine.directory(), SCRATCH);
     let member = machine.scratch()?;
+    let mut store_seconds = 0.0;
+    if let Some(snapshot) = snapshot {
+        files::create_private_directory(&files.data())?;
+        let voter = RaftMember::new(&member, None).into();
+        store_seconds = write_scratch_store(snapshot, voter, &files.data().join(RAFT[0])).await?;
+    }
     let api = HttpNode::new(SCRATCH, &member.api())?;
     let server = OwnProcess {
         program: machine.program(),
@@ -139,34 +181,14 @@ pub(super) async fn start_own_scratch(machine: &impl Machine, seal: &str) -> Res
     };
     server.start().await?;
     server.await_api(&api).await?;
-    Ok(Arc::new(api))
-}
-
-/// Starts that process on a store of a snapshot. Also returns the seconds of writing it.
-pub(super) async fn start_own_scratch_on(
-    machine: &impl Machine,
-    snapshot: &Path,
-    seal: &str,
-) -> Result<(Arc<dyn Node>, f64)> {
-    let (data, began) = (
-        NodeFiles::new(machine.directory(), SCRATCH).data(),
-        Instant::now(),
-    );
-    files::create_private_directory(&data)?;
-    let (snapshot, voter) = (
-        snapshot.to_owned(),
-        RaftMember::new(&machine.scratch()?, None).into(),
-    );
-    blocking(&SilentMeter, move |_| {
-        Ok(write_store(&snapshot, &voter, &data.join(RAFT[0]))?)
+    Ok(StartedScratch {
+        node: Arc::new(api),
+        store_seconds,
     })
-    .await?;
-    let seconds = began.elapsed().as_secs_f64();
-    Ok((start_own_scratch(machine, seal).await?, seconds))
 }
 
 /// Stops that process, and removes the directory of the scratch server.
-pub(super) async fn discard_own_scratch(machine: &impl Machine) -> Result<()> {
+pub(in crate::platform) async fn discard_own_scratch(machine: &impl Machine) -> Result<()> {
     let files = NodeFiles::new(machine.directory(), SCRATCH);
     process::stop(&files).await?;
     Ok(files::remove_directory(files.directory())?)

@@ -7,14 +7,12 @@ use async_trait::async_trait;
 use serde_json::Value;
 
 use super::platform::LocalPlatform;
-use super::servers::start_own_scratch_on;
 use crate::bao::Node;
 use crate::journal::Armed;
 use crate::model::{Finding, Meter};
-use crate::platform::config::change_seals;
 use crate::platform::settings::{PlannedText, keep, name_of};
 use crate::platform::{
-    NewSeal, Platform, Result, ScratchServer, ServerChange, ServerSettings, SwitchPlan,
+    NewSeal, Platform, Result, ScratchOptions, ServerChange, ServerSettings, SwitchPlan,
     TransitAccess,
 };
 
@@ -73,10 +71,14 @@ impl ServerSettings for LocalPlatform {
         change: &ServerChange,
         armed: &Armed,
     ) -> Result<Arc<dyn Node>> {
-        self.discard_scratch(armed).await?;
-        let now = self.topology().seal.clone();
-        let seal = change_seals(&now, &now, change)?;
-        Ok(start_own_scratch_on(self, snapshot, &seal).await?.0)
+        let options = ScratchOptions {
+            snapshot: Some(snapshot),
+            change: Some(change),
+            needs_seal: true,
+            ..ScratchOptions::default()
+        };
+        let started = Box::pin(self.start_trial(options, armed)).await?;
+        Ok(started.node)
     }
 
     async fn read_at_transit(&self, access: &TransitAccess, path: &str) -> Result<Value> {

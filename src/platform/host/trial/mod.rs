@@ -7,7 +7,7 @@ mod unit;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use async_trait::async_trait;
 
@@ -18,17 +18,22 @@ use super::container::Container;
 use super::installation::Runner;
 use super::names::{OWN_DIRECTORY, PLAIN_TRIAL, TRIAL_PREFIX, is_plain_trial};
 use super::platform::HostPlatform;
-use super::program::blocking;
 use super::unit::Unit;
 use super::writable::try_replace;
 use crate::bao::{HttpNode, Node, Transport};
 use crate::files::{self, file_error};
 use crate::journal::Armed;
 use crate::model::Meter;
-use crate::platform::local::{Machine, NODE_ID, SCRATCH, Service};
+use crate::platform::config::{change_seals, list_seals};
+use crate::platform::local::{
+    Machine, NODE_ID, SCRATCH, Service, discard_own_scratch, start_own_scratch,
+};
+use crate::platform::scratch::write_scratch_store;
 use crate::platform::settings::name_of;
-use crate::platform::{Error, RaftSwitch, Result, ScratchServer, TriedTarget, Volumes};
-use crate::storage::{StoreVoter, write_store};
+use crate::platform::{
+    Error, RaftSwitch, Result, ScratchOptions, ScratchServer, StartedScratch, TriedTarget, Volumes,
+};
+use crate::storage::StoreVoter;
 
 const SOCKET: &str = "api.sock";
 /// Time for an empty server to answer.
@@ -46,31 +51,31 @@ struct TrialServer {
 
 #[async_trait]
 impl ScratchServer for HostPlatform {
-    async fn start_scratch(&self, _: Option<&str>, armed: &Armed) -> Result<Arc<dyn Node>> {
-        self.discard_scratch(armed).await?;
-        self.version().await?;
-        if is_plain_trial() {
-            return self.start_own_scratch().await;
-        }
-        let config = self.configuration_on_raft()?;
-        let trial = self.create_trial(&config, false)?;
-        let hint = format!(
-            ". Correct what its log names, then resume. The trial has no network and other ports: if it fails only \
-             for that, resume with {PLAIN_TRIAL}=1 in the environment"
-        );
-        self.start_trial(&trial, &config, &hint).await
+    async fn start_scratch(&self, version: Option<&str>, armed: &Armed) -> Result<Arc<dyn Node>> {
+        let options = ScratchOptions {
+            version,
+            ..ScratchOptions::default()
+        };
+        let started = Box::pin(self.start_trial(options, armed)).await?;
+        Ok(started.node)
     }
 
-    /// Runs the whole set-up: the seal needs its variables and files.
     async fn start_scratch_with_seal(
         &self,
         snapshot: &Path,
-        _: Option<&str>,
+        version: Option<&str>,
         is_remote: bool,
         armed: &Armed,
     ) -> Result<(Arc<dyn Node>, f64)> {
-        self.start_trial_on(self.configuration_on_raft()?, snapshot, is_remote, armed)
-            .await
+        let options = ScratchOptions {
+            snapshot: Some(snapshot),
+            version,
+            is_remote,
+            needs_seal: true,
+            ..ScratchOptions::default()
+        };
+        let started = Box::pin(self.start_trial(options, armed)).await?;
+        Ok((started.node, started.store_seconds))
     }
 
     async fn scratch_log(&self, lines: usize) -> Result<Vec<String>> {
@@ -81,16 +86,19 @@ impl ScratchServer for HostPlatform {
         }
     }
 
-    /// Runs the server's program alone: `start_scratch` has tried its set-up.
     async fn start_scratch_on(
         &self,
         snapshot: &Path,
-        _: Option<&str>,
+        version: Option<&str>,
         armed: &Armed,
     ) -> Result<(Arc<dyn Node>, f64)> {
-        self.discard_scratch(armed).await?;
-        self.version().await?;
-        self.start_own_scratch_on(snapshot).await
+        let options = ScratchOptions {
+            snapshot: Some(snapshot),
+            version,
+            ..ScratchOptions::default()
+        };
+        let started = Box::pin(self.start_trial(options, armed)).await?;
+        Ok((started.node, started.store_seconds))
     }
 
     /// Tries the writes of the outage. The scratch server was the target itself.
@@ -143,7 +151,7 @@ impl ScratchServer for HostPlatform {
         }
         files::remove_file(&self.socket_link())?;
         files::remove_directory(&self.files(&self.installation.name)?.migration())?;
-        self.discard_own_scratch().await
+        discard_own_scratch(self).await
     }
 }
 
@@ -157,55 +165,88 @@ impl HostPlatform {
         Path::new("/run").join(self.trial_name())
     }
 
-    fn configuration_on_raft(&self) -> Result<Configuration> {
-        let config = self.configuration()?;
-        config.with_text(config.on_raft(&RaftSwitch::new(1, None), &self.installation)?)
-    }
-
-    /// Starts the trial on a store of a snapshot. Also returns the seconds of writing it.
-    pub(super) async fn start_trial_on(
+    /// Starts the scratch server, after it has discarded a leftover one.
+    pub(crate) async fn start_trial(
         &self,
-        config: Configuration,
-        snapshot: &Path,
-        is_remote: bool,
+        options: ScratchOptions<'_>,
         armed: &Armed,
-    ) -> Result<(Arc<dyn Node>, f64)> {
+    ) -> Result<StartedScratch> {
         self.discard_scratch(armed).await?;
         self.version().await?;
-        let trial = self.create_trial(&config, is_remote)?;
-        if !trial.data.is_dir() {
+        // A written store needs only the program: the empty server has tried the set-up.
+        let tries_store = options.snapshot.is_some() && options.change.is_none();
+        if !options.needs_seal && (tries_store || is_plain_trial()) {
+            return start_own_scratch(self, options.snapshot, "").await;
+        }
+        let (config, has_network) = self.plan_trial(options)?;
+        let trial = self.create_trial(&config, has_network)?;
+        let store_seconds = match options.snapshot {
+            Some(snapshot) => self.fill_trial(&trial.data, &config, snapshot).await?,
+            None => 0.0,
+        };
+        let link = self.socket_link();
+        symlink(&trial.socket, &link).map_err(file_error("link", &link))?;
+        let transport = Transport {
+            socket: Some(link),
+            ..Transport::default()
+        };
+        let node = Arc::new(HttpNode::over(SCRATCH, "http://localhost", &transport)?);
+        let hint = format!(
+            ". Correct what its log names, then resume. The trial has no network and other ports: if it fails only \
+             for that, resume with {PLAIN_TRIAL}=1 in the environment"
+        );
+        let hint = if options.needs_seal { "" } else { &hint };
+        self.await_trial(&trial, &node, &config.file, hint).await?;
+        // The server made its socket, so that has its user.
+        let owner = self.owner_file();
+        files::write_private(&owner, b"")?;
+        files::copy_owner(&trial.socket, &owner)?;
+        Ok(StartedScratch {
+            node,
+            store_seconds,
+        })
+    }
+
+    /// Returns the configuration after the switch or the change, and true if it needs the network.
+    fn plan_trial(&self, options: ScratchOptions<'_>) -> Result<(Configuration, bool)> {
+        let config = self.configuration()?;
+        let Some(change) = options.change else {
+            let text = config.on_raft(&RaftSwitch::new(1, None), &self.installation)?;
+            return Ok((config.with_text(text)?, options.is_remote));
+        };
+        let (path, now) = self.find_seal_file()?;
+        let config = config.with_file(&path, change_seals(&now, &now, change)?);
+        let texts = config.texts().into_values();
+        let mut seals = texts.flat_map(|it| list_seals(&it).unwrap_or_default());
+        Ok((config, seals.any(|(kind, _)| kind != "static")))
+    }
+
+    /// Writes a store whose only voter is the trial. Returns the seconds that it took.
+    async fn fill_trial(
+        &self,
+        data: &Path,
+        config: &Configuration,
+        snapshot: &Path,
+    ) -> Result<f64> {
+        if !data.is_dir() {
             return Err(Error::Refused(
                 "the trial has no data directory of its own for a store".to_owned(),
             ));
         }
-        let (name, began) = (&self.installation.name, Instant::now());
-        let id_file = trial.data.join(NODE_ID);
-        let (snapshot, store) = (snapshot.to_owned(), trial.data.join("vault.db"));
-        let (voter, owner) = (self.identify_trial(&config)?, self.owner_model(name)?);
-        blocking(move || {
-            write_store(&snapshot, &voter, &store)?;
-            // A server reads it if its configuration names no id.
-            files::write_private(&id_file, voter.id.as_bytes())?;
-            files::copy_owner(&owner, &id_file)?;
-            Ok(files::copy_owner(&owner, &store)?)
-        })
-        .await?;
-        let seconds = began.elapsed().as_secs_f64();
-        Ok((self.start_trial(&trial, &config, "").await?, seconds))
-    }
-
-    /// Returns the trial as the only voter of its store. It calls no address, so that may be any.
-    fn identify_trial(&self, config: &Configuration) -> Result<StoreVoter> {
+        let name = &self.installation.name;
         let id = config.parsed.node_id.clone().ok_or_else(|| {
-            Error::Refused(format!(
-                "{} names no `node_id`, which the trial needs",
-                self.installation.name
-            ))
+            Error::Refused(format!("{name} names no `node_id`, which the trial needs"))
         })?;
-        Ok(StoreVoter {
-            id,
-            address: "127.0.0.1:1".to_owned(),
-        })
+        let (id_file, store) = (data.join(NODE_ID), data.join("vault.db"));
+        // A server reads it if its configuration names no id.
+        files::write_private(&id_file, id.as_bytes())?;
+        // The trial calls no address, so that may be any.
+        let address = "127.0.0.1:1".to_owned();
+        let seconds = write_scratch_store(snapshot, StoreVoter { id, address }, &store).await?;
+        let owner = self.owner_model(name)?;
+        files::copy_owner(&owner, &id_file)?;
+        files::copy_owner(&owner, &store)?;
+        Ok(seconds)
     }
 
     /// Returns the id of the process that listens on the trial's socket.
@@ -228,28 +269,6 @@ impl HostPlatform {
             Runner::Unit(real) => unit::create(real, process, &name, config, has_network),
             Runner::Container(real) => self.create_container(real, config, &directory, has_network),
         }
-    }
-
-    /// Starts the trial. `hint` follows the reason why it does not start.
-    async fn start_trial(
-        &self,
-        trial: &TrialServer,
-        config: &Configuration,
-        hint: &str,
-    ) -> Result<Arc<dyn Node>> {
-        let link = self.socket_link();
-        symlink(&trial.socket, &link).map_err(file_error("link", &link))?;
-        let transport = Transport {
-            socket: Some(link),
-            ..Transport::default()
-        };
-        let api = HttpNode::over(SCRATCH, "http://localhost", &transport)?;
-        self.await_trial(trial, &api, &config.file, hint).await?;
-        // The server made its socket, so that has its user.
-        let owner = self.owner_file();
-        files::write_private(&owner, b"")?;
-        files::copy_owner(&trial.socket, &owner)?;
-        Ok(Arc::new(api))
     }
 
     /// Starts the trial, and waits until it answers. `file` is the real configuration file.

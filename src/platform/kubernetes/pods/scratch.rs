@@ -14,7 +14,7 @@ use tokio::time::Instant;
 
 use super::builder::{TemporaryPod, containers_of};
 use super::placement::attach_seconds;
-use super::probe::{image_of_version, server_of, template_image};
+use super::probe::{image_of_version, server_of, tag_of_version, template_image};
 use super::status::{self, START_TIMEOUT, await_pod, instance_of};
 use crate::bao::{HttpNode, Node};
 use crate::files::remove_file;
@@ -29,8 +29,11 @@ use crate::platform::kubernetes::api::objects::from_json;
 use crate::platform::kubernetes::volume::access::{DataDirectory, VolumeAccess};
 use crate::platform::kubernetes::volume::migrator::{MIGRATOR_STARTS, POD_SECONDS};
 use crate::platform::kubernetes::volume::written_store::upload;
-use crate::platform::{Error, RaftSwitch, Result, ScratchServer, TriedTarget};
-use crate::storage::{StoreVoter, write_store};
+use crate::platform::scratch::write_scratch_store;
+use crate::platform::{
+    Error, RaftSwitch, Result, ScratchOptions, ScratchServer, StartedScratch, TriedTarget,
+};
+use crate::storage::StoreVoter;
 
 /// The name of the pod and of its `ConfigMap`.
 pub(crate) const NAME: &str = "baoctl-scratch";
@@ -67,10 +70,12 @@ storage "raft" {
 #[async_trait]
 impl ScratchServer for KubernetesPlatform {
     async fn start_scratch(&self, version: Option<&str>, armed: &Armed) -> Result<Arc<dyn Node>> {
-        self.discard_scratch(armed).await?;
-        let pod = self.build_scratch().await?;
-        self.create_scratch(pod, CONFIG, version, armed).await?;
-        Ok(Arc::new(self.await_server(CONTAINER).await?))
+        let options = ScratchOptions {
+            version,
+            ..ScratchOptions::default()
+        };
+        let started = Box::pin(self.start_trial(options, armed)).await?;
+        Ok(started.node)
     }
 
     async fn start_scratch_on(
@@ -79,21 +84,31 @@ impl ScratchServer for KubernetesPlatform {
         version: Option<&str>,
         armed: &Armed,
     ) -> Result<(Arc<dyn Node>, f64)> {
-        self.discard_scratch(armed).await?;
-        let pod = self.add_receiver(self.build_scratch().await?, DATA);
-        self.create_scratch(pod, CONFIG, version, armed).await?;
-        self.send_store(snapshot, DATA, CONTAINER, armed).await
+        let options = ScratchOptions {
+            snapshot: Some(snapshot),
+            version,
+            ..ScratchOptions::default()
+        };
+        let started = Box::pin(self.start_trial(options, armed)).await?;
+        Ok((started.node, started.store_seconds))
     }
 
     async fn start_scratch_with_seal(
         &self,
         snapshot: &Path,
         version: Option<&str>,
-        _: bool,
+        is_remote: bool,
         armed: &Armed,
     ) -> Result<(Arc<dyn Node>, f64)> {
-        let (set, text) = (self.stateful_set().await?, self.config_text().await?);
-        Box::pin(self.start_like_member(set, &text, snapshot, version, armed)).await
+        let options = ScratchOptions {
+            snapshot: Some(snapshot),
+            version,
+            is_remote,
+            needs_seal: true,
+            ..ScratchOptions::default()
+        };
+        let started = Box::pin(self.start_trial(options, armed)).await?;
+        Ok((started.node, started.store_seconds))
     }
 
     async fn scratch_log(&self, lines: usize) -> Result<Vec<String>> {
@@ -132,28 +147,51 @@ impl ScratchServer for KubernetesPlatform {
 }
 
 impl KubernetesPlatform {
-    /// Starts the scratch server in a pod of this StatefulSet, with the seals of a configuration.
-    pub(crate) async fn start_like_member(
+    /// Starts the scratch server, after it has discarded a leftover one.
+    pub(crate) async fn start_trial(
         &self,
-        set: StatefulSet,
-        text: &str,
-        snapshot: &Path,
-        version: Option<&str>,
+        options: ScratchOptions<'_>,
         armed: &Armed,
-    ) -> Result<(Arc<dyn Node>, f64)> {
+    ) -> Result<StartedScratch> {
         self.discard_scratch(armed).await?;
-        let data = ServerConfig::parse(text)?.path;
-        let config = CONFIG.replace(&quote(DATA), &quote(&data)) + &copy_stanzas(text)?;
-        let pod = Box::pin(self.build_like_member(set, NAME, VOTER, &config, armed)).await?;
-        self.create_scratch(self.add_receiver(pod, &data), &config, version, armed)
-            .await?;
-        self.send_store(snapshot, &data, &self.layout.container, armed)
-            .await
-    }
-
-    async fn build_scratch(&self) -> Result<Pod> {
-        let set = self.stateful_set().await?;
-        scratch_pod(&set, &self.options.release)
+        let mut release = self.read_release().await?;
+        let image = template_image(&release.set).to_owned();
+        let mut tag = options.version.map(str::to_owned);
+        if let Some(change) = options.change {
+            let now = release.settings();
+            release = release.with_settings(now.change(&now, change)?);
+            tag = change.version.as_ref().map(|it| tag_of_version(&image, it));
+        }
+        let (mut data, mut container) = (DATA.to_owned(), CONTAINER);
+        let (mut pod, files) = if options.needs_seal {
+            data = ServerConfig::parse(&release.config)?.path;
+            container = &self.layout.container;
+            let seals = copy_stanzas(&release.config)?;
+            release.config = CONFIG.replace(&quote(DATA), &quote(&data)) + &seals;
+            let pod = Box::pin(self.build_like_member(&release, NAME, VOTER, armed)).await?;
+            (pod, self.copy_config_map(release.config).await?)
+        } else {
+            let files = from_json(json!({"metadata": {}, "data": {"config.hcl": CONFIG}}))?;
+            (scratch_pod(&release.set, &self.options.release)?, files)
+        };
+        if options.snapshot.is_some() {
+            pod = self.add_receiver(pod, &data);
+        }
+        let all = containers_of(pod.spec.get_or_insert_default());
+        for same in all.filter(|it| it.image.as_ref() == Some(&image)) {
+            same.image = Some(image_of_version(&image, tag.as_deref()));
+        }
+        self.create_server(&pod, files, armed).await?;
+        let store_seconds = match options.snapshot {
+            Some(snapshot) => self.send_store(snapshot, &data, armed).await?,
+            None => 0.0,
+        };
+        let node = Arc::new(self.plain_node(NAME, PORT)?);
+        self.await_container(NAME, container, Some(&node)).await?;
+        Ok(StartedScratch {
+            node,
+            store_seconds,
+        })
     }
 
     /// Lets the server of a pod start only after a store has arrived in its data directory.
@@ -180,53 +218,8 @@ impl KubernetesPlatform {
         pod
     }
 
-    /// Creates the pod with this configuration.
-    async fn create_scratch(
-        &self,
-        mut pod: Pod,
-        config: &str,
-        version: Option<&str>,
-        armed: &Armed,
-    ) -> Result<()> {
-        // The pod of a member has the other files of its ConfigMap too.
-        let source = &self.config_source;
-        let real: Option<ConfigMap> = self.cluster.find(&source.object).await?;
-        let mut map = ConfigMap {
-            metadata: from_json(json!({"name": NAME, "labels": labels(&self.options.release)}))?,
-            ..ConfigMap::default()
-        };
-        let is_like_member = config != CONFIG;
-        let key = if is_like_member {
-            &source.key
-        } else {
-            "config.hcl"
-        };
-        map.data = real.and_then(|it| it.data).filter(|_| is_like_member);
-        map.data
-            .get_or_insert_default()
-            .insert(key.to_owned(), config.to_owned());
-        let (image, spec) = (
-            template_image(&self.stateful_set().await?).to_owned(),
-            pod.spec.get_or_insert_default(),
-        );
-        for container in containers_of(spec) {
-            if container.image.as_ref() == Some(&image) {
-                container.image = Some(image_of_version(&image, version));
-            }
-        }
-        self.cluster.create(&map, armed).await?;
-        self.cluster.create(&pod, armed).await?;
-        Ok(())
-    }
-
-    /// Writes the store of a snapshot, sends it to the pod, and waits for its server.
-    async fn send_store(
-        &self,
-        snapshot: &Path,
-        path: &str,
-        container: &str,
-        armed: &Armed,
-    ) -> Result<(Arc<dyn Node>, f64)> {
+    /// Writes the store of a snapshot and sends it to the pod. Returns the seconds that it took.
+    async fn send_store(&self, snapshot: &Path, path: &str, armed: &Armed) -> Result<f64> {
         self.await_container(NAME, RECEIVER, None).await?;
         let data = DataDirectory {
             shell: Shell::new(&self.cluster, NAME, RECEIVER),
@@ -237,16 +230,14 @@ impl KubernetesPlatform {
             id: VOTER.to_owned(),
             address: "127.0.0.1:8201".to_owned(),
         };
-        let (from, to) = (snapshot.to_owned(), store.clone());
-        let written = tokio::task::spawn_blocking(move || write_store(&from, &voter, &to)).await;
-        written.map_err(|error| Error::Refused(format!("a background task failed: {error}")))??;
+        write_scratch_store(snapshot, voter, &store).await?;
         let sent = upload(&data, &store, "trial", &SilentMeter, armed).await;
         remove_file(&store)?;
         sent?;
         let seconds = began.elapsed().as_secs_f64();
         // The container may end before it has answered. The server's start shows the effect.
         let _ = data.shell.run(r#": > "$1/.received""#, &[path]).await;
-        Ok((Arc::new(self.await_server(container).await?), seconds))
+        Ok(seconds)
     }
 
     /// Waits until a container of a temporary pod runs, and its API answers. Returns the pod.
@@ -270,13 +261,6 @@ impl KubernetesPlatform {
         let pod = self.pod(name).await?.unwrap_or_default();
         let failed = status::failed_container(&pod).map_or(container, |it| it.0);
         Err(self.explain_start(name, failed, why).await)
-    }
-
-    /// Waits until the scratch server answers.
-    async fn await_server(&self, container: &str) -> Result<HttpNode> {
-        let node = self.plain_node(NAME, PORT)?;
-        self.await_container(NAME, container, Some(&node)).await?;
-        Ok(node)
     }
 }
 

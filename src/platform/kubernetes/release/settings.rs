@@ -29,12 +29,12 @@ use crate::platform::kubernetes::api::client::{call, retry_on_conflict};
 use crate::platform::kubernetes::api::exec::Shell;
 use crate::platform::kubernetes::inspect::inspect_rolling;
 use crate::platform::kubernetes::pods::members::wanted_replicas;
-use crate::platform::kubernetes::pods::probe::{tag_of_version, template_image};
 use crate::platform::kubernetes::pods::scratch;
 use crate::platform::next_start::{FIND_UNWRITABLE, check_audit, list_written, read_audit};
 use crate::platform::settings::{keep, name_of, recall};
 use crate::platform::{
-    Error, NewSeal, Platform, Result, ServerChange, ServerSettings, SwitchPlan, TransitAccess,
+    Error, NewSeal, Platform, Result, ScratchOptions, ServerChange, ServerSettings, SwitchPlan,
+    TransitAccess,
 };
 
 const READ_AT_TRANSIT: &str = include_str!("read_at_transit.sh");
@@ -170,19 +170,14 @@ impl ServerSettings for KubernetesPlatform {
         change: &ServerChange,
         armed: &Armed,
     ) -> Result<Arc<dyn Node>> {
-        let release = self.read_release().await?;
-        let now = release.settings();
-        let tag = change
-            .version
-            .as_deref()
-            .map(|it| tag_of_version(template_image(&release.set), it));
-        let mut then = now.change(&now, change)?;
-        // Each container with the server's image gets the tag.
-        then.server.image = now.server.image;
-        let then = release.with_settings(then);
-        let started =
-            self.start_like_member(then.set, &then.config, snapshot, tag.as_deref(), armed);
-        Ok(Box::pin(started).await?.0)
+        let options = ScratchOptions {
+            snapshot: Some(snapshot),
+            change: Some(change),
+            needs_seal: true,
+            ..ScratchOptions::default()
+        };
+        let started = Box::pin(self.start_trial(options, armed)).await?;
+        Ok(started.node)
     }
 
     async fn read_at_transit(&self, access: &TransitAccess, path: &str) -> Result<Value> {

@@ -10,7 +10,6 @@ mod policies;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{ConfigMap, Pod, Service};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use kube::ResourceExt;
@@ -92,21 +91,15 @@ impl KubernetesPlatform {
         )))
     }
 
-    /// Builds a pod like a member of this StatefulSet, for a server that is alone on this configuration.
+    /// Builds a pod like a member of this release, for a server that is alone.
     pub(super) async fn build_like_member(
         &self,
-        set: StatefulSet,
+        release: &ReleaseState,
         name: &str,
         node_id: &str,
-        config: &str,
         armed: &Armed,
     ) -> Result<Pod> {
-        let release = ReleaseState {
-            set,
-            config: config.to_owned(),
-            objects: Vec::new(),
-        };
-        let mut pods = self.prepare_trial(&release, &mut Vec::new(), armed).await?;
+        let mut pods = self.prepare_trial(release, &mut Vec::new(), armed).await?;
         pods.unseal_secret = "";
         let first = self.layout.member(0);
         let node = self.pod(&first).await?.and_then(|it| it.spec?.node_name);
@@ -141,7 +134,7 @@ impl KubernetesPlatform {
             )));
         }
         if let Some(spec) = policies::copy_policies(&members, &trial.labels, &policies) {
-            let metadata = self.trial_metadata(0);
+            let metadata = self.trial_metadata(&self.trial_name(0));
             let copy: NetworkPolicy = from_json(json!({"metadata": metadata, "spec": spec}))?;
             self.cluster.create(&copy, armed).await?;
         }
@@ -269,27 +262,41 @@ impl KubernetesPlatform {
         peers.extend(absent.iter().map(|it| (it.clone(), LOOPBACK.to_owned())));
         peers.extend(leaders.into_iter().map(|it| (it, leader.to_owned())));
 
-        let real: Option<ConfigMap> = self.cluster.find(pods.config_map).await?;
-        let mut map = ConfigMap {
-            metadata: from_json(self.trial_metadata(ordinal))?,
-            ..real.unwrap_or_default()
-        };
-        let files = map.data.get_or_insert_default();
-        files.insert(self.config_source.key.clone(), text);
-        self.cluster.create(&map, armed).await?;
+        let files = self.copy_config_map(text).await?;
         let pod = pods.build(&name, &member, node, peers);
-        match self.cluster.create(&pod, armed).await {
+        match self.create_server(&pod, files, armed).await {
             Err(error) if matches!(error.status(), Some(400 | 403 | 422)) => {
                 return Err(Error::Refused(error.to_string()));
             }
             created => created?,
-        };
+        }
         Ok(TrialMember {
             platform: self,
             node: self.node_like(&member, &name)?,
             name,
             absent,
         })
+    }
+
+    /// Returns the members' `ConfigMap` with another configuration beside its other files.
+    pub(super) async fn copy_config_map(&self, config: String) -> Result<ConfigMap> {
+        let source = &self.config_source;
+        let mut map: ConfigMap = self.cluster.find(&source.object).await?.unwrap_or_default();
+        let files = map.data.get_or_insert_default();
+        files.insert(source.key.clone(), config);
+        Ok(map)
+    }
+
+    /// Creates the pod of a trial member or the scratch server, and a `ConfigMap` of its name.
+    pub(super) async fn create_server(
+        &self,
+        pod: &Pod,
+        mut files: ConfigMap,
+        armed: &Armed,
+    ) -> Result<()> {
+        files.metadata = from_json(self.trial_metadata(&pod.name_any()))?;
+        self.cluster.create(&files, armed).await?;
+        self.cluster.create(pod, armed).await.map(drop)
     }
 
     /// Checks that the leader gets the label by which its Service finds it.
@@ -332,8 +339,8 @@ impl KubernetesPlatform {
         format!("{NAME}-{}", self.layout.member(ordinal))
     }
 
-    fn trial_metadata(&self, ordinal: u32) -> Value {
-        json!({"name": self.trial_name(ordinal), "labels": labels(&self.options.release)})
+    fn trial_metadata(&self, name: &str) -> Value {
+        json!({"name": name, "labels": labels(&self.options.release)})
     }
 
     /// Lists what an interrupted trial has left.
