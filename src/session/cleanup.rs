@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use super::chain::ChainRun;
 use super::inputs::KEYS_FILE;
@@ -70,16 +70,16 @@ impl RunSession {
             later_keys: later_keys.map(|it| Arc::new(it.state.clone())),
             has_later_seal: self.list_later().any(is_seal),
             had_cluster,
-            data_since: last_move
-                .and_then(|it| it.state.started_at())
-                .map(Into::into),
+            data_since: last_move.and_then(|it| it.state.started_at()).map(|it| {
+                SystemTime::UNIX_EPOCH + Duration::from_millis(it.as_millisecond().unsigned_abs())
+            }),
             is_unwanted: self.cleanup.drops_snapshot,
             fresh_since: self.cleanup.all_since,
         };
-        let has_cluster = !(is_superseded || is_rolled_back && profile.replaces_data());
+        let is_current = !(is_superseded || is_rolled_back && profile.replaces_data());
         ExecutionPlan::cleanup_of(CleanupScope {
-            keeps_data: !has_cluster || matches!(profile.old_data, OldData::Absent | OldData::Kept),
-            snapshot: (has_cluster || had_cluster).then_some(snapshot),
+            keeps_data: !is_current || matches!(profile.old_data, OldData::Absent | OldData::Kept),
+            snapshot: (is_current || had_cluster).then_some(snapshot),
             secrets: match later_keys {
                 _ if is_superseded || follows_move && !profile.replaces_data() => {
                     RunSecrets::OfOtherRun

@@ -15,7 +15,7 @@ use crate::bao::{Keys, Node};
 use crate::files;
 use crate::journal::Armed;
 use crate::model::{Finding, Meter};
-use crate::platform::config::list_seals;
+use crate::platform::config::{change_seals, list_seals};
 use crate::platform::next_start::read_audit;
 use crate::platform::settings::{PlannedText, keep, name_of};
 use crate::platform::{
