@@ -34,6 +34,9 @@ _baoctl() {
             baoctl,help)
                 cmd="baoctl__subcmd__help"
                 ;;
+            baoctl,history)
+                cmd="baoctl__subcmd__history"
+                ;;
             baoctl,join)
                 cmd="baoctl__subcmd__join"
                 ;;
@@ -108,6 +111,9 @@ _baoctl() {
                 ;;
             baoctl__subcmd__help,help)
                 cmd="baoctl__subcmd__help__subcmd__help"
+                ;;
+            baoctl__subcmd__help,history)
+                cmd="baoctl__subcmd__help__subcmd__history"
                 ;;
             baoctl__subcmd__help,join)
                 cmd="baoctl__subcmd__help__subcmd__join"
@@ -275,7 +281,7 @@ _baoctl() {
 
     case "${cmd}" in
         baoctl)
-            opts="-h -V --help --version check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale migrate-seal rotate-keys upgrade rehearse snapshot runbook docs man completions help"
+            opts="-h -V --help --version check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade rehearse snapshot runbook docs man completions help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 1 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -489,7 +495,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__cleanup)
-            opts="-n -y -q -v -h --dry-run --grace --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --from-cluster --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
+            opts="-n -y -q -v -h --all --no-snapshot --dry-run --grace --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --from-cluster --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -601,7 +607,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__docs)
-            opts="-h --help rehearse kubernetes hosts auto-unseal vault gitops rescue when-it-stops roll-back roll-back-by-hand clean-up scale migrate-seal rotate-keys upgrade restore read-a-snapshot reseed runbooks keys checks limits compatibility policy rbac"
+            opts="-h --help rehearse kubernetes hosts auto-unseal vault gitops rescue when-it-stops roll-back roll-back-by-hand several-runs clean-up scale migrate-seal rotate-keys upgrade restore read-a-snapshot reseed runbooks keys checks limits compatibility policy rbac"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -615,7 +621,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__help)
-            opts="check watch migrate-raft migrate-vault join restore reseed status attach resume rollback report land cleanup scale migrate-seal rotate-keys upgrade rehearse snapshot runbook docs man completions help"
+            opts="check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade rehearse snapshot runbook docs man completions help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -699,6 +705,20 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__help__subcmd__help)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        baoctl__subcmd__help__subcmd__history)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
@@ -1111,6 +1131,96 @@ _baoctl() {
                 return 0
             fi
             case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        baoctl__subcmd__history)
+            opts="-n -h --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --keys-file --keys-command --keys-fd --ask-keys --json --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --platform)
+                    COMPREPLY=($(compgen -W "kubernetes host local" -- "${cur}"))
+                    return 0
+                    ;;
+                --unit)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --container)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --host)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --context)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --namespace)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -n)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --release)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --kubeconfig)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --driver)
+                    COMPREPLY=($(compgen -W "helm flux manifests manual" -- "${cur}"))
+                    return 0
+                    ;;
+                --chart)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --values)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --helper-image)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --unseal-secret)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --work-dir)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --journal)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --keys-file)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --keys-command)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --keys-fd)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 *)
                     COMPREPLY=()
                     ;;
@@ -1841,7 +1951,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__report)
-            opts="-n -h --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --keys-file --keys-command --keys-fd --ask-keys --help"
+            opts="-n -h --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --keys-file --keys-command --keys-fd --ask-keys --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -3095,12 +3205,16 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__status)
-            opts="-n -h --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --keys-file --keys-command --keys-fd --ask-keys --json --help"
+            opts="-n -h --run --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --keys-file --keys-command --keys-fd --ask-keys --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
             fi
             case "${prev}" in
+                --run)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 --platform)
                     COMPREPLY=($(compgen -W "kubernetes host local" -- "${cur}"))
                     return 0
