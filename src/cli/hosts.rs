@@ -338,12 +338,15 @@ impl Hosts<'_> {
             let Some(run) = run.filter(|it| !(it.finished && it.rolling_back)) else {
                 continue;
             };
-            if run.runbook != RunKind::Join.default_runbook() {
+            if ON_RAFT.contains(&&*run.runbook) {
                 let why = format!(
                     "the newest run of {} is one of `{}`: name the run to roll back",
                     machine.0, run.runbook
                 );
                 return Err(CommandError::new(Exit::Preflight, why).hint(self.again("history")));
+            }
+            if run.runbook != RunKind::Join.default_runbook() {
+                continue;
             }
             if self.run.is_some() {
                 self.try_rollback(machine)?;

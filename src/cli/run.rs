@@ -161,7 +161,7 @@ impl ReopenArgs {
         cleanup: CleanupOptions,
         others: &[String],
     ) -> Result<Exit> {
-        self.target.choice.purpose = command.purpose().0;
+        self.target.choice.purpose = command.purpose();
         let (is_resumed, is_dry_run) = (command == RunCommand::Resume, command.is_dry_run());
         let continues = |state: &State| !is_resumed || state.ended_at().is_none();
         let found = self.target.open_run(is_dry_run, continues).await?;

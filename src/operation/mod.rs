@@ -70,6 +70,12 @@ pub(crate) struct Profile {
 }
 
 impl Profile {
+    /// True if this command starts the operation. `migrate-raft --host` also starts each `join`.
+    pub(crate) fn is_started_by(&self, command: &str) -> bool {
+        let joins = self.command.kind == RunKind::Join && command == migrate::COMMAND.name;
+        joins || self.marker.is_some() && command == self.command.name
+    }
+
     /// True if the target has other data afterwards.
     pub(crate) fn replaces_data(&self) -> bool {
         self.old_data != OldData::Kept

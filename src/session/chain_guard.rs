@@ -87,7 +87,11 @@ pub(super) fn check_selected(
 }
 
 /// Refuses to continue from journals that are behind their copies in the cluster.
-pub(super) fn check_is_current(target: &OpenTarget, chain: &Chain, verb: &str) -> Result<()> {
+pub(super) fn check_is_current(
+    target: &OpenTarget,
+    chain: &Chain,
+    command: &RunCommand,
+) -> Result<()> {
     let newer = chain.runs.iter().rfind(|it| it.newer_copy.is_some());
     let Some(run) = newer.filter(|_| chain.journal.exists()) else {
         return Ok(());
@@ -96,11 +100,11 @@ pub(super) fn check_is_current(target: &OpenTarget, chain: &Chain, verb: &str) -
         "{run} was started or resumed on another machine: {} is behind the journal copy in the cluster",
         run.journal.display()
     );
-    Err(target.error(
-        Exit::Preflight,
-        why,
-        &[&format!("{verb} --from-cluster"), "history"],
-    ))
+    let mut error = target.error(Exit::Preflight, why, &["resume --from-cluster", "history"]);
+    if *command != RunCommand::Resume {
+        "the same command with --from-cluster".clone_into(&mut error.next[0]);
+    }
+    Err(error)
 }
 
 /// Refuses a new run while Git lacks the change of the last one: `land` writes that of one run.

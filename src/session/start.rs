@@ -177,7 +177,7 @@ impl RunSession {
             let run = copied.id;
             cluster = Some(ClusterLock::take_over(&target, &mut chain, run, options.yes).await?);
         } else {
-            check_is_current(&target, &chain, command.purpose().1)?;
+            check_is_current(&target, &chain, &command)?;
             check_selected(&target, &chain, &command)?;
         }
         chain.selected_journal().clone_into(&mut target.journal);
@@ -208,13 +208,13 @@ impl RunSession {
 }
 
 impl RunCommand {
-    /// Returns the use that it makes of a run, and its name.
-    pub(crate) const fn purpose(&self) -> (Purpose, &'static str) {
+    /// Returns the use that it makes of a run.
+    pub(crate) const fn purpose(&self) -> Purpose {
         match self {
-            Self::Resume => (Purpose::Continue, "resume"),
-            Self::RollBack(_) => (Purpose::RollBack, "rollback"),
-            Self::CleanUp { .. } => (Purpose::CleanUp, "cleanup"),
-            Self::Land(_) => (Purpose::Land, "land"),
+            Self::Resume => Purpose::Continue,
+            Self::RollBack(_) => Purpose::RollBack,
+            Self::CleanUp { .. } => Purpose::CleanUp,
+            Self::Land(_) => Purpose::Land,
         }
     }
 }

@@ -1,7 +1,6 @@
 //! Chooses the run that a command acts on.
 
 use super::{Chain, ChainRun};
-use crate::operation::RunKind;
 
 /// The fewest characters of an id that name a run.
 const SHORTEST_ID: usize = 4;
@@ -76,10 +75,7 @@ impl Chain {
 
     /// A command names its newest run that changed something, also once that is rolled back.
     fn find_named(&self, name: &str) -> Result<&ChainRun, String> {
-        // With `--host`, a migration is a `join` on all machines but the first.
-        let other = (name == RunKind::Migrate.command()).then_some(RunKind::Join.command());
-        let fits =
-            |it: &&ChainRun| [it.name(), it.runbook()].contains(&name) || other == Some(it.name());
+        let fits = |it: &&ChainRun| it.runbook() == name || it.profile.is_started_by(name);
         let of_command = self.runs.iter().filter(fits);
         if let Some(run) = of_command.max_by_key(|it| it.has_changes || it.has_finished()) {
             return Ok(run);
