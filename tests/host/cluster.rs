@@ -96,7 +96,7 @@ impl Machines {
         let keys = format!("--keys-file={own}/keys.json");
         let answers = [&keys, "--yes", "--confirm-outage=openbao"];
         let answers = match words[0] {
-            "status" => &answers[..0],
+            "status" | "history" => &answers[..0],
             "check" => &answers[..1],
             _ => &answers,
         };
