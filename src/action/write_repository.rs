@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use super::prelude::*;
-use crate::check::{wanted_release, wanted_update};
+use crate::check::{plan_repository, wanted_release};
 use crate::gitops::{self, Branch, Change};
 use crate::platform::SealStage;
 
@@ -12,27 +12,12 @@ pub struct WriteRepository;
 
 /// Prepares the change; `None` if the repository has it. The branch may exist already.
 async fn prepare(ctx: &Context) -> Result<Option<(PathBuf, Change, Branch)>> {
-    let Some(path) = ctx.repository.as_ref().map(|it| it.path.clone()) else {
+    let Some(plan) = plan_repository(ctx).await? else {
         return Ok(None);
     };
-    let (release, run) = (wanted_release(ctx, ctx.find().as_ref()), ctx.run);
-    if let Some(request) = &ctx.request {
-        let has_new_key = ctx.find::<FormerShares>().is_some();
-        let update = wanted_update(ctx.platform.as_ref(), request, has_new_key).await?;
-        return blocking(move || {
-            let change = gitops::prepare_update(&path, &release, &update)?;
-            let branch = Branch::of_update(&release, &update.servers, &change, run);
-            gitops::Result::Ok((!change.is_empty()).then_some((path, change, branch)))
-        })
-        .await;
-    }
-    let tried = ctx.find();
-    blocking(move || {
-        let change = gitops::prepare_after_trial(&path, &release, false, tried, None)?;
-        let branch = Branch::new(&release, &change, false, Some(run));
-        gitops::Result::Ok((!change.is_empty()).then_some((path, change, branch)))
-    })
-    .await
+    let (change, plan) = blocking(move || plan.prepare().map(|it| (it, plan))).await?;
+    let branch = plan.name_branch(&change, Some(ctx.run));
+    Ok((!change.is_empty()).then_some((plan.root, change, branch)))
 }
 
 fn describe(branch: &Branch) -> String {

@@ -32,7 +32,7 @@ use serde_json::json;
 pub use data::{NAMESPACE_RUNBOOK, NOT_MOVED};
 pub use other_release::{find_source_reconcilers, split_source_reconcilers};
 pub use repository::{compare_unseal_key, wanted_release};
-pub(crate) use repository::{list_key_writers, wanted_update};
+pub(crate) use repository::{list_key_writers, plan_repository, wanted_update};
 pub use snapshot::find_existing_data;
 pub(crate) use snapshot_file::SnapshotFile;
 pub(crate) use snapshot_keys::{KEYS_SNAPSHOT, RETIRED_KEY, SealedSums};

@@ -3,8 +3,8 @@
 use serde_json::Value;
 
 use super::Findings;
-use crate::context::{Context, Error, Request, Result, Source, UNSEAL_KEY, blocking};
-use crate::gitops::{self, Release, UnsealField, Update};
+use crate::context::{Context, Error, FormerShares, Request, Result, Source, UNSEAL_KEY, blocking};
+use crate::gitops::{self, GitPlan, Release, UnsealField, Update};
 use crate::platform::{self, Automation, Platform, RaftSwitch, SealStage, SecretName};
 
 const HINT: &str = "correct that, or leave out --repo and run `baoctl land` afterwards";
@@ -46,6 +46,20 @@ pub(crate) async fn wanted_update(
     Ok(Update { servers, key })
 }
 
+/// Returns what Git is to get of the run so far; `None` without a repository.
+pub(crate) async fn plan_repository(ctx: &Context) -> Result<Option<GitPlan>> {
+    let Some(path) = ctx.repository.as_ref().map(|it| it.path.clone()) else {
+        return Ok(None);
+    };
+    let mut plan = GitPlan::new(path, wanted_release(ctx, ctx.find().as_ref()));
+    plan.tried = ctx.find();
+    if let Some(request) = &ctx.request {
+        let has_new_key = ctx.find::<FormerShares>().is_some();
+        plan.update = Some(wanted_update(ctx.platform.as_ref(), request, has_new_key).await?);
+    }
+    Ok(Some(plan))
+}
+
 /// Lists the reconcilers that apply the unseal Secret, each with the commit that it has fetched.
 pub(crate) async fn list_key_writers(ctx: &Context) -> Result<Vec<(Automation, Option<String>)>> {
     match ctx.platform.in_cluster() {
@@ -56,23 +70,17 @@ pub(crate) async fn list_key_writers(ctx: &Context) -> Result<Vec<(Automation, O
 
 /// Checks that the repository can be changed, and that it has the unseal key of the cluster.
 pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<()> {
-    let Some(repository) = &ctx.repository else {
+    let Some(mut plan) = plan_repository(ctx).await? else {
         return Ok(());
     };
-    let (path, release) = (repository.path.clone(), wanted_release(ctx, None));
+    // The result is compared with a switch that keeps the version.
+    plan.release = wanted_release(ctx, None);
     let maker = ctx.platform.find_maker().await?;
-    let update = match &ctx.request {
-        Some(request) => Some(wanted_update(ctx.platform.as_ref(), request, false).await?),
-        None => None,
-    };
     let prepared = blocking(move || {
-        let change = gitops::check_is_current(&path).and_then(|()| match &update {
-            Some(update) => gitops::prepare_update(&path, &release, update),
-            None => gitops::prepare(&path, &release, false),
-        });
+        let change = gitops::check_is_current(&plan.root).and_then(|()| plan.prepare());
         let helm_release = change.as_ref().ok().and_then(|it| it.helm_release.clone());
         let compare = |change| match &maker {
-            Some(maker) => gitops::compare_maker(&path, &change, maker).map(|()| change),
+            Some(maker) => gitops::compare_maker(&plan.root, &change, maker).map(|()| change),
             None => Ok(change),
         };
         Result::Ok((change.and_then(compare), helm_release))

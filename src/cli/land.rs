@@ -12,7 +12,7 @@ use uuid::Uuid;
 use crate::check::wanted_update;
 use crate::context::{FormerShares, RepositorySource, Source};
 use crate::engine::fact;
-use crate::gitops::{self, Branch, Change, Release, Update};
+use crate::gitops::{self, Branch, Change, GitPlan, Release, Update};
 use crate::journal::{self, State};
 use crate::session::{
     Exit, OrExit, Purpose, Result, RunCommand, RunOptions, find_request, recorded_voters,
@@ -132,16 +132,15 @@ async fn land_in_git(args: &Args) -> Result<bool> {
         gitops::check_is_current(&args.repo).or_exit(Exit::Usage, &[])?;
     }
     let shown = ui::Progress::new("render the repository as Flux does, and compare");
-    let tried = state.as_ref().and_then(fact);
-    // On a thread of its own, so that a signal stops the command.
-    let (repo, wanted) = (args.repo.clone(), release.clone());
-    let (network_only, chart) = (args.network_only, args.render_chart.clone());
-    let servers = update.as_ref().map(|it| it.servers.clone());
-    let prepare = move || match update {
-        Some(update) => gitops::prepare_update(&repo, &wanted, &update),
-        None => gitops::prepare_after_trial(&repo, &wanted, network_only, tried, chart.as_deref()),
+    let plan = GitPlan {
+        update,
+        tried: state.as_ref().and_then(fact),
+        chart: args.render_chart.clone(),
+        network_only: args.network_only,
+        ..GitPlan::new(args.repo.clone(), release)
     };
-    let change = tokio::task::spawn_blocking(prepare)
+    // On a thread of its own, so that a signal stops the command.
+    let (change, plan) = tokio::task::spawn_blocking(move || (plan.prepare(), plan))
         .await
         .or_exit(Exit::Failed, &[])?;
     drop(shown);
@@ -159,10 +158,7 @@ async fn land_in_git(args: &Args) -> Result<bool> {
         print_change(args, &change, "dry run: nothing was changed")?;
         return Ok(true);
     }
-    let branch = match (servers, state.as_ref().and_then(run_of)) {
-        (Some(servers), Some(run)) => Branch::of_update(&release, &servers, &change, run),
-        (_, run) => Branch::new(&release, &change, args.network_only, run),
-    };
+    let branch = plan.name_branch(&change, state.as_ref().and_then(run_of));
     publish(args, &change, branch).await?;
     Ok(true)
 }

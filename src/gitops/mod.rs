@@ -9,6 +9,7 @@
 mod credentials;
 mod edit;
 mod find;
+mod plan;
 mod program;
 mod publish;
 mod render;
@@ -29,6 +30,7 @@ use self::find::choice;
 use self::find::document::{Document, Edit};
 use self::find::installer::Rank;
 use self::find::values::Values;
+pub(crate) use self::plan::GitPlan;
 pub use self::publish::branch::{
     Branch, check_branch, check_is_current, current_branch, has_branch, remove_branch,
 };
@@ -37,9 +39,8 @@ pub use self::render::compare::compare_maker;
 pub use self::render::secrets::compare_secret;
 pub(crate) use self::render::secrets::{has_same_file, try_secret};
 use self::render::{compare, helm};
-pub(crate) use self::update::{UnsealField, Update, prepare_update};
+pub(crate) use self::update::{UnsealField, Update};
 use crate::files;
-use crate::platform::TriedTarget;
 
 /// Result of this layer.
 pub type Result<T> = std::result::Result<T, Error>;
@@ -149,22 +150,17 @@ impl Change {
 ///
 /// With `network_only` it is the part that is harmless before the move.
 pub fn prepare(root: &Path, release: &Release, network_only: bool) -> Result<Change> {
-    prepare_after_trial(root, release, network_only, None, None)
+    let mut plan = GitPlan::new(root.to_owned(), release.clone());
+    plan.network_only = network_only;
+    plan.prepare()
 }
 
-/// Prepares the change of a checkout, with what the run has repaired for its members.
-///
-/// `chart` is the server's chart, to render the changed values with.
-pub(crate) fn prepare_after_trial(
-    root: &Path,
-    release: &Release,
-    network_only: bool,
-    tried: Option<TriedTarget>,
-    chart: Option<&str>,
-) -> Result<Change> {
-    let checkout = Checkout::open(root, release)?;
+/// Prepares the move to Raft, or to more members.
+fn prepare_move(plan: &GitPlan) -> Result<Change> {
+    let (release, network_only, chart) = (&plan.release, plan.network_only, plan.chart.as_deref());
+    let checkout = Checkout::open(&plan.root, release)?;
     let mut found = choice::find(&checkout, release)?;
-    found.server_name = tried.and_then(|it| it.server_name);
+    found.server_name = plan.tried.clone().and_then(|it| it.server_name);
     let has_followers = release.replicas > 1;
     let mut parts = Vec::new();
     if !network_only {

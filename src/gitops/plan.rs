@@ -1,0 +1,54 @@
+//! What Git is to get of a run, whatever its command.
+
+use std::path::PathBuf;
+
+use uuid::Uuid;
+
+use super::update::prepare_update;
+use super::{Branch, Change, Release, Result, Update, prepare_move};
+use crate::platform::TriedTarget;
+
+/// What the servers become in a checkout: storage, members, version, seal and key.
+#[derive(Clone)]
+pub(crate) struct GitPlan {
+    pub(crate) root: PathBuf,
+    pub(crate) release: Release,
+    /// The change of a release that is on Raft already. `None` moves it there.
+    pub(crate) update: Option<Update>,
+    /// What the run has repaired for its members.
+    pub(crate) tried: Option<TriedTarget>,
+    /// The server's chart, to render the changed values with.
+    pub(crate) chart: Option<String>,
+    /// Keeps to the part that is harmless before the move.
+    pub(crate) network_only: bool,
+}
+
+impl GitPlan {
+    /// Returns the whole move to Raft.
+    pub(crate) const fn new(root: PathBuf, release: Release) -> Self {
+        Self {
+            root,
+            release,
+            update: None,
+            tried: None,
+            chart: None,
+            network_only: false,
+        }
+    }
+
+    /// Prepares the change of the checkout.
+    pub(crate) fn prepare(&self) -> Result<Change> {
+        match &self.update {
+            Some(update) => prepare_update(&self.root, &self.release, update),
+            None => prepare_move(self),
+        }
+    }
+
+    /// Names the branch of that change, and writes its message.
+    pub(crate) fn name_branch(&self, change: &Change, run: Option<Uuid>) -> Branch {
+        match (&self.update, run) {
+            (Some(it), Some(run)) => Branch::of_update(&self.release, &it.servers, change, run),
+            _ => Branch::new(&self.release, change, self.network_only, run),
+        }
+    }
+}
