@@ -4,9 +4,9 @@ use super::prelude::*;
 use super::support::data_keys::split_mount_tables;
 use super::support::run_files::STORE_SNAPSHOT;
 use super::support::trial::{
-    TrialData, check_cluster_id, convert_copy, raft_tls_of, start_on_store, undo_trial,
+    TrialData, check_cluster_id, convert_copy, raft_tls_of, remove_scratch, start_on_store,
+    undo_trial,
 };
-use crate::files::remove_file;
 use crate::storage::barrier::offline::StoredCopy;
 use crate::storage::{EntryFilter, ReadOptions, SourceState};
 
@@ -62,8 +62,7 @@ impl Action for TrialStore {
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
         let opened = open_store(ctx, &armed).await;
-        ctx.platform.discard_scratch(&armed).await?;
-        remove_file(&ctx.file(STORE_SNAPSHOT))?;
+        remove_scratch(ctx, &armed).await?;
         match opened {
             Ok(timings) => Ok(evidence(&timings).into()),
             Err(error) if error.is_transient() || ctx.auto_seal().is_some() => Err(error),

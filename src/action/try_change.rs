@@ -4,11 +4,12 @@ use serde_json::Value;
 
 use super::prelude::*;
 use super::support::auto_unseal::await_own_unseal;
-use super::support::change_trial::{open_on_scratch, remove_scratch};
+use super::support::change_trial::{open_on_scratch, start_on_copy};
 use super::support::run_files::STORE_SNAPSHOT;
-use super::support::trial::undo_trial;
+use super::support::trial::{remove_scratch, undo_trial};
 use crate::bao::Node;
 use crate::files::remove_file;
+use crate::platform::config::SHAMIR;
 use crate::platform::{NewSeal, SealStage, TransitAccess};
 use crate::storage::EntryFilter;
 
@@ -24,7 +25,9 @@ async fn open_copy(ctx: &Context, armed: &Armed) -> Result<(String, Vec<String>)
     } = ctx.fact()?;
     let copy = (Snapshot { path, sha256 }, EntryFilter::Inert);
     let change = ctx.request()?.change_at(SealStage::Forward);
-    let node = open_on_scratch(ctx, copy, &change, armed).await?;
+    let needs_seal = change.seal.is_some() || ctx.fact::<CheckedCluster>()?.seal != SHAMIR;
+    let started = open_on_scratch(ctx, copy, &change, needs_seal, armed).await?;
+    let (node, mut warnings) = (started.node, started.warnings);
     let status = node.seal_status().await?;
     let found = format!("OpenBao {} with the `{}` seal", status.version, status.kind);
     let (version, seal) = (change.version, change.seal.map(|it| it.0));
@@ -33,18 +36,13 @@ async fn open_copy(ctx: &Context, armed: &Armed) -> Result<(String, Vec<String>)
             && seal.as_ref().is_none_or(|it| it.kind == status.kind),
         "the scratch node runs {found}, which is not what was asked for"
     );
-    let warning = match seal.as_ref().and_then(NewSeal::find_transit) {
-        Some(access) => check_transit(ctx, &access).await?,
-        None => None,
-    };
-    let settings = ctx.settings()?;
-    if seal.is_some_and(|it| !it.stanza.is_empty() && settings.may_make_key(&it)) {
+    if let Some(access) = seal.as_ref().and_then(NewSeal::find_transit) {
+        warnings.extend(check_transit(ctx, &access).await?);
+    }
+    if started.may_make_key && seal.is_some_and(|it| !it.stanza.is_empty()) {
         Box::pin(open_again(ctx, node.as_ref(), armed)).await?;
     }
-    Ok((
-        format!("{found} opens the copy"),
-        warning.into_iter().collect(),
-    ))
+    Ok((format!("{found} opens the copy"), warnings))
 }
 
 /// Lets a newly made scratch node open what this one has migrated: each may make a key of its own.
@@ -62,10 +60,7 @@ async fn open_again(ctx: &Context, node: &dyn Node, armed: &Armed) -> Result<()>
     remove_file(&copy)?;
     node.save_snapshot(&token, &copy, ctx.meter.as_ref())
         .await?;
-    let second = ctx
-        .settings()?
-        .start_scratch_with(&copy, &change, armed)
-        .await?;
+    let second = start_on_copy(ctx, &change, true, armed).await?.node;
     match await_own_unseal(ctx, second.as_ref()).await {
         Err(error) if !error.is_transient() => bail!(
             "a second, newly made server does not open what the first has sealed: each start makes a new key for \

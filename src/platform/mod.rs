@@ -34,7 +34,9 @@ pub use release::{
     Release, ReleaseChange, ReleaseControl, SwitchPlan,
 };
 pub(crate) use release::{describe_unseal, find_auto_seal};
-pub(crate) use scratch::{ScratchOptions, StartedScratch};
+pub(crate) use scratch::start_trial;
+#[doc(hidden)]
+pub use scratch::{ScratchOptions, StartedScratch};
 pub use scratch::{ScratchServer, TriedTarget};
 pub use secrets::{SecretData, SecretName, Secrets, UNSEAL_KEY};
 pub use servers::{Instance, Servers};

@@ -8,7 +8,7 @@ use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 
 use super::volumes::NO_WRITTEN_STORE;
-use super::{Error, RaftSwitch, Result, ServerChange};
+use super::{Error, Platform, RaftSwitch, Result, ServerChange};
 use crate::bao::{Keys, Node};
 use crate::journal::Armed;
 use crate::model::Meter;
@@ -29,24 +29,97 @@ pub struct TriedTarget {
 
 /// The scratch server to start. The default is an empty one.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct ScratchOptions<'a> {
+#[doc(hidden)]
+pub struct ScratchOptions<'a> {
     /// The snapshot of which its store is written.
-    pub snapshot: Option<&'a Path>,
+    pub(crate) snapshot: Option<&'a Path>,
     /// The version of [`RaftSwitch::version`].
-    pub version: Option<&'a str>,
+    pub(crate) version: Option<&'a str>,
     /// Starts it as a member on Raft would start after this change.
-    pub change: Option<&'a ServerChange>,
-    /// Gives it the seal of the members, and all that they have to reach it.
-    pub needs_seal: bool,
+    pub(crate) change: Option<&'a ServerChange>,
+    /// Gives it the seal of the members and their set-up, even if the operator skips trials of that.
+    pub(crate) needs_seal: bool,
     /// True if that seal is known to need the network.
-    pub is_remote: bool,
+    pub(crate) is_remote: bool,
+}
+
+impl<'a> ScratchOptions<'a> {
+    /// Returns a server without a seal.
+    pub(crate) fn new(snapshot: Option<&'a Path>, version: Option<&'a str>) -> Self {
+        Self {
+            snapshot,
+            version,
+            ..Self::default()
+        }
+    }
+
+    /// Returns a server with the set-up and the seal of a member after a change.
+    pub(crate) fn after(change: &'a ServerChange, snapshot: &'a Path) -> Self {
+        Self {
+            change: Some(change),
+            needs_seal: true,
+            ..Self::new(Some(snapshot), None)
+        }
+    }
+
+    /// Starts it for one of the released methods.
+    pub(super) async fn start(
+        self,
+        platform: &(impl ScratchServer + ?Sized),
+        armed: &Armed,
+    ) -> Result<(Arc<dyn Node>, f64)> {
+        let started = platform.start_trial(self, armed).await?;
+        let started = started.ok_or_else(|| Error::Refused(NO_WRITTEN_STORE.to_owned()))?;
+        Ok((started.node, started.store_seconds))
+    }
+}
+
+/// Starts the scratch server, also on a platform that was written against a release.
+pub(crate) async fn start_trial(
+    platform: &dyn Platform,
+    options: ScratchOptions<'_>,
+    armed: &Armed,
+) -> Result<StartedScratch> {
+    if let Some(started) = platform.start_trial(options, armed).await? {
+        return Ok(started);
+    }
+    let version = options.version;
+    let (node, seconds) = match (options.snapshot, options.change.zip(platform.settings())) {
+        (None, _) => (platform.start_scratch(version, armed).await?, 0.0),
+        (Some(file), Some((change, it))) => {
+            (it.start_scratch_with(file, change, armed).await?, 0.0)
+        }
+        (Some(file), None) if options.needs_seal => {
+            let started = platform.start_scratch_with_seal(file, version, options.is_remote, armed);
+            started.await?
+        }
+        (Some(file), None) => platform.start_scratch_on(file, version, armed).await?,
+    };
+    Ok(StartedScratch::new(node, seconds))
 }
 
 /// A scratch server that answers.
-pub(crate) struct StartedScratch {
-    pub node: Arc<dyn Node>,
+#[doc(hidden)]
+pub struct StartedScratch {
+    pub(crate) node: Arc<dyn Node>,
     /// The time that it took to write its store and to put that in place.
-    pub store_seconds: f64,
+    pub(crate) store_seconds: f64,
+    /// True if each new scratch server may make another key for the seal of the change.
+    pub(crate) may_make_key: bool,
+    /// What was not tried.
+    pub(crate) warnings: Vec<String>,
+}
+
+impl StartedScratch {
+    /// Returns a server that makes no key, without warnings.
+    pub(crate) fn new(node: Arc<dyn Node>, store_seconds: f64) -> Self {
+        Self {
+            node,
+            store_seconds,
+            may_make_key: false,
+            warnings: Vec::new(),
+        }
+    }
 }
 
 /// Writes the store of a scratch server, and returns the seconds that it took.
@@ -69,30 +142,38 @@ pub trait ScratchServer: Send + Sync {
     /// It has `raw_storage_endpoint` and the unauthenticated `sys/generate-root`. A leftover one is
     /// discarded first. `version` is that of [`super::RaftSwitch::version`].
     async fn start_scratch(&self, version: Option<&str>, armed: &Armed) -> Result<Arc<dyn Node>>;
-    /// Starts such a server on a store that it writes of a snapshot.
-    ///
-    /// It also returns the seconds that it took to write the store and to put it in place.
+    /// Starts the scratch server of any trial. `None` where only the released methods do that.
+    #[doc(hidden)]
+    async fn start_trial(
+        &self,
+        _: ScratchOptions<'_>,
+        _: &Armed,
+    ) -> Result<Option<StartedScratch>> {
+        Ok(None)
+    }
+    /// Starts it on the store of a snapshot. Also returns the seconds that the store took.
     #[doc(hidden)]
     async fn start_scratch_on(
         &self,
-        _snapshot: &Path,
-        _version: Option<&str>,
-        _: &Armed,
+        snapshot: &Path,
+        version: Option<&str>,
+        armed: &Armed,
     ) -> Result<(Arc<dyn Node>, f64)> {
-        Err(Error::Refused(NO_WRITTEN_STORE.to_owned()))
+        let options = ScratchOptions::new(Some(snapshot), version);
+        options.start(self, armed).await
     }
-    /// Starts it on such a store with the seal of the members, and with all that they have to reach it.
-    ///
-    /// `is_remote` is true for a seal that needs the network.
+    /// Starts it on such a store with the seal of the members.
     #[doc(hidden)]
     async fn start_scratch_with_seal(
         &self,
-        _snapshot: &Path,
-        _version: Option<&str>,
-        _is_remote: bool,
-        _: &Armed,
+        snapshot: &Path,
+        version: Option<&str>,
+        is_remote: bool,
+        armed: &Armed,
     ) -> Result<(Arc<dyn Node>, f64)> {
-        Err(Error::Refused(NO_WRITTEN_STORE.to_owned()))
+        let mut options = ScratchOptions::new(Some(snapshot), version);
+        (options.needs_seal, options.is_remote) = (true, is_remote);
+        options.start(self, armed).await
     }
     /// Returns the last lines of the log of that server.
     #[doc(hidden)]

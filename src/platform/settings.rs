@@ -93,10 +93,6 @@ pub trait ServerSettings: Send + Sync {
     async fn list_files_with_seal(&self) -> Result<Vec<String>> {
         Ok(Vec::new())
     }
-    /// True if each new scratch server may make another key for this seal.
-    fn may_make_key(&self, _: &NewSeal) -> bool {
-        false
-    }
     /// True if the operator makes the change.
     fn is_manual(&self) -> bool;
     /// Tries the change without making it.

@@ -185,6 +185,35 @@ fn only_the_command_line_and_sessions_name_a_kind_of_platform() {
     }
 }
 
+/// Each platform, also the scripted one, has to get these right. A default hides that one does not.
+#[test]
+fn actions_call_few_platform_methods_and_defaults_do_not_grow() {
+    let sources = sources();
+    let (mut methods, mut defaults) = (BTreeSet::new(), BTreeSet::new());
+    let roles = sources
+        .iter()
+        .filter(|it| it.0.parent() == Some(Path::new("platform")));
+    for role in roles.flat_map(|it| it.1.split("\npub trait ").skip(1)) {
+        for method in role.split("\n}").next().unwrap().split(" fn ").skip(1) {
+            methods.insert(ident(method));
+            if method.split(';').next().unwrap().contains('{') {
+                defaults.insert(ident(method));
+            }
+        }
+    }
+    let actions = sources.iter().filter(|it| layer(it.0) == "action");
+    let code: String = actions.map(|it| it.1.as_str()).collect();
+    // No platform method takes a closure, as `Option::inspect` does.
+    let code = code.replace("(|", " ").replace("platform::", ".");
+    methods.retain(|it| code.contains(&format!(".{it}(")));
+    assert!(
+        (50..=95).contains(&methods.len()),
+        "{}: {methods:?}",
+        methods.len()
+    );
+    assert_eq!(defaults.len(), 63, "only lower this: {defaults:?}");
+}
+
 /// Files directly in `src/action` that hold no action.
 const NO_ACTIONS: [&str; 6] = ["action", "contract", "kinds", "prelude", "spec", "support"];
 

@@ -1,7 +1,6 @@
 //! Describes the leases and passwords that an outage or a rollback breaks, by mount.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use jiff::Timestamp;
 
@@ -101,7 +100,7 @@ async fn read_current_leases(ctx: &Context, backup: Backup) -> Result<(Credentia
     }
     // Clients have renewed leases since the backup, which may be hours old.
     let (source, to) = (ctx.of_source(), ctx.file(LEASES_COPY));
-    let manifest = Arc::new(read_manifest(&source, SourceState::Live).await?);
+    let manifest = read_manifest(&source, SourceState::Live).await?;
     let (mut key, mut has_leases) = (String::new(), false);
     for index in 0..manifest.len() {
         has_leases |= manifest.at(index, &mut key).is_some() && is_lease(&key);
@@ -110,12 +109,9 @@ async fn read_current_leases(ctx: &Context, backup: Backup) -> Result<(Credentia
         return Ok((Credentials::default(), Timestamp::now()));
     }
     let (platform, first, meter) = (&source.platform, source.first()?, ctx.meter.as_ref());
-    if base.is_file() {
-        let updated = platform.update_archive(&first, &base, &manifest, &to, meter);
-        updated.await?;
-    } else {
-        platform.archive_data(&first, &to, meter).await?;
-    }
+    let base = base.is_file().then_some(base.as_path());
+    let copied = platform.copy_data(&first, SourceState::Live, base, &to, meter);
+    copied.await?;
     let at = Timestamp::now();
     Ok((read_credentials(ctx, StoredCopy::Archive(to)).await?, at))
 }

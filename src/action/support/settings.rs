@@ -4,16 +4,20 @@ use super::release::keep_reconcilers_suspended;
 use super::rolling::{Pass, await_spokesman, find_leader};
 use crate::action::prelude::*;
 use crate::files::remove_file;
-use crate::platform::ServerChange;
+use crate::platform::{ServerChange, SwitchPlan};
 use crate::storage::SnapshotReader;
 
 /// Lists the calls of a change, and its difference.
 pub async fn describe_change(ctx: &Context, change: &ServerChange) -> Result<Vec<String>> {
     let before = ctx.fact::<CheckedCluster>()?.settings;
     let plan = ctx.settings()?.preview_change(&before, change).await?;
+    Ok(list_calls(&plan))
+}
+
+fn list_calls(plan: &SwitchPlan) -> Vec<String> {
     let by = if plan.is_manual { "manual step: " } else { "" };
     let calls = plan.calls.iter().map(|it| format!("{by}{it}"));
-    Ok(calls.chain(plan.diff.lines().map(str::to_owned)).collect())
+    calls.chain(plan.diff.lines().map(str::to_owned)).collect()
 }
 
 /// True if the release has this change.
@@ -30,8 +34,11 @@ pub async fn apply_change(ctx: &Context, change: &ServerChange, armed: &Armed) -
     }
     let (before, settings) = (ctx.fact::<CheckedCluster>()?.settings, ctx.settings()?);
     Pass::forget(ctx)?;
-    if settings.is_manual() {
-        let steps = describe_change(ctx, change).await?.join("\n");
+    // A refused preview must not stop a rollback: the change reports what stops it.
+    if let Ok(plan) = settings.preview_change(&before, change).await
+        && plan.is_manual
+    {
+        let steps = list_calls(&plan).join("\n");
         ctx.note(Level::Warn, format!("make these changes now, and delete no pod; the run continues when it sees them\n{steps}"));
     }
     Ok(settings

@@ -18,6 +18,7 @@ use crate::action::prelude::*;
 use crate::bao::{Health, Node};
 use crate::files::remove_file;
 use crate::model::Unit;
+use crate::platform::{self, ScratchOptions};
 use crate::storage::key_index::KeyIndex;
 use crate::storage::{
     self, ConvertOptions, DataSource, EntryFilter, ReadOptions, SnapshotReader, SourceState,
@@ -112,6 +113,12 @@ pub async fn undo_trial(ctx: &Context, armed: &Armed) -> Result<String> {
     Ok("no scratch node is left".to_owned())
 }
 
+/// Removes the scratch node and its copy.
+pub async fn remove_scratch(ctx: &Context, armed: &Armed) -> Result<()> {
+    ctx.platform.discard_scratch(armed).await?;
+    Ok(remove_file(&ctx.file(STORE_SNAPSHOT))?)
+}
+
 async fn open_on_scratch_node(
     ctx: &Context,
     data: TrialData,
@@ -192,10 +199,9 @@ async fn restore_with_shares(
     armed: &Armed,
 ) -> Result<Arc<dyn Node>> {
     let (version, mut watch) = (ctx.fact::<Source>()?.downgrade, Stopwatch::start());
-    let started = ctx
-        .platform
-        .start_scratch(version.as_deref(), armed)
-        .await?;
+    let options = ScratchOptions::new(None, version.as_deref());
+    let started = platform::start_trial(ctx.platform.as_ref(), options, armed);
+    let started = started.await?.node;
     let node = started.as_ref();
     timings.start = watch.lap();
     ctx.meter.waiting("the scratch node to initialise");
@@ -224,15 +230,17 @@ pub async fn start_on_store(
     armed: &Armed,
 ) -> Result<Arc<dyn Node>> {
     let (version, seal) = (ctx.fact::<Source>()?.downgrade, ctx.auto_seal());
-    let (platform, version, mut watch) = (&ctx.platform, version.as_deref(), Stopwatch::start());
+    let options = ScratchOptions {
+        snapshot: Some(snapshot),
+        version: version.as_deref(),
+        change: None,
+        needs_seal: seal.is_some(),
+        is_remote: seal.as_ref().is_some_and(AutoSeal::is_remote),
+    };
+    let mut watch = Stopwatch::start();
     let start = async {
-        let (node, writing) = match &seal {
-            Some(seal) => {
-                platform.start_scratch_with_seal(snapshot, version, seal.is_remote(), armed)
-            }
-            None => platform.start_scratch_on(snapshot, version, armed),
-        }
-        .await?;
+        let started = platform::start_trial(ctx.platform.as_ref(), options, armed).await?;
+        let (node, writing) = (started.node, started.store_seconds);
         timings.store = Some(writing);
         let start = (watch.lap() - writing).max(0.0);
         if timings.start == 0.0 {
@@ -261,8 +269,7 @@ pub async fn test_seal(ctx: &Context, data: TrialData, armed: &Armed) -> Result<
     let snapshot = ctx.file(STORE_SNAPSHOT);
     convert_copy(ctx, data, EntryFilter::for_seal(), snapshot.clone()).await?;
     let opened = start_on_store(ctx, &snapshot, &mut Timings::default(), armed).await;
-    ctx.platform.discard_scratch(armed).await?;
-    remove_file(&snapshot)?;
+    remove_scratch(ctx, armed).await?;
     opened.map(drop)
 }
 

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use serde_json::Value;
 
-use super::installation::Runner;
 use super::platform::HostPlatform;
 use super::process::read_variable;
 use super::program::blocking;
@@ -119,11 +118,6 @@ impl ServerSettings for HostPlatform {
         Ok(files)
     }
 
-    /// The trial of a unit runs no start script.
-    fn may_make_key(&self, _: &NewSeal) -> bool {
-        matches!(self.installation.runner, Runner::Container(_))
-    }
-
     fn is_manual(&self) -> bool {
         false
     }
@@ -167,14 +161,8 @@ impl ServerSettings for HostPlatform {
         change: &ServerChange,
         armed: &Armed,
     ) -> Result<Arc<dyn Node>> {
-        let options = ScratchOptions {
-            snapshot: Some(snapshot),
-            change: Some(change),
-            needs_seal: true,
-            ..ScratchOptions::default()
-        };
-        let started = Box::pin(self.start_trial(options, armed)).await?;
-        Ok(started.node)
+        let options = ScratchOptions::after(change, snapshot);
+        Ok(options.start(self, armed).await?.0)
     }
 
     async fn read_at_transit(&self, access: &TransitAccess, path: &str) -> Result<Value> {

@@ -87,45 +87,22 @@ impl<T: Machine> Servers for T {
 #[async_trait]
 impl ScratchServer for LocalPlatform {
     async fn start_scratch(&self, version: Option<&str>, armed: &Armed) -> Result<Arc<dyn Node>> {
-        let options = ScratchOptions {
-            version,
-            ..ScratchOptions::default()
-        };
-        let started = Box::pin(self.start_trial(options, armed)).await?;
-        Ok(started.node)
+        let options = ScratchOptions::new(None, version);
+        Ok(options.start(self, armed).await?.0)
     }
 
-    async fn start_scratch_on(
+    async fn start_trial(
         &self,
-        snapshot: &Path,
-        version: Option<&str>,
+        options: ScratchOptions<'_>,
         armed: &Armed,
-    ) -> Result<(Arc<dyn Node>, f64)> {
-        let options = ScratchOptions {
-            snapshot: Some(snapshot),
-            version,
-            ..ScratchOptions::default()
-        };
-        let started = Box::pin(self.start_trial(options, armed)).await?;
-        Ok((started.node, started.store_seconds))
-    }
-
-    async fn start_scratch_with_seal(
-        &self,
-        snapshot: &Path,
-        version: Option<&str>,
-        is_remote: bool,
-        armed: &Armed,
-    ) -> Result<(Arc<dyn Node>, f64)> {
-        let options = ScratchOptions {
-            snapshot: Some(snapshot),
-            version,
-            is_remote,
-            needs_seal: true,
-            ..ScratchOptions::default()
-        };
-        let started = Box::pin(self.start_trial(options, armed)).await?;
-        Ok((started.node, started.store_seconds))
+    ) -> Result<Option<StartedScratch>> {
+        self.discard_scratch(armed).await?;
+        let mut seal = self.topology().seal.clone();
+        if let Some(change) = options.change {
+            seal = change_seals(&seal, &seal, change)?;
+        }
+        let started = start_own_scratch(self, options.snapshot, &seal);
+        started.await.map(Some)
     }
 
     async fn scratch_log(&self, lines: usize) -> Result<Vec<String>> {
@@ -139,22 +116,6 @@ impl ScratchServer for LocalPlatform {
     async fn protect_copy(&self, snapshot: &Path, keys: &Keys) -> Result<EntryEdits> {
         let copy = StoredCopy::Snapshot(snapshot.to_owned());
         self.prepare_copy(copy, keys, &SilentMeter).await
-    }
-}
-
-impl LocalPlatform {
-    /// Starts the scratch server, after it has discarded a leftover one.
-    pub(crate) async fn start_trial(
-        &self,
-        options: ScratchOptions<'_>,
-        armed: &Armed,
-    ) -> Result<StartedScratch> {
-        self.discard_scratch(armed).await?;
-        let mut seal = self.topology().seal.clone();
-        if let Some(change) = options.change {
-            seal = change_seals(&seal, &seal, change)?;
-        }
-        start_own_scratch(self, options.snapshot, &seal).await
     }
 }
 
@@ -181,10 +142,7 @@ pub(in crate::platform) async fn start_own_scratch(
     };
     server.start().await?;
     server.await_api(&api).await?;
-    Ok(StartedScratch {
-        node: Arc::new(api),
-        store_seconds,
-    })
+    Ok(StartedScratch::new(Arc::new(api), store_seconds))
 }
 
 /// Stops that process, and removes the directory of the scratch server.

@@ -71,14 +71,8 @@ impl ServerSettings for LocalPlatform {
         change: &ServerChange,
         armed: &Armed,
     ) -> Result<Arc<dyn Node>> {
-        let options = ScratchOptions {
-            snapshot: Some(snapshot),
-            change: Some(change),
-            needs_seal: true,
-            ..ScratchOptions::default()
-        };
-        let started = Box::pin(self.start_trial(options, armed)).await?;
-        Ok(started.node)
+        let options = ScratchOptions::after(change, snapshot);
+        Ok(options.start(self, armed).await?.0)
     }
 
     async fn read_at_transit(&self, access: &TransitAccess, path: &str) -> Result<Value> {

@@ -52,30 +52,8 @@ struct TrialServer {
 #[async_trait]
 impl ScratchServer for HostPlatform {
     async fn start_scratch(&self, version: Option<&str>, armed: &Armed) -> Result<Arc<dyn Node>> {
-        let options = ScratchOptions {
-            version,
-            ..ScratchOptions::default()
-        };
-        let started = Box::pin(self.start_trial(options, armed)).await?;
-        Ok(started.node)
-    }
-
-    async fn start_scratch_with_seal(
-        &self,
-        snapshot: &Path,
-        version: Option<&str>,
-        is_remote: bool,
-        armed: &Armed,
-    ) -> Result<(Arc<dyn Node>, f64)> {
-        let options = ScratchOptions {
-            snapshot: Some(snapshot),
-            version,
-            is_remote,
-            needs_seal: true,
-            ..ScratchOptions::default()
-        };
-        let started = Box::pin(self.start_trial(options, armed)).await?;
-        Ok((started.node, started.store_seconds))
+        let options = ScratchOptions::new(None, version);
+        Ok(options.start(self, armed).await?.0)
     }
 
     async fn scratch_log(&self, lines: usize) -> Result<Vec<String>> {
@@ -86,19 +64,48 @@ impl ScratchServer for HostPlatform {
         }
     }
 
-    async fn start_scratch_on(
+    async fn start_trial(
         &self,
-        snapshot: &Path,
-        version: Option<&str>,
+        options: ScratchOptions<'_>,
         armed: &Armed,
-    ) -> Result<(Arc<dyn Node>, f64)> {
-        let options = ScratchOptions {
-            snapshot: Some(snapshot),
-            version,
-            ..ScratchOptions::default()
+    ) -> Result<Option<StartedScratch>> {
+        self.discard_scratch(armed).await?;
+        self.version().await?;
+        // A written store needs only the program: the empty server has tried the set-up.
+        let tries_store = options.snapshot.is_some() && options.change.is_none();
+        if !options.needs_seal && (tries_store || is_plain_trial()) {
+            let mut started = start_own_scratch(self, options.snapshot, "").await?;
+            started.warnings.extend(self.describe_plain_trial());
+            return Ok(Some(started));
+        }
+        let (config, has_network) = self.plan_trial(options)?;
+        let trial = self.create_trial(&config, has_network)?;
+        let store_seconds = match options.snapshot {
+            Some(snapshot) => self.fill_trial(&trial.data, &config, snapshot).await?,
+            None => 0.0,
         };
-        let started = Box::pin(self.start_trial(options, armed)).await?;
-        Ok((started.node, started.store_seconds))
+        let link = self.socket_link();
+        symlink(&trial.socket, &link).map_err(file_error("link", &link))?;
+        let transport = Transport {
+            socket: Some(link),
+            ..Transport::default()
+        };
+        let node = Arc::new(HttpNode::over(SCRATCH, "http://localhost", &transport)?);
+        let hint = format!(
+            ". Correct what its log names, then resume. The trial has no network and other ports: if it fails only \
+             for that, resume with {PLAIN_TRIAL}=1 in the environment"
+        );
+        let hint = if options.needs_seal { "" } else { &hint };
+        self.await_trial(&trial, &node, &config.file, hint).await?;
+        // The server made its socket, so that has its user.
+        let owner = self.owner_file();
+        files::write_private(&owner, b"")?;
+        files::copy_owner(&trial.socket, &owner)?;
+        Ok(Some(StartedScratch {
+            // The trial of a unit runs no start script.
+            may_make_key: matches!(self.installation.runner, Runner::Container(_)),
+            ..StartedScratch::new(node, store_seconds)
+        }))
     }
 
     /// Tries the writes of the outage. The scratch server was the target itself.
@@ -111,15 +118,13 @@ impl ScratchServer for HostPlatform {
         _: &Armed,
     ) -> Result<Option<TriedTarget>> {
         let (config, name) = (self.configuration()?, &self.installation.name);
-        let (mut tried, mut warnings) = (Vec::new(), Vec::new());
-        if is_plain_trial() {
-            tried.push(format!("the program of {name} on Raft"));
-            warnings.push(format!(
-                "{PLAIN_TRIAL} is set: the set-up of {name} was not tried"
-            ));
+        let warnings = Vec::from_iter(self.describe_plain_trial());
+        let what = if is_plain_trial() {
+            "program"
         } else {
-            tried.push(format!("the set-up of {name} on Raft"));
-        }
+            "set-up"
+        };
+        let mut tried = vec![format!("the {what} of {name} on Raft")];
         let text = config.on_raft(switch, &self.installation)?;
         if text != config.text {
             try_replace(&config.file)?;
@@ -160,51 +165,16 @@ impl HostPlatform {
         format!("{TRIAL_PREFIX}{}", name_of(&self.flag()))
     }
 
+    /// Returns a warning if the operator has switched the trial of the set-up off.
+    fn describe_plain_trial(&self) -> Option<String> {
+        let name = &self.installation.name;
+        is_plain_trial()
+            .then(|| format!("{PLAIN_TRIAL} is set: the set-up of {name} was not tried"))
+    }
+
     /// Returns a short path to the trial's socket: the system takes some 100 bytes.
     fn socket_link(&self) -> PathBuf {
         Path::new("/run").join(self.trial_name())
-    }
-
-    /// Starts the scratch server, after it has discarded a leftover one.
-    pub(crate) async fn start_trial(
-        &self,
-        options: ScratchOptions<'_>,
-        armed: &Armed,
-    ) -> Result<StartedScratch> {
-        self.discard_scratch(armed).await?;
-        self.version().await?;
-        // A written store needs only the program: the empty server has tried the set-up.
-        let tries_store = options.snapshot.is_some() && options.change.is_none();
-        if !options.needs_seal && (tries_store || is_plain_trial()) {
-            return start_own_scratch(self, options.snapshot, "").await;
-        }
-        let (config, has_network) = self.plan_trial(options)?;
-        let trial = self.create_trial(&config, has_network)?;
-        let store_seconds = match options.snapshot {
-            Some(snapshot) => self.fill_trial(&trial.data, &config, snapshot).await?,
-            None => 0.0,
-        };
-        let link = self.socket_link();
-        symlink(&trial.socket, &link).map_err(file_error("link", &link))?;
-        let transport = Transport {
-            socket: Some(link),
-            ..Transport::default()
-        };
-        let node = Arc::new(HttpNode::over(SCRATCH, "http://localhost", &transport)?);
-        let hint = format!(
-            ". Correct what its log names, then resume. The trial has no network and other ports: if it fails only \
-             for that, resume with {PLAIN_TRIAL}=1 in the environment"
-        );
-        let hint = if options.needs_seal { "" } else { &hint };
-        self.await_trial(&trial, &node, &config.file, hint).await?;
-        // The server made its socket, so that has its user.
-        let owner = self.owner_file();
-        files::write_private(&owner, b"")?;
-        files::copy_owner(&trial.socket, &owner)?;
-        Ok(StartedScratch {
-            node,
-            store_seconds,
-        })
     }
 
     /// Returns the configuration after the switch or the change, and true if it needs the network.

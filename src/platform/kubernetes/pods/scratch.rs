@@ -1,7 +1,7 @@
 //! The scratch server: an empty Raft server in a pod of its own.
 //!
 //! It has the release's image, an `emptyDir`, and a listener on the loopback that only a
-//! port-forward reaches. With a seal its pod is that of a trial member.
+//! port-forward reaches. With a seal or a change its pod is that of a trial member.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -26,6 +26,7 @@ use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::exec::Shell;
 use crate::platform::kubernetes::api::labels::labels;
 use crate::platform::kubernetes::api::objects::from_json;
+use crate::platform::kubernetes::trial::describe_skip;
 use crate::platform::kubernetes::volume::access::{DataDirectory, VolumeAccess};
 use crate::platform::kubernetes::volume::migrator::{MIGRATOR_STARTS, POD_SECONDS};
 use crate::platform::kubernetes::volume::written_store::upload;
@@ -70,45 +71,67 @@ storage "raft" {
 #[async_trait]
 impl ScratchServer for KubernetesPlatform {
     async fn start_scratch(&self, version: Option<&str>, armed: &Armed) -> Result<Arc<dyn Node>> {
-        let options = ScratchOptions {
-            version,
-            ..ScratchOptions::default()
-        };
-        let started = Box::pin(self.start_trial(options, armed)).await?;
-        Ok(started.node)
+        let options = ScratchOptions::new(None, version);
+        Ok(options.start(self, armed).await?.0)
     }
 
-    async fn start_scratch_on(
+    async fn start_trial(
         &self,
-        snapshot: &Path,
-        version: Option<&str>,
+        options: ScratchOptions<'_>,
         armed: &Armed,
-    ) -> Result<(Arc<dyn Node>, f64)> {
-        let options = ScratchOptions {
-            snapshot: Some(snapshot),
-            version,
-            ..ScratchOptions::default()
+    ) -> Result<Option<StartedScratch>> {
+        self.discard_scratch(armed).await?;
+        let mut release = self.read_release().await?;
+        let image = template_image(&release.set).to_owned();
+        let mut tag = options.version.map(str::to_owned);
+        if let Some(change) = options.change {
+            let now = release.settings();
+            release = release.with_settings(now.change(&now, change)?);
+            tag = change.version.as_ref().map(|it| tag_of_version(&image, it));
+        }
+        let (mut data, mut container) = (DATA.to_owned(), CONTAINER);
+        let skipped = describe_skip(
+            &release.set,
+            "the trial runs only the program of its members",
+        );
+        let skipped = skipped.filter(|_| !options.needs_seal);
+        let is_like_member = options.needs_seal || options.change.is_some() && skipped.is_none();
+        let mut warnings = Vec::from_iter(skipped);
+        let (mut pod, files) = if is_like_member {
+            data = ServerConfig::parse(&release.config)?.path;
+            container = &self.layout.container;
+            let seals = copy_stanzas(&release.config)?;
+            release.config = CONFIG.replace(&quote(DATA), &quote(&data)) + &seals;
+            let pod = self.build_like_member(&release, NAME, VOTER, &mut warnings, armed);
+            let pod = Box::pin(pod).await?;
+            (pod, self.copy_config_map(release.config).await?)
+        } else {
+            let files = from_json(json!({"metadata": {}, "data": {"config.hcl": CONFIG}}))?;
+            (scratch_pod(&release.set, &self.options.release)?, files)
         };
-        let started = Box::pin(self.start_trial(options, armed)).await?;
-        Ok((started.node, started.store_seconds))
-    }
-
-    async fn start_scratch_with_seal(
-        &self,
-        snapshot: &Path,
-        version: Option<&str>,
-        is_remote: bool,
-        armed: &Armed,
-    ) -> Result<(Arc<dyn Node>, f64)> {
-        let options = ScratchOptions {
-            snapshot: Some(snapshot),
-            version,
-            is_remote,
-            needs_seal: true,
-            ..ScratchOptions::default()
+        if options.snapshot.is_some() {
+            pod = self.add_receiver(pod, &data);
+        }
+        let all = containers_of(pod.spec.get_or_insert_default());
+        for same in all.filter(|it| it.image.as_ref() == Some(&image)) {
+            same.image = Some(image_of_version(&image, tag.as_deref()));
+        }
+        self.create_server(&pod, files, armed).await?;
+        let store_seconds = match options.snapshot {
+            Some(snapshot) => self.send_store(snapshot, &data, armed).await?,
+            None => 0.0,
         };
-        let started = Box::pin(self.start_trial(options, armed)).await?;
-        Ok((started.node, started.store_seconds))
+        let node = Arc::new(self.plain_node(NAME, PORT)?);
+        self.await_container(NAME, container, Some(&node)).await?;
+        // An init container may write the file.
+        let seal = options.change.and_then(|it| it.seal.as_ref());
+        let may_make_key = seal.is_some_and(|it| it.0.stanza.contains("file://"));
+        Ok(Some(StartedScratch {
+            node,
+            store_seconds,
+            may_make_key,
+            warnings,
+        }))
     }
 
     async fn scratch_log(&self, lines: usize) -> Result<Vec<String>> {
@@ -147,53 +170,6 @@ impl ScratchServer for KubernetesPlatform {
 }
 
 impl KubernetesPlatform {
-    /// Starts the scratch server, after it has discarded a leftover one.
-    pub(crate) async fn start_trial(
-        &self,
-        options: ScratchOptions<'_>,
-        armed: &Armed,
-    ) -> Result<StartedScratch> {
-        self.discard_scratch(armed).await?;
-        let mut release = self.read_release().await?;
-        let image = template_image(&release.set).to_owned();
-        let mut tag = options.version.map(str::to_owned);
-        if let Some(change) = options.change {
-            let now = release.settings();
-            release = release.with_settings(now.change(&now, change)?);
-            tag = change.version.as_ref().map(|it| tag_of_version(&image, it));
-        }
-        let (mut data, mut container) = (DATA.to_owned(), CONTAINER);
-        let (mut pod, files) = if options.needs_seal {
-            data = ServerConfig::parse(&release.config)?.path;
-            container = &self.layout.container;
-            let seals = copy_stanzas(&release.config)?;
-            release.config = CONFIG.replace(&quote(DATA), &quote(&data)) + &seals;
-            let pod = Box::pin(self.build_like_member(&release, NAME, VOTER, armed)).await?;
-            (pod, self.copy_config_map(release.config).await?)
-        } else {
-            let files = from_json(json!({"metadata": {}, "data": {"config.hcl": CONFIG}}))?;
-            (scratch_pod(&release.set, &self.options.release)?, files)
-        };
-        if options.snapshot.is_some() {
-            pod = self.add_receiver(pod, &data);
-        }
-        let all = containers_of(pod.spec.get_or_insert_default());
-        for same in all.filter(|it| it.image.as_ref() == Some(&image)) {
-            same.image = Some(image_of_version(&image, tag.as_deref()));
-        }
-        self.create_server(&pod, files, armed).await?;
-        let store_seconds = match options.snapshot {
-            Some(snapshot) => self.send_store(snapshot, &data, armed).await?,
-            None => 0.0,
-        };
-        let node = Arc::new(self.plain_node(NAME, PORT)?);
-        self.await_container(NAME, container, Some(&node)).await?;
-        Ok(StartedScratch {
-            node,
-            store_seconds,
-        })
-    }
-
     /// Lets the server of a pod start only after a store has arrived in its data directory.
     fn add_receiver(&self, mut pod: Pod, data: &str) -> Pod {
         let spec = pod.spec.get_or_insert_default();

@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::ca_bundles::{keep_ca_bundles, list_webhooks};
 use super::change::{Budget, find_config};
 use super::driver::DriverKind;
-use super::helm::{Chart, ChartSource, Rendered, Upgrade, Values};
+use super::helm::{Chart, ChartSource, History, Rendered, Upgrade, Values};
 use super::post_render::find_patches;
 use super::record;
 use super::spec::ReleaseSpec;
@@ -17,9 +17,7 @@ use super::target::ReleaseState;
 use crate::journal::Armed;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::pods::members::spec_replicas;
-use crate::platform::{
-    AutomationControl, Error, PreviousRelease, RaftSwitch, ReleaseControl, Result, Servers,
-};
+use crate::platform::{AutomationControl, Error, RaftSwitch, Result, ServerChange, Servers};
 
 /// An upgrade of the installed chart to other values, with the objects that it makes.
 pub(super) struct UpgradePlan {
@@ -35,14 +33,23 @@ impl fmt::Debug for UpgradePlan {
     }
 }
 
+/// What the servers become.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum WantedServers {
+    /// The release in force, with another storage or other members.
+    Switched(RaftSwitch),
+    /// The release of this revision, with another version or seal.
+    Changed(String, ServerChange),
+}
+
 /// An upgrade that succeeded as a dry run. It is not tried again while clients wait.
 #[derive(Debug)]
 pub(crate) struct TriedUpgrade {
-    switch: RaftSwitch,
+    wanted: WantedServers,
     /// The revision in force at that time.
     revision: u64,
     plan: UpgradePlan,
-    /// What the switch does, for people.
+    /// What it does, for people.
     pub(super) calls: Vec<String>,
 }
 
@@ -131,18 +138,21 @@ impl KubernetesPlatform {
         })
     }
 
-    /// Tries the writes of an upgrade from this revision, and returns its command.
-    pub(super) async fn try_plan(&self, plan: &UpgradePlan, revision: u64) -> Result<String> {
+    /// Tries the writes of an upgrade.
+    pub(super) async fn try_plan(
+        &self,
+        wanted: WantedServers,
+        plan: UpgradePlan,
+    ) -> Result<TriedUpgrade> {
+        let revision = self.deployed_revision().await?;
         let installed = self.read_objects(revision).await?;
         self.try_upgrade(&installed, &plan.rendered).await?;
-        Ok(self.helm.upgrade_command(&plan.upgrade))
-    }
-
-    /// Calls `helm upgrade`.
-    pub(super) async fn apply_plan(&self, plan: &UpgradePlan, armed: &Armed) -> Result<()> {
-        let webhooks = list_webhooks(&plan.rendered.objects);
-        let upgrade = self.helm.upgrade(&plan.upgrade, armed);
-        keep_ca_bundles(&self.cluster, &webhooks, upgrade, armed).await
+        Ok(TriedUpgrade {
+            calls: vec![self.helm.upgrade_command(&plan.upgrade)],
+            wanted,
+            revision,
+            plan,
+        })
     }
 
     /// Renders the upgrade of the installed chart to Raft.
@@ -187,16 +197,9 @@ impl KubernetesPlatform {
                 plan.upgrade.chart, chart.name, chart.version, installed.name, installed.version
             )));
         }
-        let revision = self.deployed_in(&history)?;
-        let calls = vec![self.try_plan(&plan, revision).await?];
         let spec = self.release_in(&plan.rendered.objects)?.spec();
-        let tried = TriedUpgrade {
-            switch: switch.clone(),
-            revision,
-            plan,
-            calls,
-        };
-        Ok((spec, tried))
+        let wanted = WantedServers::Switched(switch.clone());
+        Ok((spec, self.try_plan(wanted, plan).await?))
     }
 
     /// Renders the installed chart as Flux would for this `HelmRelease`.
@@ -230,50 +233,56 @@ impl KubernetesPlatform {
             .collect())
     }
 
-    /// Returns the calls of an upgrade that was tried and still fits.
-    pub(super) async fn tried_calls(&self, switch: &RaftSwitch) -> Result<Option<Vec<String>>> {
-        let tried = self.tried_upgrade.lock().await;
-        Ok(match tried.as_ref().filter(|it| it.switch == *switch) {
-            Some(it) if it.revision == self.deployed_revision().await? => Some(it.calls.clone()),
-            _ => None,
-        })
+    /// Returns the calls of an upgrade, and tries it unless an earlier try still fits.
+    pub(super) async fn prepare_upgrade(&self, wanted: &WantedServers) -> Result<Vec<String>> {
+        let history = self.list_revisions().await?;
+        // No preview is possible until the upgrade has ended that operation.
+        if history.pending().is_some() {
+            self.tried_upgrade.lock().await.take();
+            let calls = ["helm rollback of the interrupted upgrade", "helm upgrade"];
+            return Ok(calls.map(str::to_owned).into());
+        }
+        if let Some(it) = self.tried_upgrade.lock().await.as_ref()
+            && (&it.wanted, it.revision) == (wanted, self.deployed_in(&history)?)
+        {
+            return Ok(it.calls.clone());
+        }
+        match wanted {
+            WantedServers::Switched(switch) => Ok(Box::pin(self.try_switch(switch)).await?.calls),
+            WantedServers::Changed(before, change) => {
+                let plan = Box::pin(self.render_change(before, change)).await?;
+                let tried = self.try_plan(wanted.clone(), plan).await?;
+                Ok(self.tried_upgrade.lock().await.insert(tried).calls.clone())
+            }
+        }
     }
 
-    /// Upgrades the release to Raft, unless that is done.
-    pub(super) async fn upgrade_to_raft(
+    /// Calls `helm upgrade` for any change. `history` is that of [`Self::await_revisions`].
+    pub(super) async fn upgrade_to(
         &self,
-        switch: &RaftSwitch,
-        previous: &PreviousRelease,
+        wanted: &WantedServers,
+        history: &History,
         armed: &Armed,
     ) -> Result<()> {
-        let mut history = self.await_revisions().await?;
-        if history.is_settled() && self.is_switched(switch, previous).await? {
-            return Ok(());
-        }
         if history.pending().is_some() {
             // Its `helm` was killed. Now `helm` allows only a rollback, after which the upgrade
             // starts again.
-            let last = self.deployed_in(&history)?;
+            let last = self.deployed_in(history)?;
             let is_stopped = spec_replicas(&self.stateful_set().await?) == 0;
             self.roll_back_revision(last, armed).await?;
             if is_stopped {
                 // The rollback has started members, which would keep their old image and environment.
                 self.scale_away(&self.members(), armed).await?;
             }
-            history = self.list_revisions().await?;
         }
-        let revision = self.deployed_in(&history)?;
-        let mut tried = self.tried_upgrade.lock().await.take();
-        tried = tried.filter(|it| it.switch == *switch && it.revision == revision);
-        if tried.is_none() {
-            self.try_switch(switch).await?;
-            tried = self.tried_upgrade.lock().await.take();
-        }
+        self.prepare_upgrade(wanted).await?;
+        let tried = self.tried_upgrade.lock().await.take();
         let tried = tried.ok_or_else(|| {
             Error::Refused("the upgrade was not tried; run the command again".to_owned())
         })?;
-        self.apply_plan(&tried.plan, armed).await?;
-        self.forget_replicas(armed).await
+        let webhooks = list_webhooks(&tried.plan.rendered.objects);
+        let upgrade = self.helm.upgrade(&tried.plan.upgrade, armed);
+        keep_ca_bundles(&self.cluster, &webhooks, upgrade, armed).await
     }
 
     /// Returns the servers' StatefulSet among the objects of a chart.

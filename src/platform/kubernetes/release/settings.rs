@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use super::change::set_values;
 use super::driver::DriverKind;
 use super::helm::Values;
-use super::helm_driver::UpgradePlan;
+use super::helm_driver::{UpgradePlan, WantedServers};
 use super::helm_rollback::parse_revision;
 use super::manual::await_change;
 use super::server_change::{PodSettings, change_values};
@@ -102,11 +102,6 @@ impl ServerSettings for KubernetesPlatform {
         Ok(vec![check_audit(&body, &loaded, &unwritable, load)])
     }
 
-    /// An init container may write the file.
-    fn may_make_key(&self, seal: &NewSeal) -> bool {
-        seal.stanza.contains("file://")
-    }
-
     fn is_manual(&self) -> bool {
         self.driver == DriverKind::Manual
     }
@@ -116,17 +111,9 @@ impl ServerSettings for KubernetesPlatform {
         let mut calls = plan.list_missing(&plan.now)?;
         match self.driver {
             _ if calls.is_empty() => {}
-            DriverKind::Helm | DriverKind::Flux
-                if self.list_revisions().await?.pending().is_some() =>
-            {
-                calls.insert(
-                    0,
-                    "helm rollback of the interrupted upgrade, then helm upgrade".to_owned(),
-                );
-            }
             DriverKind::Helm | DriverKind::Flux => {
-                let (_, command) = Box::pin(self.render_change(before, change, &plan)).await?;
-                calls.insert(0, command);
+                let wanted = WantedServers::Changed(before.to_owned(), change.clone());
+                calls = [self.prepare_upgrade(&wanted).await?, calls].concat();
             }
             DriverKind::Manifests => self.patch_objects(before, change, None).await?,
             DriverKind::Manual => {}
@@ -148,7 +135,9 @@ impl ServerSettings for KubernetesPlatform {
         armed: &Armed,
     ) -> Result<()> {
         if self.driver.uses_helm() {
-            return Box::pin(self.upgrade_with_change(before, change, armed)).await;
+            let wanted = WantedServers::Changed(before.to_owned(), change.clone());
+            let history = self.await_revisions().await?;
+            return self.upgrade_to(&wanted, &history, armed).await;
         }
         let plan = self.plan_change(before, change).await?;
         keep(self.run_dir(), &json!(plan.before).to_string())?;
@@ -170,14 +159,8 @@ impl ServerSettings for KubernetesPlatform {
         change: &ServerChange,
         armed: &Armed,
     ) -> Result<Arc<dyn Node>> {
-        let options = ScratchOptions {
-            snapshot: Some(snapshot),
-            change: Some(change),
-            needs_seal: true,
-            ..ScratchOptions::default()
-        };
-        let started = Box::pin(self.start_trial(options, armed)).await?;
-        Ok(started.node)
+        let options = ScratchOptions::after(change, snapshot);
+        Ok(options.start(self, armed).await?.0)
     }
 
     async fn read_at_transit(&self, access: &TransitAccess, path: &str) -> Result<Value> {
@@ -213,14 +196,12 @@ impl KubernetesPlatform {
     }
 
     /// Renders the values from before the run with a change. Refuses a chart that makes something else of them.
-    ///
-    /// Returns the upgrade and its command, once its writes have passed as a dry run.
-    async fn render_change(
+    pub(super) async fn render_change(
         &self,
         before: &str,
         change: &ServerChange,
-        plan: &PlannedChange,
-    ) -> Result<(UpgradePlan, String)> {
+    ) -> Result<UpgradePlan> {
+        let plan = self.plan_change(before, change).await?;
         let (own, all) = self.helm.values_at(before).await?;
         let image = plan.before.server.image.as_deref().unwrap_or_default();
         let values = set_values(own, change_values(&all["server"], image, change)?);
@@ -238,26 +219,7 @@ impl KubernetesPlatform {
                 problems.join("; ")
             )));
         }
-        let revision = self.deployed_revision().await?;
-        let command = self.try_plan(&upgrade, revision).await?;
-        Ok((upgrade, command))
-    }
-
-    async fn upgrade_with_change(
-        &self,
-        before: &str,
-        change: &ServerChange,
-        armed: &Armed,
-    ) -> Result<()> {
-        let history = self.await_revisions().await?;
-        if history.pending().is_some() {
-            // Its `helm` was killed. Now `helm` allows only a rollback.
-            self.roll_back_revision(self.deployed_in(&history)?, armed)
-                .await?;
-        }
-        let plan = self.plan_change(before, change).await?;
-        let (upgrade, _) = self.render_change(before, change, &plan).await?;
-        self.apply_plan(&upgrade, armed).await
+        Ok(upgrade)
     }
 
     /// Writes the container and the configuration; as a dry run without `armed`.

@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use super::change::{Budget, CurrentRelease, ReleaseEdit, WantedRelease, change_release};
 use super::driver::DriverKind;
+use super::helm_driver::WantedServers;
 use super::isolation::is_isolated;
 use super::objects::ReleaseObjects;
 use super::spec::{ReleaseSpec, fingerprint};
@@ -87,13 +88,9 @@ impl ReleaseControl for KubernetesPlatform {
     }
 
     async fn switch_calls(&self, switch: &RaftSwitch) -> Result<Vec<String>> {
-        if let Some(calls) = self.tried_calls(switch).await? {
-            return Ok(calls);
-        }
-        // No preview is possible until the switch has ended that operation.
-        if self.driver.uses_helm() && self.list_revisions().await?.pending().is_some() {
-            let calls = ["helm rollback of the interrupted upgrade", "helm upgrade"];
-            return Ok(calls.map(str::to_owned).into());
+        if self.driver.uses_helm() {
+            let wanted = WantedServers::Switched(switch.clone());
+            return self.prepare_upgrade(&wanted).await;
         }
         Ok(self.try_switch(switch).await?.calls)
     }
@@ -137,7 +134,13 @@ impl ReleaseControl for KubernetesPlatform {
     ) -> Result<()> {
         match self.driver {
             DriverKind::Helm | DriverKind::Flux => {
-                self.upgrade_to_raft(switch, previous, armed).await
+                let history = self.await_revisions().await?;
+                if history.is_settled() && self.is_switched(switch, previous).await? {
+                    return Ok(());
+                }
+                let wanted = WantedServers::Switched(switch.clone());
+                self.upgrade_to(&wanted, &history, armed).await?;
+                self.forget_replicas(armed).await
             }
             _ if self.is_switched(switch, previous).await? => Ok(()),
             DriverKind::Manifests => {

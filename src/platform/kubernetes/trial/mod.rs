@@ -10,6 +10,7 @@ mod policies;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{ConfigMap, Pod, Service};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use kube::ResourceExt;
@@ -53,10 +54,9 @@ impl KubernetesPlatform {
         };
         self.remove_trial(armed).await?;
         let live = self.stateful_set().await?;
-        if live.annotations().get(SKIP).is_some_and(|it| it == "true") {
-            tried.warnings.push(format!(
-                "StatefulSet {set} has the annotation {SKIP}: only the outage will show whether its members start on Raft"
-            ));
+        let effect = "only the outage will show whether its members start on Raft";
+        if let Some(warning) = describe_skip(&live, effect) {
+            tried.warnings.push(warning);
             return Ok(tried);
         }
         meter.waiting("trial members, made as the switch will make them");
@@ -97,9 +97,10 @@ impl KubernetesPlatform {
         release: &ReleaseState,
         name: &str,
         node_id: &str,
+        warnings: &mut Vec<String>,
         armed: &Armed,
     ) -> Result<Pod> {
-        let mut pods = self.prepare_trial(release, &mut Vec::new(), armed).await?;
+        let mut pods = self.prepare_trial(release, warnings, armed).await?;
         pods.unseal_secret = "";
         let first = self.layout.member(0);
         let node = self.pod(&first).await?.and_then(|it| it.spec?.node_name);
@@ -364,6 +365,12 @@ impl KubernetesPlatform {
         cluster.discard_all::<ConfigMap>(&names, armed).await?;
         cluster.discard::<NetworkPolicy>(&names[0], 0, armed).await
     }
+}
+
+/// Returns a warning with this effect, if the operator has switched trial members off.
+pub(super) fn describe_skip(set: &StatefulSet, effect: &str) -> Option<String> {
+    let (name, value) = (set.name_any(), set.annotations().get(SKIP)?);
+    (value == "true").then(|| format!("StatefulSet {name} has the annotation {SKIP}: {effect}"))
 }
 
 /// True if the switch itself lets the servers label pods, which they may not do before it.
