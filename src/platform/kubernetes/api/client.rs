@@ -12,6 +12,7 @@ use kube::{Api, Client, Config, Resource};
 use secrecy::ExposeSecret;
 
 use super::connection::build_client;
+use super::login::with_renewal;
 use super::proxy::set_proxy;
 use crate::bao::{install_crypto, lookup};
 use crate::journal::Armed;
@@ -62,6 +63,49 @@ pub(crate) fn list_contexts(kubeconfig: Option<&Path>) -> Vec<String> {
     contexts.into_iter().map(|it| it.name).collect()
 }
 
+/// Reads the settings of a context, its name, and the time at which its token expires.
+async fn load_context(
+    kubeconfig: Option<&Path>,
+    context: Option<&str>,
+) -> Result<(Config, String, Option<Timestamp>)> {
+    let file = read_kubeconfig(kubeconfig).map_err(|error| {
+        Error::Refused(format!(
+            "cannot read the kubeconfig: {}; name another with --kubeconfig",
+            error_chain(&error)
+        ))
+    })?;
+    let Some(context) = context.map(str::to_owned).or(file.current_context.clone()) else {
+        return Err(Error::Refused(
+            "the kubeconfig has no current context; name one with --context".to_owned(),
+        ));
+    };
+    let Some(named) = file.contexts.iter().find(|it| it.name == context) else {
+        let names: Vec<&str> = file.contexts.iter().map(|it| it.name.as_str()).collect();
+        return Err(Error::Refused(format!(
+            "the kubeconfig has no context {context:?}; it has: {}",
+            names.join(", ")
+        )));
+    };
+    let settings = named.context.clone().unwrap_or_default();
+    let expires = settings.user.and_then(|user| token_expiry(&file, &user));
+    let proxy = find_proxy(&file, &settings.cluster);
+    let options = KubeConfigOptions {
+        context: Some(context.clone()),
+        ..KubeConfigOptions::default()
+    };
+    let mut config = Config::from_custom_kubeconfig(file, &options)
+        .await
+        .map_err(|error| {
+            Error::Refused(format!(
+                "cannot use the context {context:?} of the kubeconfig: {}",
+                error_chain(&error)
+            ))
+        })?;
+    config.connect_timeout = Some(CONNECT);
+    set_proxy(&mut config, proxy, |name| std::env::var(name).ok())?;
+    Ok((config, context, expires))
+}
+
 impl Cluster {
     /// Connects by a kubeconfig and one of its contexts.
     ///
@@ -73,43 +117,25 @@ impl Cluster {
         namespace: &str,
     ) -> Result<Self> {
         install_crypto();
-        let file = read_kubeconfig(kubeconfig).map_err(|error| {
-            Error::Refused(format!(
-                "cannot read the kubeconfig: {}; name another with --kubeconfig",
-                error_chain(&error)
-            ))
-        })?;
-        let Some(context) = context.map(str::to_owned).or(file.current_context.clone()) else {
-            return Err(Error::Refused(
-                "the kubeconfig has no current context; name one with --context".to_owned(),
-            ));
-        };
-        let Some(named) = file.contexts.iter().find(|it| it.name == context) else {
-            let names: Vec<&str> = file.contexts.iter().map(|it| it.name.as_str()).collect();
-            return Err(Error::Refused(format!(
-                "the kubeconfig has no context {context:?}; it has: {}",
-                names.join(", ")
-            )));
-        };
-        let settings = named.context.clone().unwrap_or_default();
-        let expires = settings.user.and_then(|user| token_expiry(&file, &user));
-        let proxy = find_proxy(&file, &settings.cluster);
-        let options = KubeConfigOptions {
-            context: Some(context.clone()),
-            ..KubeConfigOptions::default()
-        };
-        let mut config = Config::from_custom_kubeconfig(file, &options)
-            .await
-            .map_err(|error| {
-                Error::Refused(format!(
-                    "cannot use the context {context:?} of the kubeconfig: {}",
-                    error_chain(&error)
-                ))
-            })?;
-        config.connect_timeout = Some(CONNECT);
-        set_proxy(&mut config, proxy, |name| std::env::var(name).ok())?;
+        let (config, context, expires) = load_context(kubeconfig, context).await?;
         let client = build_client(&config)
             .map_err(|error| api_error(&format!("connecting to context {context:?}"), &error))?;
+        let first = (
+            kubeconfig.map(Path::to_owned),
+            context.clone(),
+            config.cluster_url,
+        );
+        let client = with_renewal(client, namespace, move || {
+            let (file, context, server) = first.clone();
+            async move {
+                let (config, ..) = load_context(file.as_deref(), Some(&context)).await.ok()?;
+                // The context may lead to another cluster by now.
+                (config.cluster_url == server).then_some(())?;
+                tokio::task::spawn_blocking(move || build_client(&config).ok())
+                    .await
+                    .ok()?
+            }
+        });
         Ok(Self {
             expires,
             ..Self::new(client, &context, namespace)

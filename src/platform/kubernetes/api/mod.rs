@@ -8,6 +8,7 @@ pub mod dynamic;
 pub mod exec;
 pub mod forward;
 pub mod labels;
+mod login;
 pub mod objects;
 mod proxy;
 pub mod wait;
