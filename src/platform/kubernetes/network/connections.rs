@@ -19,6 +19,7 @@ use crate::platform::kubernetes::api::client::ignore_existing;
 use crate::platform::kubernetes::api::exec::Shell;
 use crate::platform::kubernetes::api::labels::labels;
 use crate::platform::kubernetes::api::objects::from_json;
+use crate::platform::kubernetes::pods::admission::is_over_quota;
 use crate::platform::kubernetes::pods::builder::{TemporaryPod, variable};
 use crate::platform::kubernetes::pods::placement::schedule_like_member;
 use crate::platform::kubernetes::pods::scratch::{CONTAINER, server_pod};
@@ -65,14 +66,31 @@ impl KubernetesPlatform {
             return Ok(Vec::new());
         }
         self.remove_test_pods(armed).await?;
-        let tested = self.connect_test_pods(&set, placed, armed).await;
-        self.remove_test_pods(armed).await?;
-        tested
+        let (mut rounds, mut nodes) = (vec![self.members()], BTreeSet::new());
+        while let Some(names) = rounds.pop() {
+            let tested = self.connect_test_pods(&set, &names, placed, armed).await;
+            self.remove_test_pods(armed).await?;
+            match tested {
+                // A quota for the members has room for two pods beside the source.
+                Err(error) if is_over_quota(&error) && names.len() > 2 => {
+                    for (index, one) in names.iter().enumerate() {
+                        rounds.extend(
+                            names[..index]
+                                .iter()
+                                .map(|it| vec![it.clone(), one.clone()]),
+                        );
+                    }
+                }
+                tested => nodes.extend(tested?),
+            }
+        }
+        Ok(Vec::from_iter(nodes))
     }
 
     async fn connect_test_pods(
         &self,
         set: &StatefulSet,
+        names: &[String],
         placed: &BTreeMap<String, String>,
         armed: &Armed,
     ) -> Result<Vec<String>> {
@@ -84,16 +102,14 @@ impl KubernetesPlatform {
             "data": {"config.hcl": config(self.port)}
         }))?;
         ignore_existing(self.cluster.create(&config, armed).await)?;
-        let names = self.members();
         let pods = names
             .iter()
-            .map(|it| self.start_test_pod(set, it, placed.get(it), &test, armed));
+            .map(|it| self.start_test_pod(set, it, placed.get(it), &test));
         let pods = try_join_all(pods).await?;
         let faults = try_join_all(pods.iter().map(|from| self.dial_others(from, &pods))).await?;
         let faults: Vec<Fault<'_>> = faults.into_iter().flatten().collect();
         if faults.is_empty() {
-            let nodes: BTreeSet<String> = pods.into_iter().map(|it| it.node).collect();
-            return Ok(nodes.into_iter().collect());
+            return Ok(pods.into_iter().map(|it| it.node).collect());
         }
         let uncovered: Vec<String> = uncovered(&members, &test, &policies).collect();
         Err(Error::Refused(explain(&faults, &uncovered)))
@@ -105,13 +121,12 @@ impl KubernetesPlatform {
         member: &str,
         placed: Option<&String>,
         test: &Members,
-        armed: &Armed,
     ) -> Result<TestPod> {
         let running = self.pod(member).await?.and_then(|it| it.spec?.node_name);
         let name = test_pod_name(member);
         let node = running.as_ref().or(placed);
         let pod = test_pod(set, &name, node, &self.options.release, test)?;
-        ignore_existing(self.cluster.create(&pod, armed).await)?;
+        ignore_existing(self.cluster.create_pod(&pod, &self.layout.set, false).await)?;
         let api = self.plain_node(&name, self.port)?;
         let started = match self.await_container(&name, CONTAINER, Some(&api)).await {
             Err(Error::DidNotStart { why, .. }) => {

@@ -1,5 +1,6 @@
 //! The pods of the members, and the scratch node.
 
+pub mod admission;
 pub mod builder;
 mod exits;
 pub mod members;

@@ -265,12 +265,7 @@ impl KubernetesPlatform {
 
         let files = self.copy_config_map(text).await?;
         let pod = pods.build(&name, &member, node, peers);
-        match self.create_server(&pod, files, armed).await {
-            Err(error) if matches!(error.status(), Some(400 | 403 | 422)) => {
-                return Err(Error::Refused(error.to_string()));
-            }
-            created => created?,
-        }
+        self.create_server(&pod, files, armed).await?;
         Ok(TrialMember {
             platform: self,
             node: self.node_like(&member, &name)?,
@@ -297,7 +292,7 @@ impl KubernetesPlatform {
     ) -> Result<()> {
         files.metadata = from_json(self.trial_metadata(&pod.name_any()))?;
         self.cluster.create(&files, armed).await?;
-        self.cluster.create(pod, armed).await.map(drop)
+        self.cluster.create_pod(pod, &self.layout.set, false).await
     }
 
     /// Checks that the leader gets the label by which its Service finds it.

@@ -9,7 +9,7 @@ use std::sync::{Mutex, PoisonError};
 use futures_util::future::BoxFuture;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, PodTemplateSpec};
 use kube::ResourceExt;
-use kube::api::{DeleteParams, PostParams};
+use kube::api::DeleteParams;
 
 use super::helper_pod::{self, RunningContainer};
 use crate::journal::Armed;
@@ -316,7 +316,7 @@ impl VolumeAccess {
             let mut pod = self.build_helper(member, node).await?;
             helper_pod::set_selinux_level(&mut pod, level.as_deref());
             match self.create(&pod, false).await {
-                Ok(_) => break,
+                Ok(()) => break,
                 // Created meanwhile, or by a call whose answer was lost: it is checked like any
                 // other.
                 Err(Error::Cluster {
@@ -376,27 +376,14 @@ impl VolumeAccess {
     pub(crate) async fn try_pod(&self, mut pod: Pod) -> Result<()> {
         // One with its name may exist.
         pod.metadata.name = Some(format!("{}-try", pod.name_any()));
-        self.create(&pod, true).await.map(drop)
+        self.create(&pod, true).await
     }
 
     /// Creates a helper pod, or tries that.
-    async fn create(&self, pod: &Pod, dry_run: bool) -> Result<Pod> {
-        let pods = self.cluster.api::<Pod>();
-        let doing = format!("creating helper pod {}", pod.name_any());
-        let params = PostParams {
-            dry_run,
-            ..PostParams::default()
-        };
-        match call(&doing, pods.create(&params, pod)).await {
-            // A LimitRange may require others. It also has defaults that fit.
-            Err(Error::Cluster {
-                status: Some(403), ..
-            }) => {
-                let pod = helper_pod::without_resources(pod.clone());
-                call(doing, pods.create(&params, &pod)).await
-            }
-            created => created,
-        }
+    async fn create(&self, pod: &Pod, dry_run: bool) -> Result<()> {
+        self.cluster
+            .create_pod(pod, &self.statefulset, dry_run)
+            .await
     }
 
     async fn template(&self) -> Result<PodTemplateSpec> {

@@ -120,13 +120,6 @@ pub(crate) fn first_container(pod: &Pod) -> Container {
     first.cloned().unwrap_or_default()
 }
 
-/// Returns a pod that [`build`] made, without requests and limits.
-pub(crate) fn without_resources(mut pod: Pod) -> Pod {
-    let inside = pod.spec.iter_mut().flat_map(|it| &mut it.containers);
-    inside.for_each(|it| it.resources = None);
-    pod
-}
-
 /// Gives a pod an `SELinux` level, unless its template names one.
 pub(crate) fn set_selinux_level(pod: &mut Pod, level: Option<&str>) {
     let (Some(spec), Some(level)) = (&mut pod.spec, level) else {

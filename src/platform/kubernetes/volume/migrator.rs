@@ -43,7 +43,9 @@ impl KubernetesPlatform {
             self.volumes.remove_helper(member).await?;
         }
         let migrated = async {
-            self.cluster.create(&pod, armed).await?;
+            self.cluster
+                .create_pod(&pod, &self.layout.set, false)
+                .await?;
             self.await_migrated(meter, armed).await
         };
         // A sealed server writes nothing, so it need not be gone before its data is read. Nor need
