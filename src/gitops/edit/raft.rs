@@ -11,8 +11,8 @@ use crate::gitops::find::variables::without_variables;
 use crate::gitops::text::yaml::{Change, Key, Node, Yaml};
 use crate::gitops::{Error, Part, Release, Result};
 use crate::platform::kubernetes::change::{
-    BUDGET, Budget, CONFIG, CurrentRelease, IMAGE_TAG, REPLICAS, ReleaseEdit, WantedRelease,
-    change_release, is_on,
+    BUDGET, Budget, CONFIG, CurrentRelease, IMAGE_TAG, ON_DELETE, REPLICAS, ReleaseEdit, STRATEGY,
+    WantedRelease, change_release, is_on,
 };
 use crate::platform::kubernetes::named_host;
 use crate::platform::{self, RaftSwitch};
@@ -46,6 +46,7 @@ pub fn change(checkout: &Checkout, found: &Values<'_>, release: &Release) -> Res
             {
                 Node::Plain(value.to_string())
             }
+            (STRATEGY, _) if !is_raft || is_fewer => Node::Plain(ON_DELETE.to_owned()),
             _ if is_raft => continue,
             (CONFIG, _) => {
                 let text = Node::Text(edit.config.clone());
@@ -134,6 +135,7 @@ fn compute_change(
             .clone()
             .or(host.filter(|it| config.tls && it != "localhost")),
         has_leader_service: true,
+        is_rolling: server[STRATEGY] == "RollingUpdate",
         liveness_path: is_on(&probe["enabled"]).then(|| probe["path"].as_str().unwrap_or(LIVENESS)),
         budget: match budget::find(checkout, release, found) {
             Some(_) => Budget::Own,

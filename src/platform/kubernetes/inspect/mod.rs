@@ -39,7 +39,10 @@ pub(crate) async fn inspect_release(
     let unsealers =
         containers_with_fixed_key(&set, &platform.secrets.unseal, &platform.secrets.field);
     let of_template = [
-        ("cluster-update-strategy", check_update_strategy(&set)),
+        (
+            "cluster-update-strategy",
+            check_update_strategy(&set, true, &platform.cluster.kubectl()),
+        ),
         ("cluster-pvc-retention", check_retention(&set)),
         (
             "cluster-readiness-probe",
@@ -114,7 +117,8 @@ pub(crate) async fn inspect_rolling(
         ("cluster-automation", check_automation(platform).await),
     ];
     if *change != ServerChange::default() {
-        found.push(("cluster-update-strategy", Ok(check_update_strategy(set))));
+        let strategy = check_update_strategy(set, false, &platform.cluster.kubectl());
+        found.push(("cluster-update-strategy", Ok(strategy)));
     }
     if writes_key {
         found.push(("cluster-unseal-secret", check_unseal_secret(platform).await));

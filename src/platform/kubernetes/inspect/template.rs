@@ -7,21 +7,35 @@ use crate::model::Finding;
 use crate::platform::kubernetes::pods::probe::{
     accept_every_state, accept_standbys, has_ordered_start, liveness_path, server_of,
 };
+use crate::platform::kubernetes::release::change::WHY_ON_DELETE;
+use crate::platform::kubernetes::release::spec::is_rolling;
 
 /// With less memory, a restore of much data may be killed.
 const MEMORY: u64 = 256 << 20;
 
-/// Checks that an upgrade leaves running pods alone.
-pub(crate) fn check_update_strategy(set: &StatefulSet) -> Finding {
-    let spec = set.spec.as_ref();
-    let kind = spec.and_then(|spec| spec.update_strategy.as_ref()?.type_.as_deref());
-    let kind = kind.unwrap_or("RollingUpdate");
-    if kind == "OnDelete" {
+/// Checks that an upgrade leaves running pods alone. `is_adjusted` if a switch to Raft follows.
+pub(crate) fn check_update_strategy(
+    set: &StatefulSet,
+    is_adjusted: bool,
+    kubectl: &str,
+) -> Finding {
+    if !is_rolling(set) {
         return pass("updateStrategy OnDelete: an upgrade leaves running pods alone");
     }
+    // Neither helm nor a server-side apply removes this field, which `OnDelete` does not allow.
+    let strategy = set.spec.as_ref().and_then(|it| it.update_strategy.as_ref());
+    if is_adjusted && strategy.is_some_and(|it| it.rolling_update.is_none()) {
+        return warn(
+            "a switch of the release changes updateStrategy from RollingUpdate to OnDelete",
+            WHY_ON_DELETE,
+        );
+    }
+    let name = set.metadata.name.as_deref().unwrap_or_default();
     fail(
-        format!("updateStrategy {kind}: an upgrade would replace the source"),
-        "set server.updateStrategyType to OnDelete first",
+        "updateStrategy RollingUpdate: an upgrade would replace the running servers",
+        format!(
+            r#"set server.updateStrategyType to OnDelete first, which restarts nothing. Without the chart: {kubectl} patch statefulset {name} --type merge -p '{{"spec":{{"updateStrategy":{{"type":"OnDelete","rollingUpdate":null}}}}}}'"#
+        ),
     )
 }
 
@@ -218,12 +232,18 @@ mod tests {
     #[test]
     fn settings_that_would_lose_the_source_fail() {
         let rolling = set(&serde_json::json!({}));
-        assert_eq!(check_update_strategy(&rolling).status, CheckStatus::Fail);
+        assert_eq!(
+            check_update_strategy(&rolling, true, "").status,
+            CheckStatus::Fail
+        );
         assert_eq!(check_retention(&rolling).status, CheckStatus::Pass);
         let deletes = set(&serde_json::json!({
             "updateStrategy": {"type": "OnDelete"},
             "persistentVolumeClaimRetentionPolicy": {"whenScaled": "Delete", "whenDeleted": "Retain"}}));
-        assert_eq!(check_update_strategy(&deletes).status, CheckStatus::Pass);
+        assert_eq!(
+            check_update_strategy(&deletes, true, "").status,
+            CheckStatus::Pass
+        );
         assert!(check_retention(&deletes).message.contains("whenScaled"));
     }
 

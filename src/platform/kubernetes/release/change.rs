@@ -11,7 +11,12 @@ use crate::platform::{LEAST_PEERS, RaftSwitch, Result};
 pub(crate) const CONFIG: &str = "ha.raft.config";
 pub(crate) const REPLICAS: &str = "ha.replicas";
 pub(crate) const BUDGET: &str = "ha.disruptionBudget.enabled";
+pub(crate) const STRATEGY: &str = "updateStrategyType";
 pub(crate) const IMAGE_TAG: &str = "image.tag";
+
+/// The update strategy of a release on Raft, and the reason why it stays.
+pub(crate) const ON_DELETE: &str = "OnDelete";
+pub(crate) const WHY_ON_DELETE: &str = "it stays: a rolling update would restart the leader before its followers, and does not wait for Raft";
 
 /// A release as the cluster or a repository has it.
 #[derive(Default)]
@@ -33,6 +38,8 @@ pub(crate) struct CurrentRelease<'a> {
     /// The path of the liveness probe, if there is one.
     pub(crate) liveness_path: Option<&'a str>,
     pub(crate) budget: Budget,
+    /// True if a change of the template replaces the pods.
+    pub(crate) is_rolling: bool,
 }
 
 /// The `PodDisruptionBudget` of a release.
@@ -106,6 +113,7 @@ pub(crate) fn change_release(
             "livenessProbe.path",
             json!(now.liveness_path.and_then(accept_every_state)),
         ),
+        (STRATEGY, json!(now.is_rolling.then_some(ON_DELETE))),
         (IMAGE_TAG, json!(switch.version)),
     ];
     values.retain(|it| !it.1.is_null());

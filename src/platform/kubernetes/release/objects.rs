@@ -5,11 +5,11 @@ use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{Container, EnvVar};
 use serde_json::{Value, json};
 
-use super::change::Budget;
+use super::change::{Budget, ON_DELETE};
 use super::layout::{
     API_ADDRESS, CLUSTER_ADDRESS, ConfigKey, NODE_ID, first_env, is_pod_name, server_in,
 };
-use super::spec::{ReleaseSpec, is_member_address};
+use super::spec::{ReleaseSpec, is_member_address, is_rolling};
 use crate::platform::config::ServerConfig;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::apply::is_applied;
@@ -33,6 +33,8 @@ pub(crate) struct ReleaseObjects {
     pub(crate) values: String,
     /// Variables that Raft needs and the release does not set.
     pub(crate) environment: Vec<EnvVar>,
+    /// The update strategy; `None` leaves it to its other managers.
+    strategy: Option<&'static str>,
     /// The members.
     pub(crate) replicas: u32,
     /// The `PodDisruptionBudget`, unless there is one.
@@ -61,6 +63,7 @@ impl ReleaseObjects {
             environment: container.map_or_else(Vec::new, |container| {
                 missing_variables(container, &config, &platform.layout.service)
             }),
+            strategy: Some(ON_DELETE),
             replicas: switch.replicas,
             budget: (switch.replicas > 1 && !of_others)
                 .then(|| build_budget(&set, &platform.layout.set, switch.replicas)),
@@ -72,6 +75,7 @@ impl ReleaseObjects {
     pub(crate) fn of_previous(platform: &KubernetesPlatform, was: &ReleaseSpec) -> Self {
         Self {
             config: was.config.clone(),
+            strategy: (!was.on_delete).then_some("RollingUpdate"),
             replicas: was.replicas,
             ..Self::without_changes(platform)
         }
@@ -85,6 +89,7 @@ impl ReleaseObjects {
             config: String::new(),
             values: String::new(),
             environment: Vec::new(),
+            strategy: None,
             replicas: 0,
             budget: None,
         }
@@ -106,6 +111,9 @@ impl ReleaseObjects {
             "metadata": {"name": self.set},
             "spec": {"replicas": replicas},
         });
+        if let Some(strategy) = self.strategy {
+            set["spec"]["updateStrategy"] = json!({"type": strategy});
+        }
         if !self.environment.is_empty() {
             let server = json!({"name": self.container, "env": self.environment});
             set["spec"]["template"] = json!({"spec": {"containers": [server]}});
@@ -117,6 +125,7 @@ impl ReleaseObjects {
     pub(crate) fn spec(&self, now: &StatefulSet) -> ReleaseSpec {
         let mut spec = ReleaseSpec::new(now, self.config.clone());
         spec.replicas = self.replicas;
+        spec.on_delete |= self.strategy == Some(ON_DELETE);
         for variable in &self.environment {
             spec.has_node_id |= variable.name == NODE_ID[0];
             if variable.name == CLUSTER_ADDRESS[0] {
@@ -133,6 +142,12 @@ impl ReleaseObjects {
             "ConfigMap {}: {} as in the diff",
             source.object, source.key
         )];
+        if let Some(strategy) = self
+            .strategy
+            .filter(|it| (*it == ON_DELETE) == is_rolling(now))
+        {
+            changes.insert(0, format!("StatefulSet {set}: updateStrategy {strategy}"));
+        }
         for EnvVar { name, value, .. } in &self.environment {
             let value = value.as_deref().unwrap_or("the pod's metadata.name");
             changes.push(format!(
@@ -236,6 +251,7 @@ mod tests {
             },
             config: CONFIG.replace("file", "raft"),
             environment: missing_variables(container, &config, "bao-internal"),
+            strategy: Some(ON_DELETE),
             replicas: 3,
             budget: Some(build_budget(set, "bao", 3)),
         }
@@ -266,10 +282,9 @@ mod tests {
         let was = ReleaseSpec::new(&now, CONFIG.to_owned());
         let switch = RaftSwitch::new(3, None);
         let found = was.problems_after(ReleaseChange::SwitchToRaft(&switch), &spec);
-        // The driver does not change the update strategy, and this configuration is not a generated
-        // one.
-        assert_eq!(found.len(), 2, "{found:?}");
-        assert!(found[0].contains("OnDelete") && found[1].contains("retry_join"));
+        // This configuration is not a generated one.
+        assert_eq!(found.len(), 1, "{found:?}");
+        assert!(found[0].contains("retry_join"));
     }
 
     #[test]

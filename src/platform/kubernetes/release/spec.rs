@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
+use super::change::ON_DELETE;
 use super::isolation::is_isolated;
 use super::layout::{CLUSTER_ADDRESS, NODE_ID, first_env, has_env, server_in};
 use crate::model::StorageKind;
@@ -27,7 +28,7 @@ pub(crate) struct ReleaseSpec {
     pub(crate) replicas: u32,
     image: String,
     /// True if a change leaves running pods alone.
-    on_delete: bool,
+    pub(super) on_delete: bool,
     pvcs: Value,
     service: Option<String>,
     selector: Option<BTreeMap<String, String>>,
@@ -42,12 +43,11 @@ impl ReleaseSpec {
     pub(crate) fn new(set: &StatefulSet, config: String) -> Self {
         let spec = set.spec.as_ref();
         let server = spec.and_then(|spec| server_in(&spec.template));
-        let strategy = spec.and_then(|spec| spec.update_strategy.as_ref()?.type_.as_deref());
         Self {
             config,
             replicas: wanted_replicas(set),
             image: server.and_then(|it| it.image.clone()).unwrap_or_default(),
-            on_delete: strategy == Some("OnDelete"),
+            on_delete: !is_rolling(set),
             pvcs: pvcs_of(set),
             service: spec.and_then(|spec| spec.service_name.clone()),
             selector: spec.and_then(|spec| spec.selector.match_labels.clone()),
@@ -217,6 +217,12 @@ impl ReleaseSpec {
         }
         found
     }
+}
+
+/// True if a change of the template replaces the pods.
+pub(crate) fn is_rolling(set: &StatefulSet) -> bool {
+    let strategy = set.spec.as_ref().and_then(|it| it.update_strategy.as_ref());
+    strategy.and_then(|it| it.type_.as_deref()) != Some(ON_DELETE)
 }
 
 /// Returns the beginning of a text's SHA-256, in hex.

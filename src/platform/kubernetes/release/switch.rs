@@ -4,12 +4,14 @@ use async_trait::async_trait;
 use k8s_openapi::api::core::v1::Service;
 use serde_json::Value;
 
-use super::change::{Budget, CurrentRelease, ReleaseEdit, WantedRelease, change_release};
+use super::change::{
+    Budget, CurrentRelease, ReleaseEdit, WHY_ON_DELETE, WantedRelease, change_release,
+};
 use super::driver::DriverKind;
 use super::helm_driver::WantedServers;
 use super::isolation::is_isolated;
 use super::objects::ReleaseObjects;
-use super::spec::{ReleaseSpec, fingerprint};
+use super::spec::{ReleaseSpec, fingerprint, is_rolling};
 use crate::journal::Armed;
 use crate::model::{Finding, Meter, StorageKind};
 use crate::platform::config::{ServerConfig, seal};
@@ -319,7 +321,15 @@ impl KubernetesPlatform {
             tried.calls.clone_from(&calls);
             *self.tried_upgrade.lock().await = Some(tried);
         }
-        Ok(self.describe_plan(calls, [&now.config, &after.config], "raft"))
+        let mut plan = self.describe_plan(calls, [&now.config, &after.config], "raft");
+        if !now.on_delete {
+            plan.diff.extend([
+                "-updateStrategy: RollingUpdate\n+updateStrategy: OnDelete # ",
+                WHY_ON_DELETE,
+                "\n",
+            ]);
+        }
+        Ok(plan)
     }
 
     /// Returns the calls of any change, with the difference of the configuration.
@@ -394,6 +404,7 @@ impl KubernetesPlatform {
             has_leader_service,
             liveness_path: probe::liveness_path(&set),
             budget,
+            is_rolling: is_rolling(&set),
         };
         let members = self.options.members;
         change_release(&now, &WantedRelease { switch, members })
