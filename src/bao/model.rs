@@ -25,6 +25,7 @@ pub struct SealStatus {
     /// Shares received in the current attempt.
     pub progress: u32,
     /// The server's version, for example `2.6.2`.
+    #[serde(deserialize_with = "crate::model::read_version")]
     pub version: String,
     /// True during a seal migration.
     #[serde(default)]

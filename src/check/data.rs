@@ -13,7 +13,7 @@ use crate::context::{
 use crate::model::{StorageKind, parse_version};
 use crate::platform::PEBBLEDB_LOCK;
 use crate::storage::barrier::{KEYRING, UNSEAL_KEYS};
-use crate::storage::data_dir::find_stray_directory;
+use crate::storage::data_dir::{find_stray_directory, find_stray_file};
 use crate::storage::key::{MAX_ENTRY_BYTES, split};
 use crate::storage::{DigestSource, SourceState, StorageError};
 
@@ -44,12 +44,20 @@ pub(super) async fn check(
     while let Some(digest) = entries.next_digest(&mut key)? {
         // The file holds base64 within a few bytes of JSON.
         statistics.add(&key, digest.bytes, digest.bytes / 4 * 3);
-        stray = stray.or_else(|| find_stray_directory(&key).map(str::to_owned));
+        stray = stray.or_else(|| {
+            find_stray_directory(&key).map(|it| {
+                format!("the directory {it} in the data directory has files like entries")
+            })
+        });
+        stray = stray.or_else(|| {
+            find_stray_file(&key)
+                .map(|it| format!("the file {it} in the data directory looks like an entry"))
+        });
     }
-    if let Some(name) = stray {
+    if let Some(what) = stray {
         findings.fail(
             "data-entries",
-            format!("the directory {name} in the data directory has files like entries, which the server did not write there"),
+            format!("{what}, which the server did not write there"),
             "move it out of the data directory: it is a backup, or belongs to another program",
         );
     } else if has_keyring && !has(UNSEAL_KEYS) {

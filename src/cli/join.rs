@@ -34,7 +34,7 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
             return Ok(given);
         }
         let file = check_readable("--certificate", Path::new(&given))?;
-        Ok(crate::files::read_text(&file)?)
+        Ok(crate::files::read_saved_text(&file)?)
     };
     let pem = args.certificate.map(read).transpose()?;
     let options = RunOptions {

@@ -47,7 +47,7 @@ pub(super) fn read_seal(named: &str) -> Result<(NewSeal, String)> {
         return Ok((NewSeal::shamir(), named.to_owned()));
     }
     let path = check_readable("--seal", Path::new(named))?;
-    let seal = files::read_text(&path).map_err(|it| it.to_string());
+    let seal = files::read_saved_text(&path).map_err(|it| it.to_string());
     let seal = seal.and_then(|it| NewSeal::parse(&it).map_err(|it| it.to_string()));
     let seal = seal.map_err(|why| format!("--seal {named}: {why}"));
     Ok((

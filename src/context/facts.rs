@@ -124,6 +124,7 @@ pub(crate) struct KeptSnapshot(pub(crate) String);
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Source {
     /// Server version.
+    #[serde(deserialize_with = "crate::model::read_version")]
     pub version: String,
     /// Kind of its storage.
     #[serde(default)]

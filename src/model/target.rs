@@ -70,6 +70,21 @@ impl StorageKind {
     }
 }
 
+/// Returns a version as images and the autopilot name it. The HSM build calls itself `2.6.2+hsm`.
+///
+/// Vault's `+ent` stays: that is another product.
+pub(crate) fn without_build(version: &str) -> String {
+    let plain = version
+        .split_once('+')
+        .filter(|it| !it.1.starts_with("ent"));
+    plain.map_or(version, |it| it.0).to_owned()
+}
+
+/// Reads a version of a server or a journal, without its build.
+pub(crate) fn read_version<'de, D: serde::Deserializer<'de>>(from: D) -> Result<String, D::Error> {
+    Ok(without_build(&String::deserialize(from)?))
+}
+
 /// Returns the numbers of a version, by which 2.10.0 is newer than 2.9.1.
 pub fn parse_version(version: &str) -> Vec<u64> {
     version

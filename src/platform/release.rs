@@ -20,6 +20,7 @@ pub struct Release {
     /// Members that should exist.
     pub replicas: u32,
     /// Version of the server's program or image.
+    #[serde(deserialize_with = "crate::model::read_version")]
     pub version: String,
     /// Changes with each applied configuration. A rollback returns to it.
     pub revision: String,

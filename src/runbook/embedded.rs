@@ -78,7 +78,7 @@ impl Loaded {
 
     /// Loads a runbook from a file.
     pub fn file(path: &Path) -> Result<Self> {
-        let text = crate::files::read_text(path).map_err(|source| Error::Read {
+        let text = crate::files::read_saved_text(path).map_err(|source| Error::Read {
             path: path.to_owned(),
             source,
         })?;
@@ -134,7 +134,7 @@ impl Loaded {
 
     /// True if the file still has the recorded text, but for the number of voters.
     pub fn is_unchanged(recorded: &RunbookText) -> bool {
-        let file = recorded.file.as_deref().map(crate::files::read_text);
+        let file = recorded.file.as_deref().map(crate::files::read_saved_text);
         file.is_some_and(|text| {
             text.is_ok_and(|text| match read_voters(&recorded.text) {
                 Some(voters) => write_voters(&text, voters) == recorded.text,

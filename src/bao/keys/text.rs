@@ -33,15 +33,8 @@ struct Labelled {
 
 /// Decodes UTF-8, UTF-16 and single-byte encodings. Drops colours and invisible characters.
 pub(super) fn decode(bytes: &[u8]) -> Zeroizing<String> {
-    let from_utf16 = |unit: fn([u8; 2]) -> u16| -> String {
-        let units = bytes.as_chunks().0.iter().map(|pair| unit(*pair));
-        char::decode_utf16(units).flatten().collect()
-    };
-    let text = Zeroizing::new(match bytes {
-        [0xff, 0xfe, ..] | [_, 0, ..] => from_utf16(u16::from_le_bytes),
-        [0xfe, 0xff, ..] | [0, _, ..] => from_utf16(u16::from_be_bytes),
-        _ => String::from_utf8_lossy(bytes).into_owned(),
-    });
+    let text = crate::files::decode_utf16(bytes);
+    let text = Zeroizing::new(text.unwrap_or_else(|| String::from_utf8_lossy(bytes).into_owned()));
     let plain = Zeroizing::new(console::strip_ansi_codes(&text).into_owned());
     let visible = plain.chars().filter_map(|it| match it {
         '\u{feff}' | '\u{200b}'..='\u{200f}' | '\u{2060}' | '\0' => None,

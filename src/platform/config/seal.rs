@@ -170,11 +170,14 @@ pub(in crate::platform) fn diff(old: &str, new: &str, names: [&str; 2], context:
 pub(in crate::platform) fn copy_stanzas(text: &str) -> Result<String> {
     let (body, mut copy) = (Object::parse(text)?, String::new());
     let write = |(name, value): (&str, &str)| format!("{name} = {}\n", quote(value));
-    copy.extend(
-        body.texts()
-            .filter(|it| it.0.starts_with("plugin_"))
-            .map(write),
-    );
+    // A server exits if its `plugin_directory` does not exist, as on an empty data volume.
+    if list_seal_plugins(&body).next().is_some() {
+        copy.extend(
+            body.texts()
+                .filter(|it| it.0.starts_with("plugin_"))
+                .map(write),
+        );
+    }
     for block in body.blocks(&SEAL).chain(list_seal_plugins(&body)) {
         if is_json(text) {
             let labels: Vec<String> = block.labels.iter().map(|it| quote(it)).collect();
@@ -237,6 +240,12 @@ initialize "last" {}
             new.contains("}\n\nseal \"transit\"") && new.ends_with("\"/plugins\"\n"),
             "{new}"
         );
+    }
+
+    #[test]
+    fn plugin_directory_is_copied_only_for_the_plugin_of_a_seal() {
+        assert!(copy_stanzas(HCL).unwrap().contains("plugin_directory"));
+        assert_eq!(copy_stanzas("plugin_directory = \"/p\"").unwrap(), "");
     }
 
     #[test]

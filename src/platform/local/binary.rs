@@ -113,7 +113,7 @@ pub(in crate::platform) async fn version_of(program: &Path) -> Result<String> {
     text.split_whitespace()
         .find_map(|word| word.strip_prefix('v'))
         .filter(|version| version.starts_with(|first: char| first.is_ascii_digit()))
-        .map(str::to_owned)
+        .map(crate::model::without_build)
         .ok_or_else(|| {
             let why = format!("`bao version` prints no version: {}", text.trim());
             missing(program, &why)

@@ -1,5 +1,7 @@
 //! The names at the top of a data directory.
 
+use crate::storage::key::TEMP_SUFFIX;
+
 /// The file that every initialised server has.
 pub(super) const KEYRING_FILE: &str = "core/_keyring";
 /// The directories of a server. Users choose the names below them.
@@ -26,9 +28,36 @@ pub(crate) fn find_stray_directory(key: &str) -> Option<&str> {
     (is_backup || is_stray_directory(top)).then_some(top)
 }
 
+/// Returns the file of a key that is a copy of one of the server's own, such as `core/_keyring.bak`.
+pub(crate) fn find_stray_file(key: &str) -> Option<String> {
+    let (directory, name) = key.rsplit_once('/')?;
+    let is_copy =
+        name.contains(['.', '~', ' ']) || name.starts_with("keyring") && name != "keyring";
+    let is_own = matches!(directory, "core" | "core/hsm");
+    (is_own && is_copy && !name.ends_with(TEMP_SUFFIX)).then(|| format!("{directory}/_{name}"))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn copy_of_a_file_of_the_core_is_stray() {
+        for name in ["keyring.bak", "keyring-old", "mounts~", "seal-config (1)"] {
+            assert_eq!(
+                find_stray_file(&format!("core/{name}")),
+                Some(format!("core/_{name}"))
+            );
+        }
+        for key in [
+            "core/keyring",
+            "core/keyring.temp",
+            "core/versions/2.6.2",
+            "logical/id/core/a.bak",
+        ] {
+            assert_eq!(find_stray_file(key), None);
+        }
+    }
 
     #[test]
     fn backup_is_stray_and_secret_with_the_name_of_the_keyring_is_not() {

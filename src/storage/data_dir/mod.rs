@@ -21,7 +21,7 @@ mod walk;
 pub use copy::DataCopy;
 pub(crate) use entry::decode;
 pub use entry::encode;
-pub(crate) use layout::find_stray_directory;
+pub(crate) use layout::{find_stray_directory, find_stray_file};
 pub(crate) use pack::archive_directory;
 pub(crate) use read::add_child_namespace;
 pub use read::{create_manifest, entries, read};
