@@ -17,7 +17,7 @@ use crate::storage::EntryFilter;
 pub struct TryChange;
 
 /// Returns what the scratch node has shown, and the warnings.
-async fn open_copy(ctx: &Context, armed: &Armed) -> Result<(String, Vec<String>)> {
+async fn open_copy(ctx: &Context, armed: &Armed) -> Result<(Evidence, Vec<String>)> {
     let Backup {
         archive: path,
         sha256,
@@ -42,7 +42,14 @@ async fn open_copy(ctx: &Context, armed: &Armed) -> Result<(String, Vec<String>)
     if started.may_make_key && seal.is_some_and(|it| !it.stanza.is_empty()) {
         Box::pin(open_again(ctx, node.as_ref(), armed)).await?;
     }
-    Ok((format!("{found} opens the copy"), warnings))
+    let (mut evidence, old) = (
+        Evidence::new(format!("{found} opens the copy")),
+        ctx.fact::<Source>()?.version,
+    );
+    if let Some(image) = started.former_image.filter(|it| it.contains(&old)) {
+        evidence = evidence.with(&FormerImage(image));
+    }
+    Ok((evidence, warnings))
 }
 
 /// Lets a newly made scratch node open what this one has migrated: each may make a key of its own.
@@ -142,7 +149,7 @@ impl Action for TryChange {
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
         let opened = open_copy(ctx, &armed).await;
         remove_scratch(ctx, &armed).await?;
-        let (summary, warnings) = match opened {
+        let (evidence, warnings) = match opened {
             Err(error) if !error.is_transient() && !matches!(error, Error::WrongKey { .. }) => {
                 bail!(
                     "the trial failed, and no member was changed. Repair the cause and resume, or repeat the command with other arguments: {error}"
@@ -153,7 +160,7 @@ impl Action for TryChange {
         for warning in &warnings {
             ctx.note(Level::Warn, warning.clone());
         }
-        Ok(Evidence::new(summary).with(&TriedChange(warnings)).into())
+        Ok(evidence.with(&TriedChange(warnings)).into())
     }
 
     fn describe_undo(&self, _: &Context) -> Result<Vec<String>> {

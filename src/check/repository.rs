@@ -3,8 +3,11 @@
 use serde_json::Value;
 
 use super::Findings;
-use crate::context::{Context, Error, FormerShares, Request, Result, Source, UNSEAL_KEY, blocking};
+use crate::context::{
+    Context, Error, FormerShares, Request, Result, Source, UNSEAL_KEY, blocking, fact, name_image,
+};
 use crate::gitops::{self, GitPlan, Release, UnsealField, Update};
+use crate::journal::State;
 use crate::platform::{self, Automation, Platform, RaftSwitch, SealStage, SecretName};
 
 const HINT: &str = "correct that, or leave out --repo and run `baoctl land` afterwards";
@@ -24,14 +27,14 @@ pub fn wanted_release(ctx: &Context, source: Option<&Source>) -> Release {
     }
 }
 
-/// Returns what a request changes in Git. `has_new_key` is true once the run has written the Secret.
+/// Returns what a request changes in Git.
 pub(crate) async fn wanted_update(
     platform: &dyn Platform,
     request: &Request,
-    has_new_key: bool,
+    state: &State,
 ) -> platform::Result<Update> {
     let mut key = None;
-    if has_new_key {
+    if fact::<FormerShares>(state).is_some() {
         let (secret, field) = platform.unseal_field();
         let fields = platform.secret(SecretName::Unseal).await?;
         key = fields
@@ -42,7 +45,7 @@ pub(crate) async fn wanted_update(
                 value,
             });
     }
-    let servers = request.change_at(SealStage::Done);
+    let servers = name_image(state, &request.change_at(SealStage::Done));
     Ok(Update { servers, key })
 }
 
@@ -54,8 +57,7 @@ pub(crate) async fn plan_repository(ctx: &Context) -> Result<Option<GitPlan>> {
     let mut plan = GitPlan::new(path, wanted_release(ctx, ctx.find().as_ref()));
     plan.tried = ctx.find();
     if let Some(request) = &ctx.request {
-        let has_new_key = ctx.find::<FormerShares>().is_some();
-        plan.update = Some(wanted_update(ctx.platform.as_ref(), request, has_new_key).await?);
+        plan.update = Some(wanted_update(ctx.platform.as_ref(), request, &ctx.state).await?);
     }
     Ok(Some(plan))
 }

@@ -10,7 +10,7 @@ use serde_json::json;
 use uuid::Uuid;
 
 use crate::check::wanted_update;
-use crate::context::{FormerShares, RepositorySource, Source};
+use crate::context::{RepositorySource, Source};
 use crate::engine::fact;
 use crate::gitops::{self, Branch, Change, GitPlan, Release, Update};
 use crate::journal::{self, State};
@@ -207,12 +207,11 @@ fn refuse_unfinished(is_update: bool) -> Result<bool> {
 /// Returns what the run has changed, if it is one of `upgrade`, `migrate-seal` or `rotate-keys`.
 async fn find_update(args: &Args, state: Option<&State>) -> Result<Option<Update>> {
     let request = state.and_then(|it| find_request(&it.header()?.inputs));
-    let Some(request) = request.filter(|_| !args.network_only) else {
+    let Some((request, state)) = request.zip(state).filter(|_| !args.network_only) else {
         return Ok(None);
     };
-    let has_new_key = state.and_then(fact::<FormerShares>).is_some();
     let (target, _) = args.run.target().open_run(true, |_| true).await?;
-    let update = wanted_update(target.platform.as_ref(), &request, has_new_key).await;
+    let update = wanted_update(target.platform.as_ref(), &request, state).await;
     update.map(Some).or_exit(Exit::Failed, &[])
 }
 

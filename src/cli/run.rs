@@ -5,7 +5,7 @@ use super::args::{
 };
 use super::target::{PlatformKind, TargetArgs};
 use crate::attach::Host;
-use crate::context::Request;
+use crate::context::{IMAGE, Request};
 use crate::journal::State;
 use crate::model::Mode;
 use crate::session::{
@@ -20,6 +20,9 @@ pub struct StartArgs {
     pub(super) target: TargetArgs,
     #[command(flatten)]
     pub(super) runbook: RunbookArgs,
+    /// The image of `upgrade --image`.
+    #[arg(skip)]
+    pub(super) image: Option<String>,
     /// Print each call and change nothing
     #[arg(long)]
     dry_run: bool,
@@ -104,7 +107,11 @@ impl StartArgs {
         let runbook = self.runbook.set_voters(kind.load(named)?)?;
         let range = self.steps.range();
         check_range(&runbook, &range, None)?;
-        let target = self.target.open(self.dry_run, Some(&runbook)).await?;
+        let mut target = self.target.open(self.dry_run, Some(&runbook)).await?;
+        target.inputs.remove(IMAGE);
+        target
+            .inputs
+            .extend(self.image.map(|it| (IMAGE.to_owned(), it)));
         let runbook = self.runbook.choose_route(runbook, &target, &range).await?;
         let own = own(&target)?;
         let own = RunOptions {

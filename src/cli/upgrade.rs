@@ -8,8 +8,8 @@ use crate::session::{Exit, Result, RunKind};
 /// Upgrade a cluster on Raft, one member at a time
 ///
 /// The new version first opens a harmless copy. Mounts, auth methods and seals that it lacks are refused. Once it has led,
-/// `baoctl rollback` restores the snapshot from right before that. On a host, install the package first and do not restart
-/// the server.
+/// `baoctl rollback` restores the snapshot from right before that. For a systemd unit, install the package first and do not
+/// restart the server. A container of Compose is created again; for another one the run prints the commands.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
@@ -22,6 +22,9 @@ pub struct Args {
     /// Version of OpenBao, for example 2.7.2. The image keeps its registry and the suffix of its tag
     #[arg(long, value_name = "VERSION", value_parser = parse_version)]
     to: String,
+    /// Image of that version, with its tag, if its name does not follow from the present one
+    #[arg(long, value_name = "IMAGE", value_parser = parse_image)]
+    image: Option<String>,
     #[command(flatten)]
     pub(super) start: StartArgs,
     #[command(flatten)]
@@ -37,7 +40,16 @@ fn parse_version(given: &str) -> std::result::Result<String, String> {
     Ok(format!("{}.{}.{}", numbers[0], numbers[1], numbers[2]))
 }
 
-pub(super) async fn run(args: Args) -> Result<Exit> {
+fn parse_image(given: &str) -> std::result::Result<String, &'static str> {
+    let image = regex::Regex::new(r"^[a-z0-9][\w./:-]*:\w[\w.-]*(@sha256:[0-9a-f]{64})?$");
+    let given = image
+        .is_ok_and(|it| it.is_match(given))
+        .then(|| given.to_owned());
+    given.ok_or("write an image with its tag, for example openbao/openbao-ubi:2.7.2")
+}
+
+pub(super) async fn run(mut args: Args) -> Result<Exit> {
+    args.start.image = args.image;
     let request = async |_: &_| Ok(Request::Version(args.to));
     args.start
         .start_request(RunKind::Upgrade, args.repository, request)

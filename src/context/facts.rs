@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::{
-    Achievement, AutoSeal, AwaitedPromotion, CheckedCluster, Error, FormerShares, NewShares,
-    RestartFindings, Result, RetiredShares, ReturnPoint, RolledMembers, SilentMounts, Timings,
-    TriedChange, VerifiedKeys,
+    Achievement, AutoSeal, AwaitedPromotion, CheckedCluster, Error, FormerImage, FormerShares,
+    NewShares, RestartFindings, Result, RetiredShares, ReturnPoint, RolledMembers, SilentMounts,
+    Timings, TriedChange, VerifiedKeys,
 };
 use crate::bao::{AuditDevice, Mount};
 use crate::journal::State;
@@ -103,6 +103,7 @@ facts! {
     ExactCopy: "exact-copy" from "restore`, `operator-migrate` or `write-store",
     LaterChanges: "later-changes" from "compare-entries",
     CheckedCluster: "checked-cluster" from "preflight",
+    FormerImage: "former-image" from "try-change",
     TriedChange: "tried-change" from "try-change",
     SilentMounts: "silent-mounts" from "roll-members",
     RestartFindings: "restart-findings" from "roll-members",

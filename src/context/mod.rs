@@ -29,8 +29,8 @@ pub use member_health::{MemberHealth, observe_member_health};
 pub(crate) use namespaces::{MountedPlugin, Namespaces, UNSEAL_NAMESPACE, name_all};
 pub use origin::{CheckGroup, DataOrigin};
 pub(crate) use request::{
-    Achievement, CheckedCluster, FormerShares, NewShares, RestartFindings, RetiredShares,
-    ReturnPoint, RolledMembers, SilentMounts, TriedChange, VerifiedKeys,
+    Achievement, CheckedCluster, FormerImage, FormerShares, IMAGE, NewShares, RestartFindings,
+    RetiredShares, ReturnPoint, RolledMembers, SilentMounts, TriedChange, VerifiedKeys, name_image,
 };
 #[doc(hidden)]
 pub use request::{KeyRequest, Request};

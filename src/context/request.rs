@@ -5,7 +5,10 @@ use std::path::{Path, PathBuf};
 use secrecy::SecretString;
 use serde::{Deserialize, Serialize};
 
-use super::{Context, Error, Keys, ROOT_TOKEN, Result, Snapshot, decode_share, read_shares};
+use super::{
+    Context, Error, Keys, ROOT_TOKEN, Result, Snapshot, Source, decode_share, fact, read_shares,
+};
+use crate::journal::State;
 use crate::model::quote;
 use crate::platform::{NewSeal, SealStage, SecretName, ServerChange, ServerSettings};
 
@@ -86,6 +89,25 @@ pub(crate) struct CheckedCluster {
     pub(crate) seal: String,
     /// Its voters, also those on other machines.
     pub(crate) voters: usize,
+}
+
+/// The input with the image of `upgrade --image`.
+pub(crate) const IMAGE: &str = "image";
+
+/// The image that the members had before an upgrade, if its name has their version.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct FormerImage(pub(crate) String);
+
+/// Returns a change as platforms and Git take it: with its version's image, if the run knows that.
+pub(crate) fn name_image(state: &State, change: &ServerChange) -> ServerChange {
+    let image = if fact::<Source>(state).map(|it| it.version) == change.version {
+        fact::<FormerImage>(state).map(|it| it.0)
+    } else {
+        state.header().and_then(|it| it.inputs.get(IMAGE).cloned())
+    };
+    let mut named = change.clone();
+    named.version = named.version.map(|it| image.unwrap_or(it));
+    named
 }
 
 /// The warnings of the trial of a change.

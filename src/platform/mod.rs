@@ -6,6 +6,7 @@ mod clients;
 pub(crate) mod config;
 mod error;
 pub mod host;
+pub(crate) mod image;
 pub mod kubernetes;
 pub mod local;
 mod migration;

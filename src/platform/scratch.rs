@@ -106,6 +106,8 @@ pub struct StartedScratch {
     pub(crate) store_seconds: f64,
     /// True if each new scratch server may make another key for the seal of the change.
     pub(crate) may_make_key: bool,
+    /// The image that the members have.
+    pub(crate) former_image: Option<String>,
     /// What was not tried.
     pub(crate) warnings: Vec<String>,
 }
@@ -117,6 +119,7 @@ impl StartedScratch {
             node,
             store_seconds,
             may_make_key: false,
+            former_image: None,
             warnings: Vec::new(),
         }
     }

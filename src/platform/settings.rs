@@ -23,6 +23,7 @@ pub(crate) const KEPT_SETTINGS: &str = "settings-before";
 #[doc(hidden)]
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ServerChange {
+    /// A version, or for a platform also a whole image with its tag.
     pub version: Option<String>,
     pub seal: Option<(NewSeal, SealStage)>,
 }

@@ -29,7 +29,8 @@ const COMMON: [&str; 8] = [
     "helper-image",
 ];
 /// Further inputs of the commands that start, try and resume a run.
-const START: [&str; 8] = [
+const START: [&str; 9] = [
+    crate::context::IMAGE,
     VAULT,
     CLUSTER_ID,
     REPOSITORY,

@@ -10,6 +10,7 @@ use crate::storage::SnapshotReader;
 /// Lists the calls of a change, and its difference.
 pub async fn describe_change(ctx: &Context, change: &ServerChange) -> Result<Vec<String>> {
     let before = ctx.fact::<CheckedCluster>()?.settings;
+    let change = &name_image(&ctx.state, change);
     let plan = ctx.settings()?.preview_change(&before, change).await?;
     Ok(list_calls(&plan))
 }
@@ -23,6 +24,7 @@ fn list_calls(plan: &SwitchPlan) -> Vec<String> {
 /// True if the release has this change.
 pub async fn has_change(ctx: &Context, change: &ServerChange) -> Result<bool> {
     let before = ctx.fact::<CheckedCluster>()?.settings;
+    let change = &name_image(&ctx.state, change);
     Ok(ctx.settings()?.has_change(&before, change).await?)
 }
 
@@ -33,6 +35,7 @@ pub async fn apply_change(ctx: &Context, change: &ServerChange, armed: &Armed) -
         return Ok(());
     }
     let (before, settings) = (ctx.fact::<CheckedCluster>()?.settings, ctx.settings()?);
+    let change = &name_image(&ctx.state, change);
     Pass::forget(ctx)?;
     // A refused preview must not stop a rollback: the change reports what stops it.
     if let Ok(plan) = settings.preview_change(&before, change).await

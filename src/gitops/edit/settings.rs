@@ -36,6 +36,31 @@ pub(in crate::gitops) fn change(
     let missing = missing.map_err(|why| by_hand(format!("{}: {why}", found.location.place())))?;
     let mut part = Part::new(write_title(release, wanted), Vec::new());
     let mut changes: Vec<(&Location<'_>, Vec<Change>)> = Vec::new();
+    // One by one, each part of an image would add the key `image`.
+    let is_new = |path: &str| {
+        path.starts_with("image.")
+            && find_location(found, path).content["server"]["image"].is_null()
+    };
+    let (image, missing): (Vec<_>, Vec<_>) = missing.into_iter().partition(|it| {
+        is_new(it.0)
+            && installer
+                .parameters
+                .iter()
+                .all(|it| !it.0.starts_with("server.image."))
+    });
+    if !image.is_empty() {
+        let (document, server) = found.location.server();
+        let image = image
+            .iter()
+            .map(|(path, it)| (*path, Node::Plain(write_scalar(it))));
+        let added = document
+            .yaml()?
+            .merge(&server, &Node::nest(image.collect()));
+        changes.push((
+            &found.location,
+            added.map_err(|it| by_hand(document.obstacle()(it).to_string()))?,
+        ));
+    }
     for (path, value) in missing {
         let location = find_location(found, path);
         let own = set_value(found, location, path, &value).map_err(by_hand)?;
@@ -135,7 +160,9 @@ fn list_missing(
     };
     let is_missing = |(path, value): &(&str, Value)| match *path {
         IMAGE_TAG => *value != tag,
-        HOOK | VARIABLES => value != get(server, &keys(path)),
+        HOOK | VARIABLES | "image.registry" | "image.repository" => {
+            value != get(server, &keys(path))
+        }
         _ => !has_seal(),
     };
     Ok(paths.into_iter().zip(values).filter(is_missing).collect())
@@ -174,11 +201,11 @@ fn set_value(
     let yaml = document.yaml().map_err(|it| it.to_string())?;
     let merge = |node| yaml.merge(&server, &Node::nest(vec![(path, node)]));
     let changes = match value {
-        _ if path == IMAGE_TAG && old.as_str().is_some_and(|it| it.contains("${")) => {
+        _ if path.starts_with("image.") && old.as_str().is_some_and(|it| it.contains("${")) => {
             let place = document.place_of(&member);
             return Err(format!("{place} takes {name} from the variable {old}"));
         }
-        _ if path == IMAGE_TAG => merge(Node::Plain(write_scalar(value))),
+        _ if path.starts_with("image.") => merge(Node::Plain(write_scalar(value))),
         Value::String(config) => merge(Node::Text(config.clone())),
         Value::Array(items) if !items.is_empty() => {
             let old = old.as_array().map_or(&[][..], Vec::as_slice);

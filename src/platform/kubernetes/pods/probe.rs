@@ -125,32 +125,6 @@ fn version_of_image(image: &str) -> Option<String> {
     (tag.starts_with(|it: char| it.is_ascii_digit()) && dots >= 2).then(|| tag.to_owned())
 }
 
-/// Returns the image with a version in place of its tag and digest; unchanged for `None`.
-pub(crate) fn image_of_version(image: &str, version: Option<&str>) -> String {
-    let Some(version) = version else {
-        return image.to_owned();
-    };
-    // The registry may have a port.
-    let start = image.rfind('/').unwrap_or_default();
-    let end = image[start..].find([':', '@']);
-    let name = end.map_or(image, |it| &image[..start + it]);
-    format!("{name}:{version}")
-}
-
-/// Returns the tag of an image, or a tag, with another version. What surrounds the version stays.
-pub(crate) fn tag_of_version(image: &str, version: &str) -> String {
-    let name = image.split('@').next().and_then(|it| it.rsplit('/').next());
-    let tag = name
-        .and_then(|it| it.rsplit(':').next())
-        .unwrap_or_default();
-    let number = tag.strip_prefix('v').unwrap_or(tag);
-    let suffix = number.trim_start_matches(|it: char| it.is_ascii_digit() || it == '.');
-    if suffix == number {
-        return version.to_owned();
-    }
-    format!("{}{version}{suffix}", &tag[..tag.len() - number.len()])
-}
-
 impl KubernetesPlatform {
     /// Returns the version of the template's image.
     ///
@@ -220,6 +194,7 @@ pub(crate) fn spec_image(pod: &Pod, container: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::platform::image::image_of_version;
 
     fn set(policy: Option<&str>, probe: &serde_json::Value) -> StatefulSet {
         serde_json::from_value(serde_json::json!({

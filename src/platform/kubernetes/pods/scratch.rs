@@ -14,7 +14,7 @@ use tokio::time::Instant;
 
 use super::builder::{TemporaryPod, containers_of};
 use super::placement::attach_seconds;
-use super::probe::{image_of_version, server_of, tag_of_version, template_image};
+use super::probe::{server_of, template_image};
 use super::status::{self, START_TIMEOUT, await_pod, instance_of};
 use crate::bao::{HttpNode, Node};
 use crate::files::remove_file;
@@ -22,6 +22,7 @@ use crate::journal::Armed;
 use crate::model::{Meter, SilentMeter};
 use crate::platform::config::seal::copy_stanzas;
 use crate::platform::config::{ServerConfig, quote};
+use crate::platform::image::{change_image, image_of_version};
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::exec::Shell;
 use crate::platform::kubernetes::api::labels::labels;
@@ -83,11 +84,11 @@ impl ScratchServer for KubernetesPlatform {
         self.discard_scratch(armed).await?;
         let mut release = self.read_release().await?;
         let image = template_image(&release.set).to_owned();
-        let mut tag = options.version.map(str::to_owned);
+        let mut new_image = image_of_version(&image, options.version);
         if let Some(change) = options.change {
             let now = release.settings();
             release = release.with_settings(now.change(&now, change)?);
-            tag = change.version.as_ref().map(|it| tag_of_version(&image, it));
+            new_image = change_image(&image, change.version.as_deref());
         }
         let (mut data, mut container) = (DATA.to_owned(), CONTAINER);
         let skipped = describe_skip(
@@ -114,7 +115,7 @@ impl ScratchServer for KubernetesPlatform {
         }
         let all = containers_of(pod.spec.get_or_insert_default());
         for same in all.filter(|it| it.image.as_ref() == Some(&image)) {
-            same.image = Some(image_of_version(&image, tag.as_deref()));
+            same.image = Some(new_image.clone());
         }
         self.create_server(&pod, files, armed).await?;
         let store_seconds = match options.snapshot {
@@ -130,6 +131,7 @@ impl ScratchServer for KubernetesPlatform {
             node,
             store_seconds,
             may_make_key,
+            former_image: Some(image),
             warnings,
         }))
     }

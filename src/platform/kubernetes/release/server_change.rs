@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::change::{CONFIG, IMAGE_TAG, config_value, find_config, is_on};
 use crate::platform::config::{ServerConfig, change_seals, has_raw_endpoint, list_seals};
-use crate::platform::kubernetes::pods::probe::{image_of_version, tag_of_version};
+use crate::platform::image::{change_image, is_image, split_image, tag_of_version};
 use crate::platform::{Error, Result, ServerChange};
 
 /// Answers 200 on every unsealed member, while `sys/health` and `bao status` fail in a migration.
@@ -34,12 +34,8 @@ impl PodSettings {
             self.server.clone(),
             self.server.image.as_deref().unwrap_or_default(),
         );
-        let tag = change
-            .version
-            .as_deref()
-            .map(|it| tag_of_version(image, it));
         let mut server = Container {
-            image: Some(image_of_version(image, tag.as_deref())),
+            image: Some(change_image(image, change.version.as_deref())),
             lifecycle: before.lifecycle,
             env: before.env,
             liveness_probe: before.liveness_probe,
@@ -165,12 +161,20 @@ pub(crate) fn change_values(
     change: &ServerChange,
 ) -> Result<Vec<(&'static str, Value)>> {
     let mut values = Vec::new();
-    values.extend(
-        change
-            .version
-            .as_deref()
-            .map(|it| (IMAGE_TAG, json!(tag_of_version(image, it)))),
-    );
+    match change.version.as_deref() {
+        Some(named) if is_image(named) => {
+            // The chart joins these two with a slash.
+            let (name, tag) = split_image(named);
+            let (registry, repository) = name.split_once('/').unwrap_or(("", name));
+            let parts = [
+                ("image.registry", registry),
+                ("image.repository", repository),
+                (IMAGE_TAG, tag),
+            ];
+            values.extend(parts.map(|(path, it)| (path, json!(it))));
+        }
+        version => values.extend(version.map(|it| (IMAGE_TAG, json!(tag_of_version(image, it))))),
+    }
     let Some((seal, _)) = &change.seal else {
         return Ok(values);
     };

@@ -12,8 +12,8 @@ use super::isolation::is_isolated;
 use super::layout::{CLUSTER_ADDRESS, NODE_ID, first_env, has_env, server_in};
 use crate::model::StorageKind;
 use crate::platform::config::{ServerConfig, have_same_seals, seal};
+use crate::platform::image::image_of_version;
 use crate::platform::kubernetes::pods::members::wanted_replicas;
-use crate::platform::kubernetes::pods::probe::image_of_version;
 use crate::platform::{Error, PreviousRelease, RaftSwitch, ReleaseChange, Result};
 
 /// A release as it was, as it is, or as a change would make it.
