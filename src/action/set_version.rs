@@ -30,6 +30,10 @@ fn wanted(ctx: &Context) -> Result<ServerChange> {
 
 /// Refuses a rollback while a machine has the new package.
 async fn check_package(ctx: &Context, old: &str) -> Result<()> {
+    // A package is installed before the run. An image comes with the run, and goes with it.
+    if ctx.fact::<Release>()?.version == old {
+        return Ok(());
+    }
     let installed = ctx.platform.release().await?.version;
     ensure!(
         ctx.platform.has_controller() || installed == old,
@@ -119,7 +123,7 @@ impl Action for SetVersion {
             seal: None,
         };
         // The release may have had the new version before the run, and only its servers the old one.
-        let is_as_before = ctx.fact::<Release>()?.version == old;
+        let is_as_before = ctx.platform.has_controller() && ctx.fact::<Release>()?.version == old;
         apply_change(
             ctx,
             &if is_as_before {

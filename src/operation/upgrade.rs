@@ -61,7 +61,9 @@ impl Operation for Upgrade {
     }
 
     fn describe_rollback(&self, state: &State) -> &'static str {
-        if state.lost_writes().is_some() {
+        if state.count_intents("set-version") == 0 {
+            "the run has changed no member"
+        } else if state.lost_writes().is_some() {
             "the old version serves the data of the snapshot from before the upgrade"
         } else {
             "the old version serves, with all data"

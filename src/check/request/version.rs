@@ -30,6 +30,7 @@ pub(super) async fn check(
         ));
     }
     let (now, new) = (&cluster.status.version, parse_version(wanted));
+    let is_container = findings.list.iter().any(|it| it.id == "host-image");
     let found = format!("OpenBao {now} runs, and {wanted} is wanted");
     if running.iter().any(|it| *it > new) {
         findings.fail(
@@ -44,7 +45,7 @@ pub(super) async fn check(
             "standbys on {wanted} cannot forward to a leader before 2.6: they redirect clients to its `api_addr`, which those may not reach"
         );
         findings.fail(id, why, "choose a version from 2.6.3 or 2.7.0 on");
-    } else if !ctx.platform.has_controller() && installed != wanted {
+    } else if !ctx.platform.has_controller() && !is_container && installed != wanted {
         let hint =
             format!("install OpenBao {wanted} first. Do not restart the server: the run does that");
         findings.fail(

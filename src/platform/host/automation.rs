@@ -53,8 +53,9 @@ pub(super) fn inspect(installation: &Installation) -> Result<Vec<Finding>> {
             findings.extend(check_volume(installation, container)?);
             findings.extend(check_supervisors(container)?);
             found.extend(find_hooks(installation)?.into_iter().map(|it| it.name));
-            let others = Container::find_all(None)?.into_iter();
-            let others = others.filter(Container::may_unseal);
+            let others = Container::find_all(None)?;
+            findings.extend(check_writers(installation, &others)?);
+            let others = others.into_iter().filter(Container::may_unseal);
             found.extend(others.map(|it| format!("the container {}", it.name())));
         }
     }
@@ -113,10 +114,9 @@ pub(super) fn inspect_for(
         findings.push(finding);
     }
     if matches!(installation.runner, Runner::Container(_)) && change.version.is_some() {
-        findings.push(Finding::fail(
+        findings.push(Finding::pass(
             "host-image",
-            "a container keeps its image, and baoctl does not create it again",
-            "follow `baoctl docs upgrade` by hand: a snapshot first, then the followers, the leader last",
+            "a new container gets the new image",
         ));
     }
     Ok(findings)
@@ -166,6 +166,21 @@ fn check_volume(installation: &Installation, container: &Container) -> Result<Op
         );
         Finding::fail("host-volume", why, hint)
     }))
+}
+
+/// Warns of another container that may write the configuration, as one that copies it at each `up`.
+fn check_writers(installation: &Installation, all: &[Container]) -> Result<Option<Finding>> {
+    let file = Configuration::read(installation)?.file;
+    let mut others = all.iter().filter(|it| it.name() != installation.name);
+    let writer = others.find(|it| {
+        it.file_mounts()
+            .any(|it| it.is_writable && file.starts_with(&it.source))
+    });
+    Ok(writer.map(|it| Finding::warn(
+        "host-configuration-volume",
+        format!("the container {} also mounts the volume with {}, and may write it", it.name(), file.display()),
+        "if it copies that file, copy the changed one to its source right after the run. Otherwise the next `compose up` brings the old configuration back",
+    )))
 }
 
 /// Refuses a unit that cannot be stopped without losing the container.

@@ -1,6 +1,8 @@
 //! Servers in containers of Podman or Docker.
 
+mod compose;
 mod inside;
+mod replacement;
 mod twin;
 mod volume;
 
@@ -13,6 +15,7 @@ use async_trait::async_trait;
 use serde::Deserialize;
 use serde_json::Value;
 
+pub(super) use self::compose::ComposeService;
 use super::process::{Companions, RunningServer, ServerProcess, ServerSetup, is_bao};
 use super::program::{blocking, output, run};
 use crate::bao::null_as_default;
@@ -217,6 +220,11 @@ impl Container {
     /// Returns its name.
     pub fn name(&self) -> &str {
         self.found.name.trim_start_matches('/')
+    }
+
+    /// Returns its id.
+    pub fn id(&self) -> &str {
+        &self.found.id
     }
 
     /// True for its name and for its id.

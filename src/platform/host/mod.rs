@@ -7,6 +7,7 @@ mod container;
 mod edit;
 mod installation;
 mod names;
+mod new_image;
 mod next_start;
 mod platform;
 mod process;

@@ -169,7 +169,12 @@ impl Machine for HostPlatform {
         }))
     }
 
-    async fn start(&self, _member: &str) -> Result<()> {
+    async fn restart(&self, member: &str) -> Result<()> {
+        let replacement = self.find_replacement()?;
+        self.service(member)?.stop().await?;
+        if let Some(service) = replacement {
+            blocking(move || service.create()).await?;
+        }
         self.start_twice().await
     }
 

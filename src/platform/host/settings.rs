@@ -1,4 +1,4 @@
-//! Changes the seal in the server's configuration. Its version is that of the installed package.
+//! Changes the seal in the server's configuration, and the image of a container.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -15,6 +15,7 @@ use crate::files;
 use crate::journal::Armed;
 use crate::model::{Finding, Meter};
 use crate::platform::config::{change_seals, list_seals};
+use crate::platform::image::is_image;
 use crate::platform::next_start::read_audit;
 use crate::platform::settings::{PlannedText, keep, name_of};
 use crate::platform::{
@@ -131,12 +132,22 @@ impl ServerSettings for HostPlatform {
                  of its start for the run, and put the new seal into its template afterwards"
             )));
         }
-        Ok(text.describe(&path, &file))
+        let mut plan = text.describe(&path, &file);
+        match self.plan_image(change)? {
+            Some(image) => plan.calls.extend(image.describe()),
+            None if change.version.as_deref().is_some_and(is_image) => {
+                return Err(Error::Refused(
+                    "a systemd unit has no image: leave out --image".to_owned(),
+                ));
+            }
+            None => {}
+        }
+        Ok(plan)
     }
 
     async fn has_change(&self, before: &str, change: &ServerChange) -> Result<bool> {
-        self.plan_seal(before, change)
-            .map(|(_, it)| it.now == it.then)
+        let (_, text) = self.plan_seal(before, change)?;
+        Ok(text.now == text.then && self.plan_image(change)?.is_none_or(|it| it.is_made()))
     }
 
     async fn apply_change(
@@ -148,6 +159,12 @@ impl ServerSettings for HostPlatform {
     ) -> Result<()> {
         let (path, text) = self.plan_seal(before, change)?;
         keep(self.run_dir(), &text.before)?;
+        if let Some(image) = self.plan_image(change)? {
+            blocking(move || image.apply()).await?;
+        }
+        if text.now == text.then {
+            return Ok(());
+        }
         Ok(files::replace_content(&path, text.then.as_bytes())?)
     }
 

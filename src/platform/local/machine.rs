@@ -45,9 +45,10 @@ pub(in crate::platform) trait Machine: Send + Sync + Sized {
     /// Returns the identity of a member in its Raft files.
     fn raft_member(&self, member: &str) -> Result<RaftMember>;
 
-    /// Starts a member's server, and waits until its API answers.
-    async fn start(&self, member: &str) -> Result<()> {
+    /// Stops a member's server, starts it, and waits until its API answers.
+    async fn restart(&self, member: &str) -> Result<()> {
         let service = self.service(member)?;
+        service.stop().await?;
         service.start().await?;
         service.await_api(&self.connect(member)?).await
     }

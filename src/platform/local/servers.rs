@@ -56,9 +56,8 @@ impl<T: Machine> Servers for T {
         self.service(member)?.stop().await
     }
 
-    async fn restart_server(&self, member: &str, armed: &Armed) -> Result<()> {
-        self.stop_server(member, armed).await?;
-        self.start(member).await
+    async fn restart_server(&self, member: &str, _: &Armed) -> Result<()> {
+        self.restart(member).await
     }
 
     async fn stop_and_move_raft_aside(

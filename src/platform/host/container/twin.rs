@@ -39,7 +39,7 @@ fn list_values(field: &Value) -> Vec<String> {
 }
 
 impl Container {
-    /// Creates a container with its image, command, user, variables and limits.
+    /// Creates a container with its command, user, variables and limits, and by default its image.
     ///
     /// `volumes` are values of `--volume`. `directory` is private.
     pub fn create_twin(
@@ -48,6 +48,7 @@ impl Container {
         volumes: &[String],
         directory: &Path,
         has_network: bool,
+        image: Option<&str>,
     ) -> Result<Self> {
         let mut create = Command::new(self.engine);
         create.args(["create", "--name", name, "--no-healthcheck"]);
@@ -81,14 +82,9 @@ impl Container {
         create.arg("--env-file").arg(&file);
         // A restore needs a temporary file, and the real server may have no place for one.
         create.arg(format!("--env=TMPDIR={OWN_DIRECTORY}"));
-        let mut command: Vec<&str> = self.command().map(String::as_str).collect();
-        match command[..] {
-            // Podman lists its own `--init`, and a command of one word twice.
-            [init, "--", _, ..] if init.ends_with("/podman-init") => drop(command.drain(..2)),
-            [first, second] if first == second => command.truncate(1),
-            _ => {}
-        }
-        create.args(["--entrypoint", command[0], &self.found.image]);
+        // An upgrade may have replaced the container.
+        let (command, now) = (self.list_command(), self.read_again()?);
+        create.args(["--entrypoint", command[0], image.unwrap_or(&now.image)]);
         let shown = format!("{} create --name {name} …", self.engine);
         let created = run_command(create.args(&command[1..]), &shown);
         files::remove_file(&file)?;
@@ -97,6 +93,18 @@ impl Container {
             run(self.engine, &["network", "connect", network, name])?;
         }
         self.find_twin(name)
+    }
+
+    /// Returns its command, as `create` takes it.
+    pub(super) fn list_command(&self) -> Vec<&str> {
+        let mut command: Vec<&str> = self.command().map(String::as_str).collect();
+        match command[..] {
+            // Podman lists its own `--init`, and a command of one word twice.
+            [init, "--", _, ..] if init.ends_with("/podman-init") => drop(command.drain(..2)),
+            [first, second] if first == second => command.truncate(1),
+            _ => {}
+        }
+        command
     }
 
     /// Removes the twin, if there is one.
@@ -113,7 +121,7 @@ impl Container {
     }
 
     /// Returns the values of `--network`: `none`, or those of the container. Never empty.
-    fn list_networks(&self, has_network: bool) -> Vec<String> {
+    pub(super) fn list_networks(&self, has_network: bool) -> Vec<String> {
         let networks = &self.found.network_settings.networks;
         let mode = &self.found.host_config.network_mode;
         if !has_network {
@@ -126,7 +134,7 @@ impl Container {
     }
 
     /// Returns the flags for the twin's own name, or on a network for the names of others.
-    fn list_name_flags(&self, has_network: bool) -> Vec<String> {
+    pub(super) fn list_name_flags(&self, has_network: bool) -> Vec<String> {
         let (config, host) = (&self.found.config.more, &self.found.host_config.more);
         let flags = |flag: &str, field: &Value| {
             let values = list_values(field).into_iter();
@@ -154,7 +162,7 @@ impl Container {
         twin.ok_or_else(|| Error::Refused(format!("the container {name} is gone")))
     }
 
-    fn list_shared_flags(&self) -> Vec<String> {
+    pub(super) fn list_shared_flags(&self) -> Vec<String> {
         let (config, host) = (&self.found.config.more, &self.found.host_config.more);
         let own = [("User", "user"), ("WorkingDir", "workdir")];
         let own = own.map(|(field, flag)| (&config[field], flag));

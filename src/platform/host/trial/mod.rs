@@ -73,13 +73,19 @@ impl ScratchServer for HostPlatform {
         self.version().await?;
         // A written store needs only the program: the empty server has tried the set-up.
         let tries_store = options.snapshot.is_some() && options.change.is_none();
-        if !options.needs_seal && (tries_store || is_plain_trial()) {
+        let image = options
+            .change
+            .map(|it| self.plan_image(it))
+            .transpose()?
+            .flatten()
+            .map(|it| it.image);
+        if !options.needs_seal && image.is_none() && (tries_store || is_plain_trial()) {
             let mut started = start_own_scratch(self, options.snapshot, "").await?;
             started.warnings.extend(self.describe_plain_trial());
             return Ok(Some(started));
         }
         let (config, has_network) = self.plan_trial(options)?;
-        let trial = self.create_trial(&config, has_network)?;
+        let trial = self.create_trial(&config, has_network, image.as_deref())?;
         let store_seconds = match options.snapshot {
             Some(snapshot) => self.fill_trial(&trial.data, &config, snapshot).await?,
             None => 0.0,
@@ -101,9 +107,14 @@ impl ScratchServer for HostPlatform {
         let owner = self.owner_file();
         files::write_private(&owner, b"")?;
         files::copy_owner(&trial.socket, &owner)?;
+        let former_image = match &self.installation.runner {
+            Runner::Container(it) => Some(it.image().to_owned()),
+            Runner::Unit(_) => None,
+        };
         Ok(Some(StartedScratch {
             // The trial of a unit runs no start script.
-            may_make_key: matches!(self.installation.runner, Runner::Container(_)),
+            may_make_key: former_image.is_some(),
+            former_image,
             ..StartedScratch::new(node, store_seconds)
         }))
     }
@@ -230,14 +241,21 @@ impl HostPlatform {
     }
 
     /// Makes the trial of the server with this configuration.
-    fn create_trial(&self, config: &Configuration, has_network: bool) -> Result<TrialServer> {
+    fn create_trial(
+        &self,
+        config: &Configuration,
+        has_network: bool,
+        image: Option<&str>,
+    ) -> Result<TrialServer> {
         // While it exists, `leftovers` names the trial.
         let directory = self.files(SCRATCH)?.directory().to_owned();
         files::create_private_directory(&directory)?;
         let (process, name) = (&self.installation.setup.process, self.trial_name());
         match &self.installation.runner {
             Runner::Unit(real) => unit::create(real, process, &name, config, has_network),
-            Runner::Container(real) => self.create_container(real, config, &directory, has_network),
+            Runner::Container(real) => {
+                self.create_container(real, config, &directory, has_network, image)
+            }
         }
     }
 
@@ -285,6 +303,7 @@ impl HostPlatform {
         config: &Configuration,
         directory: &Path,
         has_network: bool,
+        image: Option<&str>,
     ) -> Result<TrialServer> {
         let resolve = |path: &Path| path.canonicalize().map_err(file_error("resolve", path));
         let data = &self
@@ -334,6 +353,7 @@ impl HostPlatform {
                 &volumes,
                 directory,
                 has_network,
+                image,
             )?),
             socket: sockets.join(SOCKET),
             data: copy_of_data,

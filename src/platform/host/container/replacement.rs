@@ -1,0 +1,86 @@
+//! The commands that create a container again, where no file describes it.
+
+use std::path::Path;
+
+use super::Container;
+use crate::model::quote;
+use crate::platform::Result;
+use crate::platform::host::program::run;
+
+impl Container {
+    /// Gets an image, unless the engine has it.
+    pub fn pull(&self, image: &str) -> Result<()> {
+        let found = run(self.engine, &["image", "inspect", image]);
+        found
+            .or_else(|_| run(self.engine, &["pull", image]))
+            .map(drop)
+    }
+
+    /// True if it was made of this image. Podman adds the registry to a short name.
+    pub fn has_image(&self, image: &str) -> bool {
+        self.image() == image
+            || self.engine == "podman" && self.image().ends_with(&format!("/{image}"))
+    }
+
+    /// Writes the commands for another image. They read what may be secret from the old container.
+    ///
+    /// `directory` is private.
+    pub fn describe_replacement(&self, image: &str, directory: &Path) -> String {
+        let (engine, name, host) = (self.engine, self.name(), &self.found.host_config);
+        let mut flags = [self.list_shared_flags(), self.list_name_flags(true)].concat();
+        let policy = host.more["RestartPolicy"]["Name"]
+            .as_str()
+            .filter(|it| !it.is_empty());
+        flags.extend(policy.map(|it| format!("--restart={it}")));
+        flags.extend(
+            self.list_networks(true)
+                .iter()
+                .map(|it| format!("--network={it}")),
+        );
+        for (port, bindings) in &host.port_bindings {
+            flags.extend(bindings.iter().flatten().map(|it| match &*it.host_ip {
+                "" => format!("--publish={}:{port}", it.host_port),
+                ip if ip.contains(':') => format!("--publish=[{ip}]:{}:{port}", it.host_port),
+                ip => format!("--publish={ip}:{}:{port}", it.host_port),
+            }));
+        }
+        for it in self.file_mounts() {
+            let from = if it.name.is_empty() {
+                &it.source
+            } else {
+                Path::new(&it.name)
+            };
+            let mode = if it.is_writable { "" } else { ":ro" };
+            flags.push(format!(
+                "--volume={}:{}{mode}",
+                from.display(),
+                it.destination.display()
+            ));
+        }
+        let command = self.list_command();
+        flags.extend([format!("--entrypoint={}", command[0]), image.to_owned()]);
+        let mut words: Vec<String> = flags.iter().map(|it| quote(it)).collect();
+        let read = |format: &str| format!("{engine} container inspect {name} --format '{format}'");
+        let first = self.found.args.len() + 1 - command.len();
+        words.extend(
+            (first..)
+                .zip(&command[1..])
+                .map(|(index, word)| match *word {
+                    "server" | "bao" => (*word).to_owned(),
+                    _ => format!("\"$({})\"", read(&format!("{{{{index .Args {index}}}}}"))),
+                }),
+        );
+        let [env, labels] =
+            ["env", "labels"].map(|it| quote(&directory.join(it).to_string_lossy()));
+        format!(
+            "# add your health check, log options, devices, aliases and fixed addresses, if you have any\n\
+             {} >{env} &&\n{} >{labels} &&\n\
+             {engine} create --name {name}-new --env-file {env} --label-file {labels} {} &&\n\
+             rm {env} {labels} && {engine} stop {name} && {engine} rm {name} &&\n\
+             {engine} rename {name}-new {name} && {engine} start {name}",
+            read("{{range .Config.Env}}{{println .}}{{end}}"),
+            read("{{range $k, $v := .Config.Labels}}{{$k}}={{println $v}}{{end}}"),
+            words.join(" ")
+        )
+    }
+}
