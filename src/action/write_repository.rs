@@ -65,7 +65,7 @@ impl Action for WriteRepository {
         let Some((path, change, branch)) = prepare(ctx).await? else {
             return Ok(Evidence::new("the repository has it").into());
         };
-        let summary = describe(&branch);
+        let summary = change.add_verdict(&describe(&branch));
         let started_on = ctx.repository.as_ref().and_then(|it| it.branch.clone());
         blocking(move || {
             // The checkout may have changed since the run began.

@@ -227,12 +227,13 @@ async fn find_version(args: &Args, downgrade: Option<String>) -> Result<Option<S
 
 /// Prints the difference, what the operator has to look at, and the result.
 fn print_change(args: &Args, change: &Change, result: &str) -> Result<()> {
-    let output = args.run.output();
+    let (output, result) = (args.run.output(), &change.add_verdict(result));
     if output.is_json() {
         let repository = json!({
             "diff": change.diff,
             "changes": change.titles,
             "by_hand": change.notes,
+            "hazards": change.hazards,
             "result": result,
         });
         ui::print_json(&json!({"version": 1, "repository": repository}));
@@ -245,7 +246,12 @@ fn print_change(args: &Args, change: &Change, result: &str) -> Result<()> {
         }
     }
     for note in &change.notes {
-        ui::print_note(&format!("to do by hand: {note}"));
+        let mark = if change.hazards.contains(note) {
+            " (hazard)"
+        } else {
+            ""
+        };
+        ui::print_note(&format!("to do by hand: {note}{mark}"));
     }
     ui::print_note(result);
     Ok(())

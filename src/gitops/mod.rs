@@ -22,8 +22,8 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 
 use self::edit::{
-    budget, certificate, clients, firewall, first_member, jobs, monitoring, network, obstacles,
-    raft, replicas, scripts,
+    budget, certificate, clients, firewall, first_member, jobs, members, monitoring, network,
+    obstacles, raft, replicas, scripts,
 };
 use self::find::checkout::Checkout;
 use self::find::choice;
@@ -38,7 +38,7 @@ pub use self::publish::commit::commit;
 pub use self::render::compare::compare_maker;
 pub use self::render::secrets::compare_secret;
 pub(crate) use self::render::secrets::{has_same_file, try_secret};
-use self::render::{compare, helm};
+use self::render::{compare, flux, helm};
 pub(crate) use self::update::{UnsealField, Update};
 use crate::files;
 
@@ -91,11 +91,18 @@ struct Part {
     edits: Vec<Edit>,
     /// What the operator has to look at.
     notes: Vec<String>,
+    /// True if no note is a hazard.
+    is_advice: bool,
     /// Files that other clusters may use, each with what its change does to them.
     for_others: Vec<(PathBuf, String)>,
 }
 
 impl Part {
+    const fn into_advice(mut self) -> Self {
+        self.is_advice = true;
+        self
+    }
+
     fn new(title: impl Into<String>, edits: Vec<Edit>) -> Self {
         let title = title.into();
         Self {
@@ -115,6 +122,8 @@ pub struct Change {
     pub titles: Vec<String>,
     /// What baoctl does not change and the operator has to look at, a line each.
     pub notes: Vec<String>,
+    /// The notes without which the merge may harm the servers, their data or their clients.
+    pub(crate) hazards: Vec<String>,
     /// The difference, as `git diff` shows it.
     pub diff: String,
     /// What Flux or Argo CD makes the release of, before the change. `None` if that is not known.
@@ -140,6 +149,16 @@ impl Change {
         self.when_empty
     }
 
+    /// Ends a result with the number of open hazards, if there are any.
+    pub(crate) fn add_verdict(&self, result: &str) -> String {
+        match self.hazards.len() {
+            count if count == 0 || self.is_empty() => result.to_owned(),
+            count => {
+                format!("{result}. Do not merge yet: {count} open hazard(s) to resolve by hand")
+            }
+        }
+    }
+
     /// True if there is nothing to change.
     pub const fn is_empty(&self) -> bool {
         self.titles.is_empty()
@@ -158,19 +177,27 @@ pub fn prepare(root: &Path, release: &Release, network_only: bool) -> Result<Cha
 /// Prepares the move to Raft, or to more members.
 fn prepare_move(plan: &GitPlan) -> Result<Change> {
     let (release, network_only, chart) = (&plan.release, plan.network_only, plan.chart.as_deref());
-    let checkout = Checkout::open(&plan.root, release)?;
+    let mut checkout = Checkout::open(&plan.root, release)?;
+    checkout.rendered_paths = flux::render_paths(&checkout)?;
     let mut found = choice::find(&checkout, release)?;
     found.server_name = plan.tried.clone().and_then(|it| it.server_name);
     let has_followers = release.replicas > 1;
     let mut parts = Vec::new();
     if !network_only {
         parts.push(obstacles::check(&found, release)?);
-        parts.push(raft::change(&checkout, &found, release)?);
+        parts.push(raft::change(&checkout, &found, release)?.into_advice());
         parts.push(scripts::retry_unseal(&checkout, release, &found)?);
         parts.push(replicas::set_variable(&checkout, release, &found)?);
     }
     if !network_only && has_followers {
-        parts.push(replicas::end_exemption(&checkout, release)?);
+        if found
+            .count_members(&checkout)
+            .is_some_and(|it| it < release.replicas)
+            || !found.is_on_raft()
+        {
+            parts.push(members::check(&checkout, release, &found));
+        }
+        parts.push(replicas::end_exemption(&checkout, release)?.into_advice());
         parts.push(budget::keep_majority(&checkout, release, &found)?);
     }
     if has_followers {
@@ -184,7 +211,7 @@ fn prepare_move(plan: &GitPlan) -> Result<Change> {
             parts.push(certificate::add_names(&checkout, release, &found)?);
         }
         parts.push(jobs::replace_changed(&checkout, &parts)?);
-        parts.push(monitoring::watch_audit_volumes(&checkout, release, &found));
+        parts.push(monitoring::watch_audit_volumes(&checkout, release, &found).into_advice());
     }
     let files = checkout.change(parts.iter().flat_map(|it| &it.edits))?;
     let compared = compare::compare(&checkout, &found, release, &files, !network_only)?;
@@ -197,6 +224,12 @@ fn prepare_move(plan: &GitPlan) -> Result<Change> {
             notes.push(note.clone());
         }
     }
+    let is_advice = |note: &String| {
+        parts
+            .iter()
+            .any(|it| it.is_advice && it.notes.contains(note))
+    };
+    let hazards = notes.iter().filter(|it| !is_advice(it)).cloned().collect();
     notes.extend(compared.notes);
     let unread = checkout.unread.iter().map(|it| it.display());
     notes.extend(
@@ -230,6 +263,7 @@ fn prepare_move(plan: &GitPlan) -> Result<Change> {
         files,
         titles: parts.into_iter().map(|it| it.title).collect(),
         notes,
+        hazards,
     })
 }
 

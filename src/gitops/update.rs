@@ -63,6 +63,7 @@ impl Change {
             files: BTreeMap::new(),
             titles: Vec::new(),
             notes: Vec::new(),
+            hazards: Vec::new(),
             diff: String::new(),
             maker: None,
             needs_maker: false,
@@ -111,6 +112,7 @@ fn change_settings(
     let for_others = for_others.filter(|it| !checkout.clusters.is_own(&it.0));
     let for_others = for_others.filter_map(|(file, effect)| compared.note_on_others(file, effect));
     change.notes = for_others.chain(part.notes).collect();
+    change.hazards.clone_from(&change.notes);
     change.notes.extend(compared.notes);
     (change.files, change.titles) = (files, vec![part.title]);
     Ok(change)

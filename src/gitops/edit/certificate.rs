@@ -20,10 +20,16 @@ pub fn add_names(checkout: &Checkout, release: &Release, found: &Values<'_>) -> 
     if !found.config.tls {
         return Ok(part);
     }
-    // As in openbao.vault.svc.
+    // As in openbao.vault.svc. A public CA would refuse a certificate with names of the cluster.
     let rest_of = |it: &&str| {
-        let rest = it.strip_prefix(&**name)?;
-        (rest.is_empty() || rest.starts_with('.')).then(|| rest.to_owned())
+        let rest = it
+            .strip_prefix(&leader(name))
+            .or(it.strip_prefix(&**name))
+            .or(it.strip_prefix('*'))?;
+        let end = rest
+            .strip_prefix(&format!(".{}", release.namespace))
+            .unwrap_or(rest);
+        (end.is_empty() || end.starts_with(".svc")).then(|| rest.to_owned())
     };
     let certificates = checkout.objects("Certificate");
     let mut is_found = false;
@@ -35,13 +41,16 @@ pub fn add_names(checkout: &Checkout, release: &Release, found: &Values<'_>) -> 
         }
         is_found = true;
         let mut new: Vec<String> = own.iter().map(|it| leader(name) + it).collect();
-        if !names
-            .iter()
-            .any(|it| it.contains(&format!("{name}-internal")))
-        {
+        let has = |host: String| {
+            names.contains(&&*host)
+                || host
+                    .split_once('.')
+                    .is_some_and(|it| names.contains(&&*format!("*.{}", it.1)))
+        };
+        new.retain(|it| !has(it.clone()));
+        if !(0..release.replicas).all(|it| has(format!("{name}-{it}.{name}-internal"))) {
             new.push(format!("\"*.{name}-internal\""));
         }
-        new.retain(|it| !names.contains(&it.as_str()));
         if !new.is_empty() {
             let lines: String = new.iter().flat_map(|it| ["- ", it, "\n"]).collect();
             let path = ["spec", "dnsNames"].map(Key::from);
@@ -50,7 +59,8 @@ pub fn add_names(checkout: &Checkout, release: &Release, found: &Values<'_>) -> 
     }
     if !is_found {
         part.notes.push(format!(
-            "the servers' certificate needs the names {}.{} and *.{name}-internal",
+            "{}: the servers' certificate needs the names {}.{} and *.{name}-internal",
+            found.place_of_stanza("tls_cert_file"),
             leader(name),
             release.namespace
         ));

@@ -8,46 +8,18 @@ use super::routes::change_routes;
 use crate::gitops::find::checkout::Checkout;
 use crate::gitops::find::document::{Document, Edit};
 use crate::gitops::find::values::Values;
-use crate::gitops::text::shell::{code_of, compile, matches};
+use crate::gitops::text::shell::{compile, matches};
 use crate::gitops::text::yaml::Change;
 use crate::gitops::{Part, Release, Result};
+use crate::platform::kubernetes::usage::Use;
 
-/// What a script or request has that initialises a server, and one that unseals it.
-const INITIALISES: [&str; 2] = ["operator init", "sys/init"];
-const UNSEALS: [&str; 2] = ["operator unseal", "sys/unseal"];
-/// Messages and questions, which may have these words too.
-const NO_EFFECT: &str =
-    r#"\b(?:echo|printf) +(?:"(?:[^"$`]|\$[^("])*"|'[^']*')|operator init +--?status"#;
+/// A line with the chart, the image or the command of an unsealer.
+const UNSEALER: &str =
+    r#"(?m)^[\s-]*(?:(?:chart|image|repository): *\S*unseal|(?:args: *\[)?"?unseal"?(?:$|[,\]]))"#;
 /// What follows the user in a URL, as in `postgres://openbao:1234@db`.
 const PASSWORD: &str = r#"^:[^/\s"',]*@"#;
 /// Kinds that name a Service for another reason than to reach it.
 const NO_CLIENTS: [&str; 3] = ["Certificate", "NetworkPolicy", "ServiceMonitor"];
-
-/// How an object or a script uses the server.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Use {
-    Initialises,
-    Unseals,
-    Reads,
-}
-
-impl Use {
-    /// Finds out what a text does. Its comments and messages do not count.
-    fn of(text: &str) -> Self {
-        let has = |words: &[&str]| {
-            let has_word = |text: &str| words.iter().any(|it| text.contains(it));
-            let mut lines = text.lines().map(code_of).filter(|it| has_word(it));
-            lines.any(|line| compile(NO_EFFECT).is_some_and(|it| it.split(line).any(has_word)))
-        };
-        if has(&INITIALISES) {
-            Self::Initialises
-        } else if has(&UNSEALS) {
-            Self::Unseals
-        } else {
-            Self::Reads
-        }
-    }
-}
 
 /// Returns the Service of the leader.
 pub fn leader(name: &str) -> String {
@@ -73,6 +45,10 @@ pub fn use_leader(checkout: &Checkout, release: &Release, found: &Values<'_>) ->
             "{place} unseals one member, whichever the Service leads to: repeat its command for each member"
         )
     };
+    let [first, second] = [0, 1].map(|it| format!("{}-{it}", found.fullname));
+    let names_first = |text: &str| text.contains(&first) && !text.contains(&second);
+    let unseals_first =
+        |place: &str| format!("{place} unseals {first} alone: repeat its command for each member");
     for document in clients(checkout, found) {
         let edits = [
             change_hosts(checkout, document, release, found, leader),
@@ -83,6 +59,9 @@ pub fn use_leader(checkout: &Checkout, release: &Release, found: &Values<'_>) ->
             Use::Reads => part.edits.extend(edits),
             Use::Unseals if has_followers && !edits.is_empty() => {
                 part.notes.push(unseals(document.place(0)));
+            }
+            Use::Unseals if has_followers && names_first(&document.text) => {
+                part.notes.push(unseals_first(&document.place(0)))
             }
             _ => {}
         }
@@ -96,16 +75,10 @@ pub fn use_leader(checkout: &Checkout, release: &Release, found: &Values<'_>) ->
     }
     part.notes
         .extend(describe_extra_objects(checkout, release, found));
-    let first = format!("{}-0", found.fullname);
-    let scripts = checkout.other_files_with("operator unseal").into_iter();
-    let unseals_first = |file: &String| {
-        let text = checkout.read(file.as_ref()).unwrap_or_default();
-        text.contains(&first) && !text.contains(&format!("{}-1", found.fullname))
-    };
-    for file in scripts.filter(|it| has_followers && unseals_first(it)) {
-        part.notes.push(format!(
-            "{file} unseals {first} alone: repeat its command for each member"
-        ));
+    for file in checkout.other_files_with("operator unseal") {
+        if has_followers && names_first(&checkout.read(file.as_ref()).unwrap_or_default()) {
+            part.notes.push(unseals_first(&file));
+        }
     }
     Ok(part)
 }
@@ -175,7 +148,16 @@ pub fn clients<'a>(
 
 /// Finds out what an object does, also by a script from a `ConfigMap`.
 pub fn use_of(checkout: &Checkout, document: &Document) -> Use {
-    use_of_part(checkout, document, &document.text)
+    // A chart or an image has its script elsewhere.
+    let name = match document.kind() {
+        "" => document.file.to_str().unwrap_or_default(),
+        "SecretStore" | "ClusterSecretStore" => "",
+        _ => document.name(),
+    };
+    match use_of_part(checkout, document, &document.text) {
+        Use::Reads if name.contains("unseal") || matches(UNSEALER, &document.text) => Use::Unseals,
+        found => found,
+    }
 }
 
 /// Finds out what a part of an object does, such as a container.

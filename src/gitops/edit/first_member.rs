@@ -4,7 +4,7 @@
 use std::ops::Range;
 
 use super::clients::{
-    Use, change_hosts, change_scripts, clients, find_hosts, leader, names, use_of, use_of_part,
+    change_hosts, change_scripts, clients, find_hosts, leader, names, use_of, use_of_part,
 };
 use crate::gitops::find::checkout::Checkout;
 use crate::gitops::find::document::{Document, Edit};
@@ -14,6 +14,7 @@ use crate::gitops::text::shell::matches;
 use crate::gitops::text::value::{items_of, list_paths, texts_of};
 use crate::gitops::text::yaml::{Change, Key, apply, get, indent};
 use crate::gitops::{Part, Release, Result};
+use crate::platform::kubernetes::usage::Use;
 
 /// Returns the host of the first member.
 fn first_member(name: &str) -> String {

@@ -6,7 +6,8 @@ use std::process::Command;
 use regex::Regex;
 
 use super::background::run_in_background;
-use crate::gitops::text::shell::{Script, code_of, matches, nest, pad_of};
+use crate::gitops::text::shell::{Script, matches, nest, pad_of};
+use crate::platform::kubernetes::usage::code_of;
 use crate::program;
 
 /// The command that unseals, and the path of the request.

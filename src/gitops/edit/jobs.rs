@@ -32,6 +32,16 @@ pub fn is_fixed(object: &Value) -> bool {
 pub fn replace_changed(checkout: &Checkout, parts: &[Part]) -> Result<Part> {
     let title = "replace the Jobs that change: Kubernetes refuses another pod in an existing Job";
     let mut part = Part::new(title, Vec::new());
+    let is_changed = |it: &&Document| {
+        parts
+            .iter()
+            .flat_map(|part| &part.edits)
+            .any(|edit| it.has(edit))
+    };
+    part.notes.extend(checkout.objects("Job").filter(is_changed).map(|it| format!(
+        "{}: Job {} gets another address, so it runs again after the merge. If a second run would do harm, such as new secrets in place of the present ones, take its change out of the commit",
+        it.place_of(&["kind".into()]), it.name()
+    )));
     let has = |wanted: fn(&Document) -> bool| checkout.documents.iter().any(wanted);
     let (key, value) = if has(|it| it.kind() == "HelmRelease") {
         FLUX
@@ -48,11 +58,13 @@ pub fn replace_changed(checkout: &Checkout, parts: &[Part]) -> Result<Part> {
     let forced: Vec<PathBuf> = directories
         .flat_map(|it| find_applied(checkout, &it))
         .collect();
-    let is_changed = |it: &&Document| {
-        let mut edits = parts.iter().flat_map(|part| &part.edits);
-        is_fixed(&it.value) && !forced.contains(&it.file) && edits.any(|edit| it.has(edit))
-    };
-    for job in checkout.documents.iter().filter(is_changed) {
+    let needs_force = |it: &&Document| is_fixed(&it.value) && !forced.contains(&it.file);
+    for job in checkout
+        .documents
+        .iter()
+        .filter(needs_force)
+        .filter(is_changed)
+    {
         let now = job.value["metadata"]["annotations"][key]
             .as_str()
             .filter(|_| key == ARGO_CD.0);

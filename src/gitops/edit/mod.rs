@@ -24,6 +24,7 @@ pub mod firewall;
 pub mod first_member;
 pub mod hook;
 pub mod jobs;
+pub mod members;
 pub mod monitoring;
 pub mod network;
 pub mod obstacles;

@@ -18,6 +18,9 @@ use crate::platform::kubernetes::policy::{
 /// Words of an egress rule that may lead to the Kubernetes API.
 const API_SERVER: &str = r#"kube-apiserver|443|ipBlock|toCIDR|"(?:all|cluster|kubernetes)""#;
 
+/// The beginning of the comment on a rule that baoctl has added.
+const OWN_RULE: &str = "# Between the members of";
+
 /// A policy, or one of those that an object has in `specs`.
 #[derive(Clone)]
 pub struct Policy<'a> {
@@ -108,7 +111,19 @@ pub fn open_policies(checkout: &Checkout, release: &Release, found: &Values<'_>)
     for direction in &DIRECTIONS {
         let judge = |it: &&Policy<'_>| ports.map(|port| members.judge(&it.value, direction, port));
         // A policy allows something only where it is applied. Other tools may apply one that restricts.
-        let is_applied = |it: &Policy<'_>| found.may_apply(&it.document.file);
+        let closing = all.iter().filter(|it| judge(it).contains(&Effect::Closes));
+        let homes = closing
+            .map(|it| &it.document.file)
+            .chain([&found.installer.file, &found.location.document.file]);
+        let homes: Vec<_> = homes.map(|it| it.parent()).collect();
+        let is_applied = |it: &Policy<'_>| match &found.applied {
+            Some(files) => files.contains(&it.document.file),
+            None => {
+                judge(&it) != [Effect::Allows; 2]
+                    || homes.contains(&it.document.file.parent())
+                    || it.document.text.contains(OWN_RULE)
+            }
+        };
         let has_own = all
             .iter()
             .any(|it| is_applied(it) && judge(&it) != [Effect::None; 2]);
@@ -240,7 +255,7 @@ fn format_rule(
     found: &Values<'_>,
 ) -> String {
     let comment = format!(
-        "# Between the members of {}: {raft} for Raft, {api} to join.",
+        "{OWN_RULE} {}: {raft} for Raft, {api} to join.",
         found.fullname
     );
     if policy.document.kind() != PLAIN {

@@ -18,6 +18,16 @@ const HOSTNAME: &str = "kubernetes.io/hostname";
 
 /// Refuses a release that cannot be switched, and names what the operator has to change.
 pub fn check(found: &Values<'_>, release: &Release) -> Result<Part> {
+    let (installer, image) = (&found.installer, &found.server()["image"]["repository"]);
+    let is_vault = image
+        .as_str()
+        .map_or(installer.unread.is_empty(), |it| it.contains("hashicorp/"));
+    if installer.chart.name == "vault" && is_vault && !found.is_on_raft() {
+        return Err(Error::Refused(format!(
+            "{} installs HashiCorp Vault, which baoctl does not switch in place. Add an empty release of OpenBao with server.ha.raft, and type `baoctl migrate-vault --vault {} --release NEW`. Then, in Git and before you resume Flux or Argo CD, set the Vault's replicas to 0, and send its clients to NEW-active",
+            installer.place, release.name
+        )));
+    }
     if found
         .config
         .foreign

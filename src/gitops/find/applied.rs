@@ -96,6 +96,11 @@ pub fn find_directories(checkout: &Checkout, document: &Document) -> Vec<PathBuf
             })
             .last()
     };
+    if document.kind() == "Kustomization"
+        && let Some(path) = checkout.rendered_paths.get(document.name())
+    {
+        return Vec::from_iter(find(path));
+    }
     sources
         .iter()
         .filter_map(|it| find(get(&document.value, it)["path"].as_str()?))

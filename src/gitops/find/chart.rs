@@ -117,6 +117,17 @@ impl Chart {
         }
     }
 
+    /// Returns the name of the objects of a release with these values.
+    pub fn name_objects(&self, release: &str, values: &Value) -> String {
+        let text = |key: &str| values[key].as_str().filter(|it| !it.is_empty());
+        let label = text("nameOverride").unwrap_or(self.label());
+        match text("fullnameOverride") {
+            Some(given) => given.to_owned(),
+            None if release.contains(label) => release.to_owned(),
+            None => format!("{release}-{label}"),
+        }
+    }
+
     /// Returns the name in the labels and in the names of its objects.
     pub fn label(&self) -> &str {
         self.key.as_deref().unwrap_or(&self.name)

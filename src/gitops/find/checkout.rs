@@ -41,6 +41,8 @@ pub struct Checkout {
     pub encrypted: Vec<Document>,
     /// The directories of the clusters.
     pub clusters: Clusters,
+    /// The `spec.path` of each Kustomization of Flux by its name, where kustomize makes that.
+    pub rendered_paths: BTreeMap<String, String>,
     /// The variables of Flux.
     pub variables: Variables,
 }
@@ -96,6 +98,7 @@ impl Checkout {
             templates: Vec::new(),
             encrypted: Vec::new(),
             clusters,
+            rendered_paths: BTreeMap::new(),
             variables: Variables::default(),
         };
         checkout.set_documents(documents);

@@ -54,7 +54,11 @@ pub(in crate::gitops) fn find_unchecked<'a>(
             "{} has the release's values in a template of a chart, which baoctl does not change",
             location.place()
         );
-        return Err(Error::Refused(foreign::ask_for_values(&why, release)));
+        return Err(Error::Refused(foreign::ask_for_values(
+            &why,
+            release,
+            Some(&installer),
+        )));
     }
     Values::new(checkout, release, (installer, location), applied)
 }

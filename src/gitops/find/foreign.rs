@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use super::chart::CHART_CONFIG;
+use super::chart::{CHART_CONFIG, Chart};
 use super::checkout::Checkout;
 use super::document::Document;
 use super::installer::Installer;
@@ -37,6 +37,8 @@ const PROGRAMS: [(&str, &[&str], &str); 4] = [
 const IMAGE: &str = r"(?m)^[\s-]*(?:image|repository):.*\bopenbao/openbao\b";
 /// The stanza of file storage, for `git grep` too.
 const FILE_STORAGE: &str = r#"^ *(storage|backend) +"file""#;
+/// A configuration in a variable, in JSON or within a line.
+const INLINE_STORAGE: &str = r#"(BAO|VAULT)_LOCAL_CONFIG|(storage|backend)[^a-z]+"file[^a-z]*[{]"#;
 /// The files in which such programs fill in values.
 const TEMPLATE: &str = r"\.(j2|tpl|tftpl|tmpl|gotmpl|tf|ya?ml)$";
 const WORKLOAD: &str = "^kind: *(Deployment|StatefulSet)";
@@ -73,7 +75,7 @@ pub fn refuse_installer(installer: &Installer<'_>, release: &Release) -> Error {
         ),
     };
     let why = format!("{} installs the release {what}", installer.place);
-    Error::Refused(ask_for_values(&why, release))
+    Error::Refused(ask_for_values(&why, release, Some(installer)))
 }
 
 /// Finds what makes a server in the repository instead.
@@ -86,6 +88,7 @@ pub fn find_reason(
         .or_else(|| name_others(release, others))
         .or_else(|| checkout.documents.iter().find_map(describe_object))
         .or_else(|| find_template(checkout, release, "(^|/)templates/", FILE_STORAGE))
+        .or_else(|| find_template(checkout, release, "(^|/)templates/", INLINE_STORAGE))
         .or_else(|| find_template(checkout, release, "openbao/templates/", WORKLOAD))
 }
 
@@ -143,7 +146,7 @@ fn find_program(checkout: &Checkout, release: &Release) -> Option<String> {
     let why = format!(
         "{place} installs the chart with {name}, whose files baoctl does not change{values}"
     );
-    Some(ask_for_values(&why, release))
+    Some(ask_for_values(&why, release, None))
 }
 
 /// Finds the file of values that a program names, or else a template with file storage.
@@ -172,15 +175,21 @@ fn find_values_of(checkout: &Checkout, program: &Path) -> Option<String> {
 }
 
 /// Adds the values that put the release on Raft to the reason why baoctl does not write them.
-pub fn ask_for_values(why: &str, release: &Release) -> String {
-    let name = &release.name;
-    let set = if name.contains("openbao") {
-        name.clone()
-    } else {
-        format!("{name}-openbao")
-    };
+pub fn ask_for_values(why: &str, release: &Release, installer: Option<&Installer<'_>>) -> String {
+    let (name, chart) = (
+        &release.name,
+        installer.map_or_else(Chart::upstream, |it| it.chart.clone()),
+    );
+    let values = installer
+        .map(|it| it.merge(it.overlays.iter()))
+        .unwrap_or_default();
+    let set = chart.name_objects(name, &values);
+    let data = values["server"]["dataStorage"]["mountPath"].as_str();
     let now = CurrentRelease {
-        config: CHART_CONFIG,
+        config: &CHART_CONFIG.replace(
+            "/openbao/data",
+            data.unwrap_or(&format!("/{}/data", chart.name)),
+        ),
         set: &set,
         service: &format!("{set}-internal"),
         port: 8200,
@@ -219,7 +228,7 @@ fn find_template(
             r"(?m)^kind: *(HelmRelease|Application)\b",
             &checkout.read(&file)?,
         ) {
-            ask_for_values(&why, release)
+            ask_for_values(&why, release, None)
         } else {
             format!(
                 "{why}. {BY_COPY}. While it serves, `baoctl migrate-vault --vault NAME --release NEW` does that with a shorter outage"

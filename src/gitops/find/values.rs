@@ -41,7 +41,7 @@ pub struct Values<'a> {
     /// The name by which the members joined in the run. Only their certificate tells it.
     pub server_name: Option<String>,
     /// The files that the release's cluster applies, if the repository shows that.
-    applied: Option<BTreeSet<PathBuf>>,
+    pub applied: Option<BTreeSet<PathBuf>>,
     /// The variable with the number of replicas, with its default.
     replicas: Option<String>,
 }
@@ -102,17 +102,13 @@ impl<'a> Values<'a> {
                 let why = format!(
                     "{place}: the server's configuration is a template that baoctl cannot read"
                 );
-                return Error::Refused(foreign::ask_for_values(&why, release));
+                return Error::Refused(foreign::ask_for_values(&why, release, Some(&installer)));
             }
             Error::Refused(format!("{place}: the server's configuration: {why}"))
         })?;
-        let text = |key: &str| merged[key].as_str().filter(|it| !it.is_empty());
-        let label = text("nameOverride").unwrap_or(chart.label());
-        let fullname = match text("fullnameOverride") {
-            Some(given) => checkout.variables.resolve(given),
-            None if release.name.contains(label) => release.name.clone(),
-            None => format!("{}-{label}", release.name),
-        };
+        let fullname = checkout
+            .variables
+            .resolve(&chart.name_objects(&release.name, &merged));
         Ok(Self {
             location,
             installer,

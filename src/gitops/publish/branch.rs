@@ -94,11 +94,15 @@ impl Branch {
 }
 
 fn list_titles(change: &Change) -> String {
-    change
-        .titles
-        .iter()
-        .flat_map(|it| ["- ", it, "\n"])
-        .collect()
+    let list =
+        |lines: &[String]| -> String { lines.iter().flat_map(|it| ["- ", it, "\n"]).collect() };
+    match list(&change.hazards) {
+        none if none.is_empty() => list(&change.titles),
+        hazards => format!(
+            "{}\nDo not merge yet. Open hazards:\n\n{hazards}",
+            list(&change.titles)
+        ),
+    }
 }
 
 /// True if the checkout has a branch of this name.

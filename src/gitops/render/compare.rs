@@ -219,7 +219,7 @@ fn judge(
             let (force, _) = jobs::FLUX;
             format!(
                 "annotate {object} with `{force}: enabled`. Its address comes from a variable, and Kubernetes refuses \
-                 another pod in an existing Job"
+                 another pod in an existing Job. It then runs again"
             )
         }));
     }

@@ -217,16 +217,6 @@ impl<'a> Script<'a> {
     }
 }
 
-/// Returns a line without its comment.
-pub fn code_of(line: &str) -> &str {
-    let code = line.split(" #").next().unwrap_or_default();
-    if code.trim_start().starts_with('#') {
-        ""
-    } else {
-        code
-    }
-}
-
 /// Writes a part of a script as commands of a shell of their own.
 pub fn format_group(script: &str, range: &Range<usize>) -> String {
     let part = script[range.clone()].trim_end();

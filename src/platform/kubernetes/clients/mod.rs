@@ -3,6 +3,7 @@
 mod addresses;
 mod states;
 pub(super) mod unsealers;
+pub(crate) mod usage;
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -20,8 +20,8 @@ use self::cluster::{
 };
 use self::permissions::check_permissions;
 use self::template::{
-    check_hook, check_liveness, check_memory, check_readiness, check_retention, check_tmp,
-    check_update_strategy,
+    check_hook, check_initialiser, check_liveness, check_memory, check_readiness, check_retention,
+    check_tmp, check_update_strategy,
 };
 use crate::model::Finding;
 use crate::platform::kubernetes::KubernetesPlatform;
@@ -69,6 +69,10 @@ pub(crate) async fn inspect_release(
         ];
     }
     let optional = [
+        (
+            "cluster-initialiser",
+            check_initialiser(&set, platform.members().len()),
+        ),
         (
             "cluster-data-volume",
             check_data_volume(platform, platform.members().len()),

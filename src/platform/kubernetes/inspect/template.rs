@@ -9,6 +9,7 @@ use crate::platform::kubernetes::pods::probe::{
 };
 use crate::platform::kubernetes::release::change::WHY_ON_DELETE;
 use crate::platform::kubernetes::release::spec::is_rolling;
+use crate::platform::kubernetes::usage::{SECOND_CLUSTER, Use, join_texts};
 
 /// With less memory, a restore of much data may be killed.
 const MEMORY: u64 = 256 << 20;
@@ -170,6 +171,23 @@ pub(crate) fn has_hook(set: &StatefulSet) -> bool {
     lifecycle.is_some_and(|it| it.post_start.is_some())
 }
 
+/// Refuses a hook or a sidecar that would initialise each new member.
+pub(crate) fn check_initialiser(set: &StatefulSet, members: usize) -> Option<Finding> {
+    let template = &set.spec.as_ref()?.template;
+    let script = join_texts(&serde_json::json!(template.spec));
+    // A script may only ask `sys/init`, so that is not sure enough to refuse.
+    let is_sure = members > 1 && Use::of(&script.replace("sys/init", "")) == Use::Initialises;
+    let found = format!("a hook or a sidecar of the members {SECOND_CLUSTER}");
+    let hint = "remove that step from the release first: the server is initialised";
+    (Use::of(&script) == Use::Initialises).then(|| {
+        if is_sure {
+            fail(found, hint)
+        } else {
+            warn(found, hint)
+        }
+    })
+}
+
 /// Checks what beside the run may unseal the servers.
 ///
 /// `unsealers` are containers that keep the key when the unseal Secret is emptied.
@@ -227,6 +245,27 @@ mod tests {
             whole["spec"][key] = value.clone();
         }
         serde_json::from_value(whole).unwrap()
+    }
+
+    #[test]
+    fn pod_that_initialises_is_refused_for_several_members() {
+        let check = |command: serde_json::Value, members| {
+            let pod = serde_json::json!({"containers": [{"name": "a", "lifecycle": {"postStart": {"exec": {"command": command}}}}]});
+            let set = serde_json::json!({"spec": {"template": {"spec": pod}}});
+            check_initialiser(&serde_json::from_value(set).unwrap(), members).map(|it| it.status)
+        };
+        assert_eq!(
+            check(["bao", "operator", "init"].into(), 3),
+            Some(CheckStatus::Fail)
+        );
+        assert_eq!(
+            check(["sh", "-c", "bao operator init"].into(), 1),
+            Some(CheckStatus::Warn)
+        );
+        assert_eq!(
+            check(["sh", "-c", "bao operator init -status"].into(), 3),
+            None
+        );
     }
 
     #[test]

@@ -1,0 +1,123 @@
+//! Asks of the release after its change what each member needs: one cluster, a volume, and trust.
+
+use serde_json::Value;
+
+use crate::gitops::find::checkout::Checkout;
+use crate::gitops::find::document::Document;
+use crate::gitops::find::values::Values;
+use crate::gitops::text::shell::matches;
+use crate::gitops::{Part, Release};
+use crate::platform::kubernetes::change::is_on;
+use crate::platform::kubernetes::usage::{SECOND_CLUSTER, Use, join_texts};
+
+/// Names what keeps several members from forming a cluster.
+pub fn check(checkout: &Checkout, release: &Release, found: &Values<'_>) -> Part {
+    let pod = ["postStart", "extraContainers", "extraInitContainers"];
+    let mut notes = pod.map(|it| check_pod(checkout, found, it)).concat();
+    notes.extend(
+        ["data", "audit"]
+            .into_iter()
+            .filter_map(|it| check_volumes(checkout, release, found, it)),
+    );
+    notes.extend(check_trust(found));
+    Part {
+        notes,
+        ..Part::default()
+    }
+}
+
+/// Names a part of the pod that initialises, or that unseals with keys from its own volume.
+fn check_pod(checkout: &Checkout, found: &Values<'_>, key: &'static str) -> Vec<String> {
+    let (own, volumes) = (join_texts(&found.server()[key]), found.server().to_string());
+    let is_run = |map: &str, file: &str| volumes.contains(map) && own.contains(&format!("/{file}"));
+    let extra = found.merged["extraObjects"]
+        .as_array()
+        .into_iter()
+        .flatten();
+    let mut script = own.clone();
+    for map in checkout
+        .objects("ConfigMap")
+        .map(|it| &it.value)
+        .chain(extra)
+    {
+        let name = map["metadata"]["name"].as_str().unwrap_or_default();
+        let files = map["data"].as_object().into_iter().flatten();
+        script.extend(
+            files
+                .filter(|it| is_run(name, it.0))
+                .map(|it| join_texts(it.1)),
+        );
+    }
+    let generated = checkout
+        .generated_files()
+        .filter(|it| is_run(it.map, &it.key));
+    script.extend(generated.filter_map(|it| checkout.read(&it.file)));
+    let (usage, data) = (Use::of(&script), found.config.path.trim_end_matches('/'));
+    let (place, mut notes) = (found.place_of(&["server".into(), key.into()]), Vec::new());
+    if usage == Use::Initialises || matches(r"(?m)/(?:vault|bao|openbao)-init(?::\S+)?$", &own) {
+        notes.push(format!(
+            "{place}: server.{key} {SECOND_CLUSTER}: remove that step"
+        ));
+    }
+    if usage != Use::Reads && script.contains(&format!("{data}/")) {
+        notes.push(format!(
+            "{place}: server.{key} has keys in {data}. Keys on the volume of one member do not unseal the others: mount them from a Secret, or use `baoctl migrate-seal`"
+        ));
+    }
+    notes
+}
+
+/// Names volumes that are made by hand, if there are fewer than members.
+fn check_volumes(
+    checkout: &Checkout,
+    release: &Release,
+    found: &Values<'_>,
+    name: &str,
+) -> Option<String> {
+    let storage = &found.server()[format!("{name}Storage")];
+    (is_on(&storage["enabled"]) || name == "data" && storage["enabled"].is_null()).then_some(())?;
+    let named = storage["storageClass"]
+        .as_str()
+        .map(|it| checkout.variables.resolve(it));
+    let is_default = |it: &Value| {
+        is_on(&it["metadata"]["annotations"]["storageclass.kubernetes.io/is-default-class"])
+    };
+    let class = checkout.objects("StorageClass").find(|it| {
+        named
+            .as_ref()
+            .map_or(is_default(&it.value), |name| it.name() == name)
+    });
+    class
+        .is_none_or(|it| it.value["provisioner"] == "kubernetes.io/no-provisioner")
+        .then_some(())?;
+    let (named, own) = (
+        class.map(Document::name).or(named.as_deref()),
+        format!("{name}-{}-", found.fullname),
+    );
+    let fits = |it: &&Document| match it.value["spec"]["claimRef"]["name"].as_str() {
+        Some(claim) => claim.starts_with(&own),
+        None => named.is_some_and(|class| it.value["spec"]["storageClassName"] == class),
+    };
+    let volumes: Vec<&Document> = checkout.objects("PersistentVolume").filter(fits).collect();
+    let (first, count, members) = (
+        class.or(volumes.first().copied())?,
+        volumes.len(),
+        release.replicas,
+    );
+    (count < members as usize).then(|| format!(
+        "{}: with {} {} the {name} volumes are made by hand, and the repository has {count} for {members} members. Add one for each, on different nodes, or keep one member with --voters 1",
+        first.place_of(&["kind".into()]), first.kind(), first.name()
+    ))
+}
+
+/// Names members that join over HTTPS without a CA.
+fn check_trust(found: &Values<'_>) -> Option<String> {
+    let variables = found.server()["extraEnvironmentVars"].to_string();
+    let has_ca = matches(r#""(?:(?:BAO|VAULT)_CACERT|SSL_CERT_\w+)""#, &variables)
+        || found.config.client_ca.is_some()
+        || found.config_text.contains("leader_ca_cert");
+    (found.config.tls && !has_ca).then(|| format!(
+        "{}: the members join over HTTPS, and trust only public CAs. For a private one, set server.extraEnvironmentVars.BAO_CACERT to its mounted file, such as the ca.crt beside the certificate, and apply that before the migration",
+        found.place_of_stanza("tls_cert_file")
+    ))
+}
