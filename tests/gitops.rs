@@ -3,6 +3,8 @@
 //! Each directory in `tests/gitops` has such a repository. The differences are kept as snapshots.
 #![allow(clippy::unwrap_used)]
 
+#[path = "gitops/hazards.rs"]
+mod hazards;
 #[path = "gitops/installers.rs"]
 mod installers;
 

@@ -172,3 +172,25 @@ impl From<&Loaded> for RunbookText {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn runbook_in_utf_16_is_read() {
+        let (file, (name, text)) = (tempfile::NamedTempFile::new().unwrap(), EMBEDDED[0]);
+        let text = format!("\u{feff}{}", text.replace('\n', "\r\n"));
+        for order in [u16::to_le_bytes, u16::to_be_bytes] {
+            std::fs::write(
+                &file,
+                text.encode_utf16().flat_map(order).collect::<Vec<_>>(),
+            )
+            .unwrap();
+            assert_eq!(
+                Loaded::file(file.path()).unwrap().runbook,
+                Loaded::named(name).unwrap().runbook
+            );
+        }
+    }
+}

@@ -38,6 +38,7 @@ mod restore_snapshot;
 mod rollback;
 mod rolling;
 mod routes;
+mod rules;
 mod scale;
 mod shapes;
 mod trial;

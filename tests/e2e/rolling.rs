@@ -109,7 +109,8 @@ fn change_all(release: &Release) -> Figures {
     expect_each(release, "type", &json!("static"));
     assert!(share().is_empty() && !settings().1.contains("postStart"));
 
-    run(release, &UPGRADE);
+    let image = crate::client::IMAGE.replace("2.6.2", "2.7.2");
+    run(release, &[&UPGRADE[..], &["--image", &image]].concat());
     let gap = client.end();
     expect_each(release, "version", &json!("2.7.2"));
     let restarts = "jsonpath={.items[*].status.containerStatuses[*].restartCount}";

@@ -9,7 +9,7 @@ const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/chart/op
 const UNKNOWN_INSTALLER: &str = "it cannot tell what installs these values";
 
 impl Repository {
-    fn case(name: &str) -> Self {
+    pub fn case(name: &str) -> Self {
         Self::copy(&format!("installers/{name}"), "vault")
     }
 
@@ -27,7 +27,7 @@ impl Repository {
     }
 
     #[track_caller]
-    fn preview(&self, more: &[&str], code: i32, words: &[&str]) -> String {
+    pub fn preview(&self, more: &[&str], code: i32, words: &[&str]) -> String {
         let mut arguments = [&["--dry-run"], more].concat();
         if self.root().join("clusters/prod").exists() {
             arguments.push("--cluster-dir=clusters/prod");

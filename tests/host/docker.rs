@@ -1,5 +1,7 @@
 //! Servers on a real Docker engine, alone and in Compose projects. Each test has its own engine.
 
+mod upgrade;
+
 use std::fs;
 use std::io::{BufRead, BufReader};
 use std::os::unix::fs::MetadataExt;
@@ -162,6 +164,14 @@ impl DockerHost {
         names.sort();
         let volumes = self.docker(&["volume", "ls", "--quiet"]);
         (names, volumes.lines().count())
+    }
+
+    /// Makes an image with OpenBao 2.7.2.
+    fn add_newer_image(&self, name: &str) {
+        self.docker(&["create", "--name=newer", &self.image]);
+        self.docker(&["cp", NEWER_BAO, "newer:/bin/bao"]);
+        self.docker(&["commit", "newer", name]);
+        self.docker(&["rm", "--volumes", "newer"]);
     }
 
     fn find_id(&self, container: &str) -> String {
@@ -328,10 +338,7 @@ fn full_docker_compose_service_in_an_anonymous_volume_that_2_7_stops_is_rescued(
     host.compose(&["up", "--detach"]);
     host.fill(server, "-key-shares=1 -key-threshold=1");
     let newer = "localhost/openbao:2.7.2";
-    host.docker(&["create", "--name=newer", &host.image]);
-    host.docker(&["cp", NEWER_BAO, "newer:/bin/bao"]);
-    host.docker(&["commit", "newer", newer]);
-    host.docker(&["rm", "--volumes", "newer"]);
+    host.add_newer_image(newer);
     let project = project.replace("IMAGE", newer);
     host.write_project(&project);
     host.compose(&["up", "--detach"]);

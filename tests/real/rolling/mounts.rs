@@ -217,3 +217,26 @@ fn full_three_voters_stop_before_the_point_of_no_return_for_a_mount_and_wait_for
             .all(|it| status(&target, it).kind == "static")
     );
 }
+
+#[test]
+fn full_migration_waits_for_a_quota_of_five_calls_a_second() {
+    let target = wrapped_source(
+        &work::bao(),
+        "",
+        &["--voters=1", "--shares=1", "--threshold=1"],
+    );
+    let (token, quota) = (target.token(), json!({"rate": 5}));
+    target.send(
+        "POST",
+        "openbao-0",
+        "sys/quotas/rate-limit/all",
+        &token,
+        &quota,
+    );
+    let ask = || target.send("GET", "openbao-0", "sys/leader", &token, &Value::Null);
+    crate::target::soon("the quota", || (0..30).any(|_| ask() == 429));
+    target
+        .run(&[&MIGRATE[..], &["--voters=1"]].concat())
+        .expect_code(0);
+    assert_eq!(status(&target, "openbao-0").storage_type, "raft");
+}

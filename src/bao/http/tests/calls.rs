@@ -40,6 +40,16 @@ fn seal_status() -> Value {
 }
 
 #[tokio::test]
+async fn version_of_the_hsm_build_is_that_of_its_image() {
+    for (said, read) in [("2.6.2+hsm", "2.6.2"), ("1.15.2+ent.hsm", "1.15.2+ent.hsm")] {
+        let mut status = seal_status();
+        status["version"] = json!(said);
+        let (_server, node) = saying(200, status).await;
+        assert_eq!(node.seal_status().await.unwrap().version, read);
+    }
+}
+
+#[tokio::test]
 async fn seal_status_needs_no_token_and_ignores_unknown_fields() {
     let (server, node) = saying(200, seal_status()).await;
     let status = node.seal_status().await.unwrap();

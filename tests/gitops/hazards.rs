@@ -1,0 +1,150 @@
+//! Right values, with something around them that would do harm after the merge.
+
+use serde_json::Value;
+
+use super::Repository;
+
+const VALUES: &str = "vault/release.yaml";
+
+/// Expects exactly one hazard for each of these texts, and a last line that counts them.
+#[track_caller]
+fn assert_hazards(repository: &Repository, texts: &[&str]) -> String {
+    let printed: Value = serde_json::from_str(&repository.preview(&["--json"], 0, &[])).unwrap();
+    let found = &printed["repository"];
+    let hazards = found["hazards"].as_array().unwrap();
+    assert_eq!(hazards.len(), texts.len(), "{hazards:#?}");
+    for (hazard, text) in hazards.iter().zip(texts) {
+        assert!(hazard.as_str().unwrap().contains(text), "{hazard}");
+    }
+    let result = found["result"].as_str().unwrap();
+    assert_eq!(result.contains("Do not merge yet"), !texts.is_empty());
+    found["diff"].as_str().unwrap().to_owned()
+}
+
+#[test]
+fn hook_that_initialises_is_named_with_its_keys_and_in_the_pull_request() {
+    let repository = Repository::case("hook-initialises");
+    let hook = "argocd/openbao.yaml:18: server.postStart initialises";
+    assert_hazards(&repository, &[hook, "do not unseal the others"]);
+    let said = String::from_utf8(repository.land(&["--dry-run"]).stderr).unwrap();
+    assert!(said.lines().last().unwrap().contains("2 open hazard(s)"));
+    let release = baoctl::gitops::Release {
+        name: "openbao".to_owned(),
+        namespace: "vault".to_owned(),
+        replicas: 3,
+        max_entry_size: None,
+        version: None,
+        cluster: None,
+        context: String::new(),
+    };
+    let change = baoctl::gitops::prepare(&repository.root(), &release, false).unwrap();
+    let message = baoctl::gitops::Branch::new(&release, &change, false, None).message;
+    assert!(
+        message.contains(&format!("Open hazards:\n\n- {hook}")),
+        "{message}"
+    );
+}
+
+#[test]
+fn sidecar_that_initialises_by_a_mounted_script_is_named() {
+    let repository = Repository::case("certificate-has-the-names");
+    let pod = "      extraContainers:\n        - {name: setup, command: [/own/start.sh]}\n      volumes:\n        - {name: own, configMap: {name: scripts}}\n";
+    repository.change(VALUES, "      volumes:\n", pod);
+    assert_hazards(&repository, &[]);
+    repository.add(
+        "vault/scripts.yaml",
+        "kind: ConfigMap\nmetadata: {name: scripts}\ndata: {start.sh: bao operator init}\n",
+    );
+    assert_hazards(&repository, &["server.extraContainers initialises"]);
+}
+
+#[test]
+fn missing_ca_is_named_and_a_certificate_gets_only_the_names_that_it_lacks() {
+    assert_hazards(&Repository::case("private-ca"), &["BAO_CACERT"]);
+    let (repository, file) = (
+        Repository::case("certificate-has-the-names"),
+        "vault/certificate.yaml",
+    );
+    assert!(!assert_hazards(&repository, &[]).contains(file));
+    repository.change(file, "*.openbao-internal", "openbao-0.openbao-internal");
+    assert!(assert_hazards(&repository, &[]).contains("+    - \"*.openbao-internal\""));
+}
+
+#[test]
+fn certificate_for_a_public_name_gets_no_name_of_the_cluster() {
+    let (repository, file) = (Repository::case("private-ca"), "vault/certificate.yaml");
+    repository.change(file, "openbao.vault.svc", "openbao.example.org");
+    let diff = assert_hazards(&repository, &["BAO_CACERT", "needs the names"]);
+    assert!(!diff.contains(file), "{diff}");
+}
+
+#[test]
+fn job_that_will_run_again_is_named() {
+    let named = "vault/seed.yaml:2: Job seed gets another address, so it runs again";
+    assert_hazards(&Repository::case("job-runs-again"), &[named]);
+}
+
+#[test]
+fn unsealer_with_a_chart_of_its_own_keeps_its_address() {
+    let (repository, file) = (Repository::case("unsealer-release"), "vault/unsealer.yaml");
+    repository.change(file, "name: unsealer", "name: opener");
+    let diff = assert_hazards(&repository, &["vault/unsealer.yaml:1 unseals one member"]);
+    assert!(!diff.contains(file), "{diff}");
+}
+
+#[test]
+fn volumes_that_are_made_by_hand_must_be_enough() {
+    let repository = Repository::case("one-static-volume");
+    assert_hazards(
+        &repository,
+        &["vault/volume.yaml:2: with StorageClass by-hand"],
+    );
+    repository.preview(&[], 0, &["has 1 for 3 members", "--voters 1"]);
+    let volume = "---\nkind: PersistentVolume\nspec: {storageClassName: by-hand}\n";
+    repository.add("vault/more.yaml", &volume.repeat(2));
+    assert_hazards(&repository, &[]);
+}
+
+#[test]
+fn policy_allows_only_in_the_cluster_whose_rendered_path_leads_to_it() {
+    let repository = Repository::case("path-by-replacement");
+    let rule = "port: \"8201\"";
+    assert!(assert_hazards(&repository, &[]).contains(rule));
+    repository.expect(&["--dry-run"], 0, &[rule]);
+    let of_lab = repository.expect(&["--dry-run", "--cluster-dir=clusters/lab"], 0, &[]);
+    assert!(!of_lab.contains(rule), "{of_lab}");
+}
+
+#[test]
+fn rolling_update_ends_in_git_as_in_the_cluster() {
+    let repository = Repository::case("certificate-has-the-names");
+    repository.change(
+        VALUES,
+        "    server:\n",
+        "    server:\n      updateStrategyType: RollingUpdate\n",
+    );
+    repository.preview(&[], 0, &["+      updateStrategyType: OnDelete\n"]);
+}
+
+#[test]
+fn refusal_has_the_true_reason_and_a_way_that_fits_the_release() {
+    for (case, release, words) in [
+        (
+            "values-partly-missing",
+            "vault",
+            ["\"/vault/data\"", "//vault-0.vault-internal"],
+        ),
+        (
+            "hashicorp-vault",
+            "vault",
+            ["baoctl migrate-vault --vault vault", "replicas to 0"],
+        ),
+        (
+            "config-in-a-variable",
+            "openbao",
+            ["templates/server.yaml:19", "--from-directory"],
+        ),
+    ] {
+        Repository::case(case).preview(&["--release", release], 2, &words);
+    }
+}
