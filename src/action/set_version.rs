@@ -124,16 +124,9 @@ impl Action for SetVersion {
         };
         // The release may have had the new version before the run, and only its servers the old one.
         let is_as_before = ctx.platform.has_controller() && ctx.fact::<Release>()?.version == old;
-        apply_change(
-            ctx,
-            &if is_as_before {
-                ServerChange::default()
-            } else {
-                running.clone()
-            },
-            &armed,
-        )
-        .await?;
+        let mut change = running.clone();
+        change.version.take_if(|_| is_as_before);
+        apply_change(ctx, &change, &armed).await?;
         let restores = ctx.state.lost_writes().is_some();
         if restores && !ctx.state.is_restore_received() {
             place_stores(ctx, &armed).await?;

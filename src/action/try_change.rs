@@ -18,12 +18,7 @@ pub struct TryChange;
 
 /// Returns what the scratch node has shown, and the warnings.
 async fn open_copy(ctx: &Context, armed: &Armed) -> Result<(Evidence, Vec<String>)> {
-    let Backup {
-        archive: path,
-        sha256,
-        ..
-    } = ctx.fact()?;
-    let copy = (Snapshot { path, sha256 }, EntryFilter::Inert);
+    let copy = (ctx.fact::<Backup>()?.into_snapshot(), EntryFilter::Inert);
     let change = ctx.request()?.change_at(SealStage::Forward);
     let needs_seal = change.seal.is_some() || ctx.fact::<CheckedCluster>()?.seal != SHAMIR;
     let started = open_on_scratch(ctx, copy, &change, needs_seal, armed).await?;

@@ -131,6 +131,14 @@ pub(crate) struct RestartFindings {
     pub(crate) has_lost_mounts: bool,
 }
 
+impl super::Backup {
+    /// Returns the backup of a cluster on Raft, which is a snapshot.
+    pub(crate) fn into_snapshot(self) -> Snapshot {
+        let (path, sha256) = (self.archive, self.sha256);
+        Snapshot { path, sha256 }
+    }
+}
+
 /// The snapshot from right before the new version leads.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ReturnPoint(pub(crate) Snapshot);

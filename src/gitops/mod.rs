@@ -114,7 +114,7 @@ impl Part {
 }
 
 /// The change of a repository.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Change {
     /// The new texts, by file.
     files: BTreeMap<PathBuf, String>,
@@ -237,17 +237,11 @@ fn prepare_move(plan: &GitPlan) -> Result<Change> {
             format!("check {it}: it is larger than the limit of 16 MiB, and was not read")
         }),
     );
-    let doubt = if network_only {
-        None
-    } else {
-        verify(
-            &checkout.with_texts(&files),
-            &found,
-            release,
-            chart,
-            compared.shows_raft,
-        )?
-    };
+    let mut doubt = None;
+    if !network_only {
+        let changed = checkout.with_texts(&files);
+        doubt = verify(&changed, &found, release, chart, compared.shows_raft)?;
+    }
     let when_empty = match doubt {
         None => "Git already has the release on Raft",
         Some(_) => "found nothing to change in the values of the release; not verified",

@@ -60,15 +60,8 @@ impl Change {
     /// Returns the empty change of a repository whose values do not matter.
     fn without_values() -> Self {
         Self {
-            files: BTreeMap::new(),
-            titles: Vec::new(),
-            notes: Vec::new(),
-            hazards: Vec::new(),
-            diff: String::new(),
-            maker: None,
-            needs_maker: false,
             when_empty: "Git needs no change for this run",
-            helm_release: None,
+            ..Self::default()
         }
     }
 }

@@ -51,14 +51,8 @@ pub async fn is_passed(ctx: &Context) -> Result<bool> {
 
 /// Returns the last snapshot of the old version. Refuses one that is gone or changed.
 pub async fn find_snapshot(ctx: &Context) -> Result<Snapshot> {
-    let Backup {
-        archive: path,
-        sha256,
-        ..
-    } = ctx.fact()?;
-    let mut snapshot = ctx
-        .find::<ReturnPoint>()
-        .map_or(Snapshot { path, sha256 }, |it| it.0);
+    let first = ctx.fact::<Backup>()?.into_snapshot();
+    let mut snapshot = ctx.find::<ReturnPoint>().map_or(first, |it| it.0);
     // Another machine has its own directory.
     snapshot.path = ctx
         .run_dir()

@@ -28,21 +28,15 @@ pub fn check(found: &Values<'_>, release: &Release) -> Result<Part> {
             installer.place, release.name
         )));
     }
-    if found
-        .config
-        .foreign
-        .iter()
-        .any(|it| it.starts_with("ha_storage"))
-        && !found.is_on_raft()
-    {
+    let has = |name| found.config.foreign.iter().any(|it| it.starts_with(name));
+    if has("ha_storage") && !found.is_on_raft() {
         return Err(Error::Refused(format!(
             "{}: Raft storage has no `ha_storage`: remove that stanza",
             found.place_of_stanza("ha_storage")
         )));
     }
-    let has_seal = found.config.foreign.iter().any(|it| it.starts_with("seal"));
     if let Some(option) =
-        credentials::find_in_seal(&found.config_text).filter(|_| has_seal && !found.is_on_raft())
+        credentials::find_in_seal(&found.config_text).filter(|_| has("seal") && !found.is_on_raft())
     {
         return Err(Error::Refused(format!(
             "{}: `{option}` of the seal stands in Git in clear, and the commit would have it again. Put it into a Secret, \

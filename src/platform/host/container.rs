@@ -212,9 +212,7 @@ impl Container {
 
     /// Reads its present state. A container that was created again has another id.
     fn read_again(&self) -> Result<Arc<Inspected>> {
-        let found = Self::inspect(self.engine, &[self.name()])?;
-        let found = found.into_iter().next().map(|it| it.found);
-        found.ok_or_else(|| Error::Refused(format!("the container {} is gone", self.name())))
+        Ok(self.find_twin(self.name())?.found)
     }
 
     /// Returns its name.
@@ -241,6 +239,12 @@ impl Container {
     pub fn image_id(&self) -> &str {
         let id = self.found.image.trim_start_matches("sha256:");
         id.get(..12).unwrap_or(id)
+    }
+
+    /// Iterates over the names and values of its variables.
+    fn variables(&self) -> impl Iterator<Item = (&str, &str)> {
+        let lines = self.found.config.env.iter();
+        lines.filter_map(|it| it.split_once('='))
     }
 
     /// Iterates over the command and its arguments.
@@ -274,8 +278,7 @@ impl Container {
 
     /// True if its command or a variable's name speaks of the unseal.
     pub fn may_unseal(&self) -> bool {
-        let names = self.found.config.env.iter();
-        let names = names.filter_map(|it| Some(it.split_once('=')?.0));
+        let names = self.variables().map(|it| it.0);
         let mut words = names.chain(self.command().map(String::as_str));
         words.any(|word| word.to_ascii_lowercase().contains("unseal"))
     }
@@ -300,13 +303,7 @@ impl Container {
         });
         let reads_variable = process.config().iter().any(|it| it.starts_with(CONFIG));
         let (mut variables, mut inline_config) = (process.variables.clone(), None);
-        for (name, value) in self
-            .found
-            .config
-            .env
-            .iter()
-            .filter_map(|it| it.split_once('='))
-        {
+        for (name, value) in self.variables() {
             variables.push(name.to_owned());
             if name == INLINE_CONFIG && reads_variable && !value.is_empty() {
                 inline_config = Some(value.to_owned());

@@ -25,15 +25,8 @@ use crate::platform::{
 
 /// Returns a configuration with this seal alone.
 pub(super) fn set_seal(text: &str, seal: &NewSeal) -> Result<String> {
-    let seal = Some((seal.clone(), crate::platform::SealStage::Done));
-    change_seals(
-        text,
-        text,
-        &ServerChange {
-            version: None,
-            seal,
-        },
-    )
+    let (version, seal) = (None, Some((seal.clone(), crate::platform::SealStage::Done)));
+    change_seals(text, text, &ServerChange { version, seal })
 }
 
 impl HostPlatform {

@@ -64,13 +64,7 @@ impl Container {
         create.args(self.list_name_flags(has_network));
         create.args(volumes.iter().map(|it| format!("--volume={it}")));
         let (file, mut lines) = (directory.join("variables"), String::new());
-        for (name, value) in self
-            .found
-            .config
-            .env
-            .iter()
-            .filter_map(|it| it.split_once('='))
-        {
+        for (name, value) in self.variables() {
             if value.contains('\n') {
                 // The file has one line for each variable, and every user can read arguments.
                 create.env(name, value).arg(format!("--env={name}"));

@@ -73,19 +73,26 @@ impl ScratchServer for HostPlatform {
         self.version().await?;
         // A written store needs only the program: the empty server has tried the set-up.
         let tries_store = options.snapshot.is_some() && options.change.is_none();
-        let image = options
-            .change
-            .map(|it| self.plan_image(it))
-            .transpose()?
-            .flatten()
-            .map(|it| it.image);
+        let image = options.change.map_or(Ok(None), |it| self.plan_image(it))?;
+        let image = image.map(|it| it.image);
         if !options.needs_seal && image.is_none() && (tries_store || is_plain_trial()) {
             let mut started = start_own_scratch(self, options.snapshot, "").await?;
             started.warnings.extend(self.describe_plain_trial());
             return Ok(Some(started));
         }
         let (config, has_network) = self.plan_trial(options)?;
-        let trial = self.create_trial(&config, has_network, image.as_deref())?;
+        // While it exists, `leftovers` names the trial.
+        let directory = self.files(SCRATCH)?.directory().to_owned();
+        files::create_private_directory(&directory)?;
+        let (process, name) = (&self.installation.setup.process, self.trial_name());
+        let mut former_image = None;
+        let trial = match &self.installation.runner {
+            Runner::Unit(real) => unit::create(real, process, &name, &config, has_network)?,
+            Runner::Container(real) => {
+                former_image = Some(real.image().to_owned());
+                self.create_container(real, &config, &directory, has_network, image.as_deref())?
+            }
+        };
         let store_seconds = match options.snapshot {
             Some(snapshot) => self.fill_trial(&trial.data, &config, snapshot).await?,
             None => 0.0,
@@ -107,10 +114,6 @@ impl ScratchServer for HostPlatform {
         let owner = self.owner_file();
         files::write_private(&owner, b"")?;
         files::copy_owner(&trial.socket, &owner)?;
-        let former_image = match &self.installation.runner {
-            Runner::Container(it) => Some(it.image().to_owned()),
-            Runner::Unit(_) => None,
-        };
         Ok(Some(StartedScratch {
             // The trial of a unit runs no start script.
             may_make_key: former_image.is_some(),
@@ -240,25 +243,6 @@ impl HostPlatform {
         Ok(id.unwrap_or_default().unsigned_abs())
     }
 
-    /// Makes the trial of the server with this configuration.
-    fn create_trial(
-        &self,
-        config: &Configuration,
-        has_network: bool,
-        image: Option<&str>,
-    ) -> Result<TrialServer> {
-        // While it exists, `leftovers` names the trial.
-        let directory = self.files(SCRATCH)?.directory().to_owned();
-        files::create_private_directory(&directory)?;
-        let (process, name) = (&self.installation.setup.process, self.trial_name());
-        match &self.installation.runner {
-            Runner::Unit(real) => unit::create(real, process, &name, config, has_network),
-            Runner::Container(real) => {
-                self.create_container(real, config, &directory, has_network, image)
-            }
-        }
-    }
-
     /// Starts the trial, and waits until it answers. `file` is the real configuration file.
     async fn await_trial(
         &self,
@@ -347,14 +331,9 @@ impl HostPlatform {
             let (from, to) = (used.display(), mount.destination.display());
             volumes.push(format!("{from}:{to}:{mode}"));
         }
+        let twin = real.create_twin(&self.trial_name(), &volumes, directory, has_network, image)?;
         Ok(TrialServer {
-            service: Box::new(real.create_twin(
-                &self.trial_name(),
-                &volumes,
-                directory,
-                has_network,
-                image,
-            )?),
+            service: Box::new(twin),
             socket: sockets.join(SOCKET),
             data: copy_of_data,
             config: copy_of_file,

@@ -278,9 +278,7 @@ where
 /// Turns the error "not found" into `None`.
 pub fn ignore_missing<T>(answer: Result<T>) -> Result<Option<T>> {
     match answer {
-        Err(Error::Cluster {
-            status: Some(404), ..
-        }) => Ok(None),
+        Err(error) if error.status() == Some(404) => Ok(None),
         answer => answer.map(Some),
     }
 }
@@ -288,9 +286,7 @@ pub fn ignore_missing<T>(answer: Result<T>) -> Result<Option<T>> {
 /// Returns `None` if the user lacks the right.
 pub fn unless_forbidden<T>(answer: Result<T>) -> Result<Option<T>> {
     match answer {
-        Err(Error::Cluster {
-            status: Some(403), ..
-        }) => Ok(None),
+        Err(error) if error.status() == Some(403) => Ok(None),
         answer => answer.map(Some),
     }
 }
@@ -300,9 +296,7 @@ pub fn unless_forbidden<T>(answer: Result<T>) -> Result<Option<T>> {
 /// An earlier call, whose answer was lost, has created it.
 pub(crate) fn ignore_existing<T>(answer: Result<T>) -> Result<()> {
     match answer {
-        Err(Error::Cluster {
-            status: Some(409), ..
-        }) => Ok(()),
+        Err(error) if error.status() == Some(409) => Ok(()),
         answer => answer.map(drop),
     }
 }
@@ -387,16 +381,10 @@ fn missing_permission(message: &str) -> Option<String> {
     let (verb, rest) = rest.split_once(" resource \"")?;
     let (resource, rest) = rest.split_once('"')?;
     let group = quoted_after(rest, "in API group \"").filter(|group| !group.is_empty());
-    let mut right = format!("`{verb}` `{resource}`");
-    if let Some(group) = group {
-        right.push_str(" of ");
-        right.push_str(group);
-    }
-    if let Some(namespace) = quoted_after(rest, "in the namespace \"") {
-        right.push_str(" in namespace ");
-        right.push_str(namespace);
-    }
-    Some(right)
+    let group = group.map(|it| format!(" of {it}")).unwrap_or_default();
+    let place = quoted_after(rest, "in the namespace \"");
+    let place = place.map_or_else(String::new, |it| format!(" in namespace {it}"));
+    Some(format!("`{verb}` `{resource}`{group}{place}"))
 }
 
 fn quoted_after<'text>(text: &'text str, before: &str) -> Option<&'text str> {

@@ -3,6 +3,7 @@
 //! Only they show node firewalls, security groups and faults of the network plugin.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
@@ -40,17 +41,11 @@ const SEALED: i32 = 2;
 struct TestPod {
     name: String,
     node: String,
-    address: String,
+    address: IpAddr,
 }
 
-/// A connection that failed.
-#[derive(Debug)]
-struct Fault<'a> {
-    from: &'a TestPod,
-    to: &'a TestPod,
-    port: u16,
-    why: &'static str,
-}
+/// The port of a connection that failed, and what happened.
+type Fault = (u16, String);
 
 impl KubernetesPlatform {
     /// Starts a test pod for each member and connects them; returns their nodes.
@@ -107,7 +102,7 @@ impl KubernetesPlatform {
             .map(|it| self.start_test_pod(set, it, placed.get(it), &test));
         let pods = try_join_all(pods).await?;
         let faults = try_join_all(pods.iter().map(|from| self.dial_others(from, &pods))).await?;
-        let faults: Vec<Fault<'_>> = faults.into_iter().flatten().collect();
+        let faults: Vec<Fault> = faults.into_iter().flatten().collect();
         if faults.is_empty() {
             return Ok(pods.into_iter().map(|it| it.node).collect());
         }
@@ -137,16 +132,11 @@ impl KubernetesPlatform {
             answers => answers?,
         };
         let node = started.spec.and_then(|it| it.node_name);
-        let address = started.status.and_then(|it| it.pod_ip);
+        let address = started.status.and_then(|it| it.pod_ip?.parse().ok());
         let (Some(node), Some(address)) = (node, address) else {
             return Err(Error::Refused(format!(
                 "pod {name} was deleted while it started"
             )));
-        };
-        let address = if address.contains(':') {
-            format!("[{address}]")
-        } else {
-            address
         };
         Ok(TestPod {
             name,
@@ -156,11 +146,7 @@ impl KubernetesPlatform {
     }
 
     /// Connects a test pod with all others; returns what still fails at the end.
-    async fn dial_others<'a>(
-        &self,
-        from: &'a TestPod,
-        all: &'a [TestPod],
-    ) -> Result<Vec<Fault<'a>>> {
+    async fn dial_others(&self, from: &TestPod, all: &[TestPod]) -> Result<Vec<Fault>> {
         let end = Instant::now() + LIMIT;
         let others = all.iter().filter(|it| it.name != from.name);
         let mut left: Vec<(&TestPod, u16)> = others
@@ -168,26 +154,21 @@ impl KubernetesPlatform {
             .collect();
         loop {
             let mut faults = Vec::new();
-            for (to, port) in left {
+            for (to, port) in std::mem::take(&mut left) {
                 if let Some(why) = self.dial(from, to, port).await? {
-                    faults.push(Fault {
-                        from,
-                        to,
-                        port,
-                        why,
-                    });
+                    faults.push((port, format!("node {} to {} {why}", from.node, to.node)));
+                    left.push((to, port));
                 }
             }
             if faults.is_empty() || Instant::now() >= end {
                 return Ok(faults);
             }
-            left = faults.iter().map(|it| (it.to, it.port)).collect();
         }
     }
 
     /// Connects two test pods; returns why that failed, if it did.
     async fn dial(&self, from: &TestPod, to: &TestPod, port: u16) -> Result<Option<&'static str>> {
-        let address = format!("-address=http://{}:{port}", to.address);
+        let address = format!("-address=http://{}", SocketAddr::new(to.address, port));
         let shell = Shell::new(&self.cluster, &from.name, CONTAINER);
         let exit = shell.run_program(&["bao", "status", &address]).await?;
         Ok((exit.code != SEALED).then(|| {
@@ -265,18 +246,10 @@ fn test_pod(
 }
 
 /// Names the nodes and ports, the likely cause, and what to do.
-fn explain(faults: &[Fault<'_>], uncovered: &[String]) -> String {
-    let describe = |it: &Fault<'_>| {
-        let Fault {
-            from,
-            to,
-            port,
-            why,
-        } = it;
-        format!("port {port} from node {} to {} {why}", from.node, to.node)
-    };
+fn explain(faults: &[Fault], uncovered: &[String]) -> String {
+    let describe = |(port, what): &Fault| format!("port {port} from {what}");
     let failed: Vec<String> = faults.iter().map(describe).collect();
-    let mut ports: Vec<String> = faults.iter().map(|it| it.port.to_string()).collect();
+    let mut ports: Vec<String> = faults.iter().map(|it| it.0.to_string()).collect();
     ports.sort();
     ports.dedup();
     let cause = if uncovered.is_empty() {
@@ -335,19 +308,7 @@ mod tests {
 
     #[test]
     fn failed_connection_names_nodes_port_cause_and_command() {
-        let pod = |node: &str| TestPod {
-            name: String::new(),
-            node: node.to_owned(),
-            address: String::new(),
-        };
-        let (from, to) = (pod("n1"), pod("n2"));
-        let (port, why) = (8201, "gets no answer");
-        let fault = Fault {
-            from: &from,
-            to: &to,
-            port,
-            why,
-        };
+        let fault = (8201, "node n1 to n2 gets no answer".to_owned());
         let text = explain(&[fault], &["NetworkPolicy one".to_owned()]);
         for words in [
             "port 8201 from node n1 to n2 gets no answer",

@@ -63,13 +63,8 @@ impl KubernetesPlatform {
     }
 
     async fn create_pvc(&self, pvc: &PersistentVolumeClaim, armed: &Armed) -> Result<()> {
-        let name = pvc.metadata.name.as_deref().unwrap_or_default();
-        if self
-            .cluster
-            .find::<PersistentVolumeClaim>(name)
-            .await?
-            .is_some()
-        {
+        let found: Option<PersistentVolumeClaim> = self.cluster.find(&pvc.name_any()).await?;
+        if found.is_some() {
             return Ok(());
         }
         ignore_existing(self.cluster.create(pvc, armed).await)

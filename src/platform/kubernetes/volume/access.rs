@@ -319,9 +319,7 @@ impl VolumeAccess {
                 Ok(()) => break,
                 // Created meanwhile, or by a call whose answer was lost: it is checked like any
                 // other.
-                Err(Error::Cluster {
-                    status: Some(409), ..
-                }) if tries < 3 => tries += 1,
+                Err(error) if error.status() == Some(409) && tries < 3 => tries += 1,
                 Err(error) => return Err(error),
             }
         }
