@@ -6,6 +6,7 @@ use crate::gitops::find::checkout::Checkout;
 use crate::gitops::find::document::Document;
 use crate::gitops::find::values::Values;
 use crate::gitops::text::shell::matches;
+use crate::gitops::text::value::items_of;
 use crate::gitops::{Part, Release};
 use crate::platform::kubernetes::change::is_on;
 use crate::platform::kubernetes::usage::{SECOND_CLUSTER, Use, join_texts};
@@ -14,12 +15,8 @@ use crate::platform::kubernetes::usage::{SECOND_CLUSTER, Use, join_texts};
 pub fn check(checkout: &Checkout, release: &Release, found: &Values<'_>) -> Part {
     let pod = ["postStart", "extraContainers", "extraInitContainers"];
     let mut notes = pod.map(|it| check_pod(checkout, found, it)).concat();
-    notes.extend(
-        ["data", "audit"]
-            .into_iter()
-            .filter_map(|it| check_volumes(checkout, release, found, it)),
-    );
-    notes.extend(check_trust(found));
+    let volumes = ["data", "audit"].map(|it| check_volumes(checkout, release, found, it));
+    notes.extend(volumes.into_iter().flatten().chain(check_trust(found)));
     Part {
         notes,
         ..Part::default()
@@ -30,27 +27,16 @@ pub fn check(checkout: &Checkout, release: &Release, found: &Values<'_>) -> Part
 fn check_pod(checkout: &Checkout, found: &Values<'_>, key: &'static str) -> Vec<String> {
     let (own, volumes) = (join_texts(&found.server()[key]), found.server().to_string());
     let is_run = |map: &str, file: &str| volumes.contains(map) && own.contains(&format!("/{file}"));
-    let extra = found.merged["extraObjects"]
-        .as_array()
-        .into_iter()
-        .flatten();
+    let maps = checkout.objects("ConfigMap").map(|it| &it.value);
     let mut script = own.clone();
-    for map in checkout
-        .objects("ConfigMap")
-        .map(|it| &it.value)
-        .chain(extra)
-    {
+    for map in maps.chain(items_of(&found.merged["extraObjects"])) {
         let name = map["metadata"]["name"].as_str().unwrap_or_default();
         let files = map["data"].as_object().into_iter().flatten();
-        script.extend(
-            files
-                .filter(|it| is_run(name, it.0))
-                .map(|it| join_texts(it.1)),
-        );
+        let files = files.filter(|it| is_run(name, it.0));
+        script.extend(files.map(|it| join_texts(it.1)));
     }
-    let generated = checkout
-        .generated_files()
-        .filter(|it| is_run(it.map, &it.key));
+    let generated = checkout.generated_files();
+    let generated = generated.filter(|it| is_run(it.map, &it.key));
     script.extend(generated.filter_map(|it| checkout.read(&it.file)));
     let (usage, data) = (Use::of(&script), found.config.path.trim_end_matches('/'));
     let (place, mut notes) = (found.place_of(&["server".into(), key.into()]), Vec::new());
@@ -90,20 +76,15 @@ fn check_volumes(
     class
         .is_none_or(|it| it.value["provisioner"] == "kubernetes.io/no-provisioner")
         .then_some(())?;
-    let (named, own) = (
-        class.map(Document::name).or(named.as_deref()),
-        format!("{name}-{}-", found.fullname),
-    );
+    let named = class.map(Document::name).or(named.as_deref());
+    let own = format!("{name}-{}-", found.fullname);
     let fits = |it: &&Document| match it.value["spec"]["claimRef"]["name"].as_str() {
         Some(claim) => claim.starts_with(&own),
         None => named.is_some_and(|class| it.value["spec"]["storageClassName"] == class),
     };
     let volumes: Vec<&Document> = checkout.objects("PersistentVolume").filter(fits).collect();
-    let (first, count, members) = (
-        class.or(volumes.first().copied())?,
-        volumes.len(),
-        release.replicas,
-    );
+    let first = class.or(volumes.first().copied())?;
+    let (count, members) = (volumes.len(), release.replicas);
     (count < members as usize).then(|| format!(
         "{}: with {} {} the {name} volumes are made by hand, and the repository has {count} for {members} members. Add one for each, on different nodes, or keep one member with --voters 1",
         first.place_of(&["kind".into()]), first.kind(), first.name()

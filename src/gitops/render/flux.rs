@@ -322,36 +322,20 @@ impl Source<'_> {
 
 /// Returns the paths that patches and replacements of the release's cluster give to Kustomizations.
 pub fn render_paths(checkout: &Checkout) -> Result<BTreeMap<String, String>> {
-    let may_set = |it: &Document| {
-        ["patches", "replacements", "patchesStrategicMerge"]
-            .iter()
-            .any(|key| !it.value[key].is_null())
-    };
+    let keys = ["patches", "replacements", "patchesStrategicMerge"];
+    let may_set = |it: &Document| keys.iter().any(|key| !it.value[key].is_null());
     let (all, mut paths) = (|| checkout.documents.iter(), BTreeMap::new());
-    let is_needed =
-        checkout.clusters.own.is_some() && all().any(may_set) && all().any(|it| is_flux(&it.value));
-    let Some(tree) = is_needed
-        .then(|| Tree::create(checkout))
-        .transpose()?
-        .flatten()
-    else {
+    let is_needed = all().any(may_set) && all().any(|it| is_flux(&it.value));
+    let own = checkout.clusters.own.as_ref().filter(|_| is_needed);
+    let Some(tree) = own.map_or(Ok(None), |_| Tree::create(checkout))? else {
         return Ok(paths);
     };
     let rendered = tree.render(checkout, &BTreeMap::new(), &BTreeSet::new())?;
     for (it, _) in rendered.values().filter(|it| it.0.is_rendered) {
         let name = it.name.rsplit('/').next().unwrap_or_default();
-        let written: Vec<&Document> = all()
-            .filter(|own| is_flux(&own.value) && own.name() == name)
-            .collect();
-        if written
-            .iter()
-            .all(|own| own.value["spec"]["path"] != it.spec["path"])
-        {
-            paths.extend(
-                it.spec["path"]
-                    .as_str()
-                    .map(|it| (name.to_owned(), it.to_owned())),
-            );
+        let path = it.spec["path"].as_str().unwrap_or_default();
+        if !all().any(|own| own.name() == name && own.value["spec"]["path"] == path) {
+            paths.insert(name.to_owned(), path.to_owned());
         }
     }
     Ok(paths)

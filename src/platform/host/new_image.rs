@@ -12,6 +12,9 @@ use crate::files;
 use crate::platform::image::change_image;
 use crate::platform::{Error, Platform, Result, ServerChange};
 
+/// The file of the [`Replacement`] in the run's directory.
+pub(super) const REPLACEMENT: &str = "next-container";
+
 /// The intent to replace one container. It does not apply to a later one of that name.
 #[derive(Serialize, Deserialize)]
 struct Replacement {
@@ -33,19 +36,15 @@ pub(super) struct ImageChange {
 impl HostPlatform {
     /// Observes the container for a change; `None` if that leaves the image alone.
     pub(super) fn plan_image(&self, change: &ServerChange) -> Result<Option<ImageChange>> {
-        change
-            .version
-            .as_deref()
-            .map_or(Ok(None), |it| self.observe_image(Some(it)))
+        let version = change.version.as_deref();
+        version.map_or(Ok(None), |_| self.observe_image(version))
     }
 
     fn observe_image(&self, version: Option<&str>) -> Result<Option<ImageChange>> {
-        let file = self.run_dir().join("next-container");
+        let file = self.run_dir().join(REPLACEMENT);
         let planned = files::read_if_exists(&file)?;
-        let (Runner::Container(known), true) = (
-            &self.installation.runner,
-            version.is_some() || planned.is_some(),
-        ) else {
+        let is_needed = version.is_some() || planned.is_some();
+        let (Runner::Container(known), true) = (&self.installation.runner, is_needed) else {
             return Ok(None);
         };
         let container = known.find_twin(known.name())?;
@@ -60,12 +59,8 @@ impl HostPlatform {
 
     /// Returns the service that has to create the container again. Refuses if the operator has to.
     pub(super) fn find_replacement(&self) -> Result<Option<ComposeService>> {
-        let Some(ImageChange {
-            container,
-            planned: Some(planned),
-            ..
-        }) = self.observe_image(None)?
-        else {
+        let observed = self.observe_image(None)?;
+        let Some((container, Some(planned))) = observed.map(|it| (it.container, it.planned)) else {
             return Ok(None);
         };
         let lines = match ComposeService::find(&container) {
@@ -88,12 +83,10 @@ impl ImageChange {
             Some(planned) => planned.by_compose,
             // Containers in its network namespace would have to be created again too.
             None => {
-                service.is_current()
+                let sharers = self.container.find_network_sharers();
+                sharers.is_ok_and(|it| it.is_empty())
+                    && service.is_current()
                     && service.edit(&self.image).is_some()
-                    && self
-                        .container
-                        .find_network_sharers()
-                        .is_ok_and(|it| it.is_empty())
             }
         })
     }
@@ -116,11 +109,8 @@ impl ImageChange {
     pub fn is_made(&self) -> bool {
         let is_same = self.container.has_image(&self.image);
         self.planned.as_ref().map_or(is_same, |planned| {
-            !is_same
-                && planned.image == self.image
-                && self
-                    .find_service()
-                    .is_none_or(|it| it.read_image().as_ref() == Some(&self.image))
+            let has_it = |it: ComposeService| it.read_image().as_ref() == Some(&self.image);
+            !is_same && planned.image == self.image && self.find_service().is_none_or(has_it)
         })
     }
 

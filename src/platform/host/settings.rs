@@ -6,6 +6,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use serde_json::Value;
 
+use super::new_image::REPLACEMENT;
 use super::platform::HostPlatform;
 use super::process::read_variable;
 use super::program::blocking;
@@ -152,8 +153,9 @@ impl ServerSettings for HostPlatform {
     ) -> Result<()> {
         let (path, text) = self.plan_seal(before, change)?;
         keep(self.run_dir(), &text.before)?;
-        if let Some(image) = self.plan_image(change)? {
-            blocking(move || image.apply()).await?;
+        match self.plan_image(change)? {
+            Some(image) => blocking(move || image.apply()).await?,
+            None => files::remove_file(&self.run_dir().join(REPLACEMENT))?,
         }
         if text.now == text.then {
             return Ok(());

@@ -26,32 +26,20 @@ pub(in crate::platform::host) struct ComposeService {
 impl ComposeService {
     /// Returns the service of a container, if Compose has made that.
     pub fn find(container: &Container) -> Option<Self> {
-        let (labels, directory) = (
-            &container.found.config.labels,
-            container.project_directory()?,
-        );
+        let labels = &container.found.config.labels;
+        let directory = container.project_directory()?;
         let label = |end: &str| labels.get(&format!("com.docker.compose.project{end}"));
-        let list = |names: &str| -> Vec<PathBuf> {
-            names
-                .split(',')
-                .map(|it| Path::new(directory).join(it))
-                .collect()
-        };
+        let locate = |name: &str| Path::new(directory).join(name);
+        let list = |names: &str| names.split(',').map(locate).collect::<Vec<_>>();
         let (files, named) = (list(label(".config_files")?), label(".environment_file"));
         let variable_files = list(named.map_or(".env", |it| it));
         let mut words = vec![container.engine, "compose", "-p", label("")?];
-        words.extend(
-            files
-                .iter()
-                .filter_map(|it| Some(["-f", it.to_str()?]))
-                .flatten(),
-        );
-        words.extend(
-            variable_files
-                .iter()
-                .filter_map(|it| named.and(Some(["--env-file", it.to_str()?])))
-                .flatten(),
-        );
+        for file in &files {
+            words.extend(["-f", file.to_str()?]);
+        }
+        for file in variable_files.iter().filter(|_| named.is_some()) {
+            words.extend(["--env-file", file.to_str()?]);
+        }
         if files[0].parent() != Some(Path::new(directory)) {
             words.extend(["--project-directory", directory]);
         }
@@ -87,7 +75,8 @@ impl ComposeService {
         let tried = output(&mut self.command(&["--dry-run", "up", "--detach", "--no-deps"]));
         tried.is_ok_and(|it| {
             let said = String::from_utf8_lossy(&[it.stdout, it.stderr].concat()).into_owned();
-            it.status.success() && !said.contains("Recreate") && !said.contains("Creat")
+            let has = |word| said.contains(word);
+            it.status.success() && has("Container") && !has("Recreate") && !has("Creat")
         })
     }
 
@@ -105,23 +94,16 @@ impl ComposeService {
     pub fn edit(&self, new: &str) -> Option<(PathBuf, String)> {
         let old = self.read_image()?;
         let read = |file: &PathBuf| Some((file.clone(), files::read_text(file).ok()?));
-        let (file, mut text, (start, end)) =
-            self.files
-                .iter()
-                .rev()
-                .filter_map(read)
-                .find_map(|(file, text)| {
-                    let route = Route::from(Vec::from(
-                        ["services", &self.name, "image"].map(Component::from),
-                    ));
-                    let span = Document::new(&text)
-                        .ok()?
-                        .query_exact(&route)
-                        .ok()??
-                        .location
-                        .byte_span;
-                    Some((file, text, span))
-                })?;
+        let keys = ["services", &self.name, "image"].map(Component::from);
+        let (route, mut texts) = (
+            Route::from(keys.to_vec()),
+            self.files.iter().filter_map(read).rev(),
+        );
+        let (file, mut text, (start, end)) = texts.find_map(|(file, text)| {
+            let document = Document::new(&text).ok()?;
+            let span = document.query_exact(&route).ok()??.location.byte_span;
+            Some((file, text, span))
+        })?;
         let written = text[start..end].to_owned();
         let variables = self.variable_files.iter().rev().filter_map(read);
         let mut variables =
