@@ -109,10 +109,13 @@ fn volumes_that_are_made_by_hand_must_be_enough() {
 fn policy_allows_only_in_the_cluster_whose_rendered_path_leads_to_it() {
     let repository = Repository::case("path-by-replacement");
     let rule = "port: \"8201\"";
-    assert!(assert_hazards(&repository, &[]).contains(rule));
+    assert!(assert_hazards(&repository, &["is for clusters/lab too"]).contains(rule));
     repository.expect(&["--dry-run"], 0, &[rule]);
     let of_lab = repository.expect(&["--dry-run", "--cluster-dir=clusters/lab"], 0, &[]);
     assert!(!of_lab.contains(rule), "{of_lab}");
+    let demand = "    - authentication: {mode: required}\n      fromEndpoints:";
+    repository.change("sites/south/open.yaml", "    - fromEndpoints:", demand);
+    repository.expect(&["--dry-run", "--cluster-dir=clusters/lab"], 0, &[rule]);
 }
 
 #[test]

@@ -57,13 +57,6 @@ pub fn check(found: &Values<'_>, release: &Release) -> Result<Part> {
         )));
     }
     let mut part = Part::default();
-    if found.config.has_initialize() {
-        part.notes.push(format!(
-            "{}: `initialize` is removed, because each empty member would become a cluster of its own by it. What it \
-             made stays in the data",
-            found.place_of_stanza("initialize")
-        ));
-    }
     if release.replicas > 1 {
         check_volume(found, release)?;
         part.notes.extend(note_on_node(found, release));

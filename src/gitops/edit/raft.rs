@@ -91,7 +91,14 @@ pub fn change(checkout: &Checkout, found: &Values<'_>, release: &Release) -> Res
         notes.extend(locations.filter_map(outdated::name_above_storage).flatten());
     }
     let mut part = Part::new(title, found.location.edit(changes)?);
-    part.notes = notes;
+    if found.config.has_initialize() {
+        part.notes.push(format!(
+            "{}: `initialize` is removed, because each empty member would become a cluster of its own by it. What it \
+             made stays in the data",
+            found.place_of_stanza("initialize")
+        ));
+    }
+    part.notes.extend(notes);
     let file = found.location.document.file.clone();
     if !is_raft {
         let effect = "would start an empty server after the merge. Migrate that cluster first, or move these values to \

@@ -41,7 +41,8 @@ impl DockerHost {
         let end = format!("docker start {server}");
         let lines = said.rsplit_once("if you have any").unwrap().1;
         let lines = lines.split_inclusive(&end).next().unwrap();
-        run(&self.command(&["sh", "-ec", lines]));
+        let script = format!("PATH=$PATH:/bin\n{lines}");
+        run(&self.command(&["/bin/sh", "-ec", &script]));
     }
 }
 

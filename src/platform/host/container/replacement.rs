@@ -73,7 +73,7 @@ impl Container {
         let [env, labels] =
             ["env", "labels"].map(|it| quote(&directory.join(it).to_string_lossy()));
         format!(
-            "# add your health check, log options, devices, aliases and fixed addresses, if you have any\n\
+            "# as root; add your health check, log options, devices, aliases and fixed addresses, if you have any\n\
              {} >{env} &&\n{} >{labels} &&\n\
              {engine} create --name {name}-new --env-file {env} --label-file {labels} {} &&\n\
              rm {env} {labels} && {engine} stop {name} && {engine} rm {name} &&\n\

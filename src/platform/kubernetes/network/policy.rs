@@ -156,9 +156,12 @@ impl Members {
         let (allowed, denied) = (direction.field, format!("{}Deny", direction.field));
         // Rules on requests may refuse those of members.
         let is_whole = |it: &Value| it["rules"].is_null() && it["serverNames"].is_null();
+        // A rule that demands mutual authentication holds only while that works.
+        let allows =
+            |it: &Value| it["authentication"]["mode"] != "required" && matches(it, &is_whole);
         if list(&spec[&denied]).any(|it| matches(it, &|_| true)) {
             Effect::Denies
-        } else if list(&spec[allowed]).any(|it| matches(it, &is_whole)) {
+        } else if list(&spec[allowed]).any(allows) {
             Effect::Allows
         } else if list(&spec[allowed])
             .chain(list(&spec[&denied]))

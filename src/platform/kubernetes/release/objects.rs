@@ -329,7 +329,7 @@ mod tests {
         let budget = objects.budget.as_ref().unwrap();
         assert_eq!(budget["spec"]["maxUnavailable"], 1);
         assert_eq!(budget["spec"]["selector"]["matchLabels"]["app"], "bao");
-        assert_eq!(objects.describe_changes(&now).len(), 6);
+        assert_eq!(objects.describe_changes(&now).len(), 7);
     }
 
     #[test]
