@@ -3299,13 +3299,17 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__upgrade)
-            opts="-n -y -q -v -h --to --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --dry-run --from --until --max-outage --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --repo --cluster-dir --help"
+            opts="-n -y -q -v -h --to --image --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --dry-run --from --until --max-outage --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --repo --cluster-dir --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
             fi
             case "${prev}" in
                 --to)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --image)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;

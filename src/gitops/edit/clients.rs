@@ -61,7 +61,7 @@ pub fn use_leader(checkout: &Checkout, release: &Release, found: &Values<'_>) ->
                 part.notes.push(unseals(document.place(0)));
             }
             Use::Unseals if has_followers && names_first(&document.text) => {
-                part.notes.push(unseals_first(&document.place(0)))
+                part.notes.push(unseals_first(&document.place(0)));
             }
             _ => {}
         }

@@ -188,9 +188,9 @@ fn upgrade_changes_the_tag_alone() {
 fn named_image_is_written_in_its_three_parts() {
     with_tools("named_image_is_written", || {
         let repository = Repository::on_raft("platform", "openbao");
-        let lines = repository.land(&update(Some("mirror/team/bao:2.7.2"), None));
-        assert!(lines.ends_with("image:\n+        registry: mirror\n+        repository: team/bao\n+        tag: 2.7.2\n"), "{lines}");
-        let lines = repository.land(&update(Some("mirror/ubi:2.7.2"), None));
+        let lines = repository.land(&update(Some("images/team/bao:2.7.2"), None));
+        assert!(lines.ends_with("image:\n+        registry: images\n+        repository: team/bao\n+        tag: 2.7.2\n"), "{lines}");
+        let lines = repository.land(&update(Some("images/ubi:2.7.2"), None));
         assert!(
             lines.ends_with("team/bao\n+        repository: ubi\n"),
             "{lines}"

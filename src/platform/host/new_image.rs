@@ -79,16 +79,13 @@ impl HostPlatform {
 impl ImageChange {
     /// Returns the service, if a new image is all that Compose would change.
     fn find_service(&self) -> Option<ComposeService> {
-        ComposeService::find(&self.container).filter(|service| match &self.planned {
-            Some(planned) => planned.by_compose,
-            // Containers in its network namespace would have to be created again too.
-            None => {
-                let sharers = self.container.find_network_sharers();
-                sharers.is_ok_and(|it| it.is_empty())
-                    && service.is_current()
-                    && service.edit(&self.image).is_some()
-            }
-        })
+        let service = ComposeService::find(&self.container)?;
+        if let Some(planned) = &self.planned {
+            return planned.by_compose.then_some(service);
+        }
+        // Containers in its network namespace would have to be created again too.
+        let is_alone = self.container.find_network_sharers().ok()?.is_empty();
+        (is_alone && service.is_current() && service.edit(&self.image).is_some()).then_some(service)
     }
 
     /// Lists the calls.

@@ -15,14 +15,14 @@ use tower::service_fn;
 pub(super) fn with_renewal<F>(
     first: Client,
     namespace: &str,
-    log_in: impl Fn() -> F + Send + 'static,
+    connect: impl Fn() -> F + Send + 'static,
 ) -> Client
 where
     F: Future<Output = Option<Client>> + Send + 'static,
 {
     let shared = Arc::new(Mutex::new(Arc::new(first)));
     let service = service_fn(move |request: Request<Body>| {
-        let (shared, login) = (shared.clone(), log_in());
+        let (shared, login) = (shared.clone(), connect());
         async move {
             let (used, (head, body)) = (shared.lock().await.clone(), request.into_parts());
             let again = body

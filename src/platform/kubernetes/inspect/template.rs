@@ -1,6 +1,7 @@
 //! Checks of the StatefulSet itself.
 
 use k8s_openapi::api::apps::v1::StatefulSet;
+use kube::ResourceExt;
 
 use super::{fail, pass, warn};
 use crate::model::Finding;
@@ -31,7 +32,7 @@ pub(crate) fn check_update_strategy(
             WHY_ON_DELETE,
         );
     }
-    let name = set.metadata.name.as_deref().unwrap_or_default();
+    let name = set.name_any();
     fail(
         "updateStrategy RollingUpdate: an upgrade would replace the running servers",
         format!(
@@ -173,12 +174,14 @@ pub(crate) fn has_hook(set: &StatefulSet) -> bool {
 
 /// Refuses a hook or a sidecar that would initialise each new member.
 pub(crate) fn check_initialiser(set: &StatefulSet, members: usize) -> Option<Finding> {
+    let mark = set.annotations().get("baoctl/initialises");
+    mark.is_none_or(|it| it != "false").then_some(())?;
     let template = &set.spec.as_ref()?.template;
     let script = join_texts(&serde_json::json!(template.spec));
     // A script may only ask `sys/init`, so that is not sure enough to refuse.
     let is_sure = members > 1 && Use::of(&script.replace("sys/init", "")) == Use::Initialises;
     let found = format!("a hook or a sidecar of the members {SECOND_CLUSTER}");
-    let hint = "remove that step from the release first: the server is initialised";
+    let hint = "remove that step from the release first. If it leaves new members alone, annotate the StatefulSet with baoctl/initialises=false";
     (Use::of(&script) == Use::Initialises).then(|| {
         if is_sure {
             fail(found, hint)
