@@ -22,10 +22,15 @@ pub fn full_single_voter_of_kubectl_scales_to_three() -> Figures {
     };
     let release = Release::install("single-kubectl", kind);
     let output = release.run(&release.with_consent(&SINGLE)).expect(0);
-    Figures {
+    let figures = Figures {
         outage: expect_single(&release, &output),
         client: Some(scale_to_three(&release)),
-    }
+    };
+    release.run(&release.with_consent(&["rollback"])).expect(0);
+    let earlier = ["rollback", "migrate-raft", "--lose-writes"];
+    release.run(&release.with_consent(&earlier)).expect(0);
+    release.expect_unchanged_source();
+    figures
 }
 
 fn list_budgets(release: &Release) -> String {

@@ -253,3 +253,25 @@ fn machine_that_is_behind_or_new_gets_the_chain_from_the_copies() {
         assert_eq!(other.list_rollbacks(), ["no", "after upgrade", "yes"]);
     }
 }
+
+#[test]
+fn journal_copy_of_each_release_starts_a_chain_on_a_new_machine() {
+    for (release, runbook) in [
+        ("565e4f8", "migrate-raft"),
+        ("c56b4c4", "migrate-raft"),
+        ("7e6908ac", "migrate-raft-direct"),
+    ] {
+        let script = format!(
+            "tar -xJOf tests/released/{release}.tar.xz {runbook}.finished.tar | tar -xO --wildcards '*run/journal.jsonl'"
+        );
+        let read = std::process::Command::new("sh")
+            .args(["-c", &script])
+            .output();
+        let (copy, new) = (read.unwrap().stdout, Runs::of(&[]).0);
+        let mut chain = Chain::read(new.0.path(), &new.path(JOURNAL), vec![copy.clone()]);
+        chain.import().unwrap();
+        new.finish("upgrade");
+        assert_eq!(new.list_rollbacks(), ["after upgrade", "yes"], "{release}");
+        assert!(fs::read(&new.read().runs[0].journal).unwrap() == copy);
+    }
+}
