@@ -107,6 +107,7 @@ pub(super) fn inspect_for(
                 "correct or remove whatever has retired shares: it can disturb the unseal after a restart"
                     .clone_into(&mut finding.hint);
             }
+            ("host-volume", _) if change.version.is_some() => {}
             ("host-unseal" | "host-volume", _) | ("host-service", CheckStatus::Warn) => continue,
             _ if !restarts => continue,
             _ => {}

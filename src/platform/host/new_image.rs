@@ -35,9 +35,18 @@ pub(super) struct ImageChange {
 
 impl HostPlatform {
     /// Observes the container for a change; `None` if that leaves the image alone.
-    pub(super) fn plan_image(&self, change: &ServerChange) -> Result<Option<ImageChange>> {
-        let version = change.version.as_deref();
-        version.map_or(Ok(None), |_| self.observe_image(version))
+    pub(super) async fn plan_image(&self, change: &ServerChange) -> Result<Option<ImageChange>> {
+        let Some(version) = change.version.as_deref() else {
+            return Ok(None);
+        };
+        let mut observed = self.observe_image(Some(version))?;
+        // A container with that version stays, whatever its image is called.
+        if let Some(it) = &mut observed
+            && self.version().await? == version
+        {
+            it.container.image().clone_into(&mut it.image);
+        }
+        Ok(observed)
     }
 
     fn observe_image(&self, version: Option<&str>) -> Result<Option<ImageChange>> {
@@ -69,7 +78,7 @@ impl HostPlatform {
             None => container.describe_replacement(&planned.image, self.run_dir()),
         };
         Err(Error::Refused(format!(
-            "manual step: create {} again with the image {}, by your own command or these lines. Then continue, which unseals it:\n{lines}",
+            "manual step: create {} again with the image {}, by your own command or these lines. Then continue, which unseals it. If the old version has served for long since this message, `resume` first: that renews the snapshot\n{lines}",
             container.name(),
             planned.image
         )))

@@ -127,7 +127,7 @@ impl ServerSettings for HostPlatform {
             )));
         }
         let mut plan = text.describe(&path, &file);
-        match self.plan_image(change)? {
+        match self.plan_image(change).await? {
             Some(image) => plan.calls.extend(image.describe()),
             None if change.version.as_deref().is_some_and(is_image) => {
                 return Err(Error::Refused(
@@ -141,7 +141,7 @@ impl ServerSettings for HostPlatform {
 
     async fn has_change(&self, before: &str, change: &ServerChange) -> Result<bool> {
         let (_, text) = self.plan_seal(before, change)?;
-        Ok(text.now == text.then && self.plan_image(change)?.is_none_or(|it| it.is_made()))
+        Ok(text.now == text.then && self.plan_image(change).await?.is_none_or(|it| it.is_made()))
     }
 
     async fn apply_change(
@@ -153,7 +153,7 @@ impl ServerSettings for HostPlatform {
     ) -> Result<()> {
         let (path, text) = self.plan_seal(before, change)?;
         keep(self.run_dir(), &text.before)?;
-        match self.plan_image(change)? {
+        match self.plan_image(change).await? {
             Some(image) => blocking(move || image.apply()).await?,
             None => files::remove_file(&self.run_dir().join(REPLACEMENT))?,
         }

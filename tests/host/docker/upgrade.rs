@@ -3,6 +3,7 @@
 use std::fs;
 
 use super::DockerHost;
+use crate::container::CONFIG;
 use crate::machine::{assert_ends, run, unique};
 
 const PROJECT: &str = r#"services:
@@ -38,7 +39,7 @@ impl DockerHost {
 
     /// Types the lines that a run has printed last.
     fn type_lines(&self, said: &str, server: &str) {
-        let end = format!("docker start {server}");
+        let end = format!("docker rm {server}-old");
         let lines = said.rsplit_once("if you have any").unwrap().1;
         let lines = lines.split_inclusive(&end).next().unwrap();
         let script = format!("PATH=$PATH:/bin\n{lines}");
@@ -133,4 +134,41 @@ fn full_container_without_a_file_is_upgraded_and_rolled_back_by_the_printed_line
     host.type_lines(&said, server);
     host.expect(server, "rollback --lose-writes", 0, &[]);
     host.assert_runs(server, "2.6.2");
+}
+
+#[test]
+fn full_upgrade_refuses_an_anonymous_volume_and_its_rollback_returns_to_latest() {
+    let host = DockerHost::start();
+    let server = &host.name_container("openbao");
+    let (config, project) = (
+        CONFIG.replace(
+            "storage \"file\" {",
+            "cluster_addr = \"https://127.0.0.1:8201\"\nstorage \"raft\" {\n node_id = \"one\"",
+        ),
+        PROJECT.replace("2.6.2", "latest"),
+    );
+    fs::write(host.files.path("openbao.hcl"), config).unwrap();
+    host.docker(&["tag", &host.image, "localhost/openbao:latest"]);
+    host.add_newer_image("localhost/other:new");
+    let start = |project: &str| {
+        host.write_project(&project.replace(
+            "{FROM_SHELL: ",
+            "{BAO_API_ADDR: \"http://127.0.0.1:8200\", FROM_SHELL: ",
+        ));
+        host.compose(&["up", "--detach"]);
+        host.fill(server, "-key-shares=1 -key-threshold=1");
+    };
+    let upgrade = "upgrade --to 2.7.2 --image localhost/other:new --until followers";
+    start(&project.replace("      - data:/openbao/file\n", ""));
+    host.expect(server, upgrade, 5, &["anonymous volume"]);
+
+    host.compose(&["down", "--volumes"]);
+    start(&project);
+    host.expect(server, upgrade, 0, &[]);
+    host.expect(server, "rollback", 0, &[]);
+    let written = fs::read_to_string(host.files.path("compose.yaml")).unwrap();
+    assert!(
+        written.contains("image: localhost/openbao:latest # kept"),
+        "{written}"
+    );
 }

@@ -26,6 +26,10 @@ impl Container {
     ///
     /// `directory` is private.
     pub fn describe_replacement(&self, image: &str, directory: &Path) -> String {
+        if self.variables().any(|it| it.1.contains('\n')) {
+            return "# it has a variable of several lines, which only your own command can give"
+                .to_owned();
+        }
         let (engine, name, host) = (self.engine, self.name(), &self.found.host_config);
         let mut flags = [self.list_shared_flags(), self.list_name_flags(true)].concat();
         let policy = host.more["RestartPolicy"]["Name"]
@@ -73,11 +77,11 @@ impl Container {
         let [env, labels] =
             ["env", "labels"].map(|it| quote(&directory.join(it).to_string_lossy()));
         format!(
-            "# as root; add your health check, log options, devices, aliases and fixed addresses, if you have any\n\
+            "# as root; add your host name, health check, log options, devices, aliases and fixed addresses, if you have any\n\
              {} >{env} &&\n{} >{labels} &&\n\
              {engine} create --name {name}-new --env-file {env} --label-file {labels} {} &&\n\
-             rm {env} {labels} && {engine} stop {name} && {engine} rm {name} &&\n\
-             {engine} rename {name}-new {name} && {engine} start {name}",
+             rm {env} {labels} && {engine} stop {name} && {engine} rename {name} {name}-old &&\n\
+             {engine} rename {name}-new {name} && {engine} start {name} && {engine} rm {name}-old",
             read("{{range .Config.Env}}{{println .}}{{end}}"),
             read("{{range $k, $v := .Config.Labels}}{{$k}}={{println $v}}{{end}}"),
             words.join(" ")

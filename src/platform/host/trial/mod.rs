@@ -73,8 +73,8 @@ impl ScratchServer for HostPlatform {
         self.version().await?;
         // A written store needs only the program: the empty server has tried the set-up.
         let tries_store = options.snapshot.is_some() && options.change.is_none();
-        let image = options.change.map_or(Ok(None), |it| self.plan_image(it))?;
-        let image = image.map(|it| it.image);
+        let change = options.change.cloned().unwrap_or_default();
+        let image = self.plan_image(&change).await?.map(|it| it.image);
         if !options.needs_seal && image.is_none() && (tries_store || is_plain_trial()) {
             let mut started = start_own_scratch(self, options.snapshot, "").await?;
             started.warnings.extend(self.describe_plain_trial());
