@@ -151,3 +151,33 @@ fn refusal_has_the_true_reason_and_a_way_that_fits_the_release() {
         Repository::case(case).preview(&["--release", release], 2, &words);
     }
 }
+
+#[test]
+fn other_objects_that_suit_a_single_server_are_named_and_stay() {
+    let address = "http://openbao.vault.svc:8200";
+    let pod =
+        |container: &str| format!("kind: Deployment\nspec:\n  containers:\n    - {container}\n");
+    let by_map = pod("{command: [bao operator unseal], envFrom: [{configMapRef: {name: own}}]}");
+    for (text, words) in [
+        (format!("kind: ConfigMap\nmetadata: {{name: own}}\ndata: {{A: '{address}'}}\n---\n{by_map}"), "unseals one member"),
+        (pod(&format!("image: tools/vault-init:1\n      args: ['{address}']")), "unseals one member"),
+        ("kind: PersistentVolumeClaim\nmetadata: {name: data-openbao-0}\nspec: {volumeName: a}\n".to_owned(), "serves one member"),
+    ] {
+        let repository = Repository::case("certificate-has-the-names");
+        repository.add("vault/more.yaml", &text);
+        assert!(!assert_hazards(&repository, &[words]).contains("more.yaml"));
+    }
+}
+
+#[test]
+fn clients_stay_where_servers_on_raft_do_not_label_their_leader() {
+    let repository = Repository::case("certificate-has-the-names");
+    repository.apply(&repository.preview(&[], 0, &[]));
+    repository.add(
+        "vault/store.yaml",
+        "kind: SecretStore\nserver: https://openbao.vault.svc:8200\n",
+    );
+    repository.preview(&[], 0, &["+server: https://openbao-active"]);
+    repository.change(VALUES, "service_registration \"kubernetes\" {}", "");
+    assert_eq!(repository.preview(&[], 0, &[]), "");
+}

@@ -36,7 +36,9 @@ pub fn add_names(checkout: &Checkout, release: &Release, found: &Values<'_>) -> 
     for certificate in certificates.filter(|it| found.is_near(it, release)) {
         let names: Vec<&str> = texts_of(&certificate.value["spec"]["dnsNames"]).collect();
         let own: Vec<String> = names.iter().filter_map(rest_of).collect();
-        if own.is_empty() {
+        let secret = certificate.value["spec"]["secretName"].to_string();
+        let is_named = names.iter().any(|it| it.starts_with(name));
+        if own.is_empty() || !is_named && !found.server().to_string().contains(&secret) {
             continue;
         }
         is_found = true;

@@ -11,11 +11,11 @@ use crate::gitops::find::values::Values;
 use crate::gitops::text::shell::{compile, matches};
 use crate::gitops::text::yaml::Change;
 use crate::gitops::{Part, Release, Result};
+use crate::platform::kubernetes::change::find_config;
 use crate::platform::kubernetes::usage::Use;
 
 /// A line with the chart, the image or the command of an unsealer.
-const UNSEALER: &str =
-    r#"(?m)^[\s-]*(?:(?:chart|image|repository): *\S*unseal|(?:args: *\[)?"?unseal"?(?:$|[,\]]))"#;
+const UNSEALER: &str = r#"(?m)^[\s-]*(?:(?:chart|image|repository): *\S*(?:unseal|(?:vault|bao)-init\b)|(?:args: *\[)?"?unseal"?(?:$|[,\]]))"#;
 /// What follows the user in a URL, as in `postgres://openbao:1234@db`.
 const PASSWORD: &str = r#"^:[^/\s"',]*@"#;
 /// Kinds that name a Service for another reason than to reach it.
@@ -39,6 +39,11 @@ pub fn differ_in_service(one: &Value, other: &Value, name: &str) -> bool {
 pub fn use_leader(checkout: &Checkout, release: &Release, found: &Values<'_>) -> Result<Part> {
     let to = leader(&found.fullname);
     let mut part = Part::new(format!("send clients to {to}"), Vec::new());
+    // Such servers do not label their leader, so its Service leads nowhere.
+    let config = find_config(found.server()).filter(|_| found.is_on_raft());
+    if config.is_some_and(|it| !it.contains("service_registration")) {
+        return Ok(part);
+    }
     let has_followers = release.replicas > 1;
     let unseals = |place: String| {
         format!(
@@ -154,8 +159,17 @@ pub fn use_of(checkout: &Checkout, document: &Document) -> Use {
         "SecretStore" | "ClusterSecretStore" => "",
         _ => document.name(),
     };
+    let unseals_by_it = |it: &Document| {
+        let is_user = it.kind() != "ConfigMap" && it.text.contains("configMap") && names(it, name);
+        is_user && use_of(checkout, it) == Use::Unseals
+    };
     match use_of_part(checkout, document, &document.text) {
         Use::Reads if name.contains("unseal") || matches(UNSEALER, &document.text) => Use::Unseals,
+        Use::Reads
+            if document.kind() == "ConfigMap" && checkout.documents.iter().any(unseals_by_it) =>
+        {
+            Use::Unseals
+        }
         found => found,
     }
 }

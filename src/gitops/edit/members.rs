@@ -17,6 +17,13 @@ pub fn check(checkout: &Checkout, release: &Release, found: &Values<'_>) -> Part
     let mut notes = pod.map(|it| check_pod(checkout, found, it)).concat();
     let volumes = ["data", "audit"].map(|it| check_volumes(checkout, release, found, it));
     notes.extend(volumes.into_iter().flatten().chain(check_trust(found)));
+    notes.extend(check_claims(checkout, found));
+    if found.config.needs_client_certificate && !found.config_text.contains("leader_client_cert") {
+        let place = found.place_of_stanza("tls_require_and_verify_client_cert");
+        notes.push(format!(
+            "{place}: each `retry_join` needs a leader_client_cert_file and its key"
+        ));
+    }
     Part {
         notes,
         ..Part::default()
@@ -26,7 +33,7 @@ pub fn check(checkout: &Checkout, release: &Release, found: &Values<'_>) -> Part
 /// Names a part of the pod that initialises, or that unseals with keys from its own volume.
 fn check_pod(checkout: &Checkout, found: &Values<'_>, key: &'static str) -> Vec<String> {
     let (own, volumes) = (join_texts(&found.server()[key]), found.server().to_string());
-    let is_run = |map: &str, file: &str| volumes.contains(map) && own.contains(&format!("/{file}"));
+    let is_run = |map: &str, file: &str| volumes.contains(map) && own.contains(file);
     let maps = checkout.objects("ConfigMap").map(|it| &it.value);
     let mut script = own.clone();
     for map in maps.chain(items_of(&found.merged["extraObjects"])) {
@@ -89,6 +96,22 @@ fn check_volumes(
         "{}: with {} {} the {name} volumes are made by hand, and the repository has {count} for {members} members. Add one for each, on different nodes, or keep one member with --voters 1",
         first.place_of(&["kind".into()]), first.kind(), first.name()
     ))
+}
+
+/// Names the PVCs of the repository that serve a single member.
+fn check_claims(checkout: &Checkout, found: &Values<'_>) -> Vec<String> {
+    let claims = || checkout.objects("PersistentVolumeClaim");
+    let [first, second] = [0, 1].map(|it| format!("data-{}-{it}", found.fullname));
+    let is_single = |it: &&Document| {
+        let mut volumes = items_of(&found.server()["volumes"]);
+        let is_shared = volumes.any(|own| own["persistentVolumeClaim"]["claimName"] == it.name());
+        let is_bound = it.name() == first && it.value["spec"]["volumeName"].is_string();
+        is_shared && it.text.contains("ReadWriteOnce")
+            || is_bound && claims().all(|it| it.name() != second)
+    };
+    let advice = "serves one member: give each its own volume, or keep one with --voters 1";
+    let describe = |it: &Document| format!("{}: PVC {} {advice}", it.place(0), it.name());
+    claims().filter(is_single).map(describe).collect()
 }
 
 /// Names members that join over HTTPS without a CA.

@@ -6,7 +6,7 @@ use regex::Regex;
 use serde_json::Value;
 
 /// What a script or request has that initialises a server, and one that unseals it.
-const INITIALISES: [&str; 3] = ["operator init", "sys/init", "unseal --init"];
+const INITIALISES: [&str; 3] = ["operator init", "sys/init", "sys.initialize("];
 const UNSEALS: [&str; 2] = ["operator unseal", "sys/unseal"];
 /// Messages and questions, which may have these words too.
 static NO_EFFECT: LazyLock<Option<Regex>> = LazyLock::new(|| {
@@ -36,7 +36,8 @@ impl Use {
                     .is_some_and(|it| it.split(line).any(has_word))
             })
         };
-        if has(&INITIALISES) {
+        // The second is the unsealer of Bank-Vaults.
+        if has(&INITIALISES) || has(&["bank-vaults"]) && has(&["--init"]) {
             Self::Initialises
         } else if has(&UNSEALS) {
             Self::Unseals
