@@ -48,19 +48,20 @@ impl Runs {
         let mut chain = self.read();
         chain.repair().unwrap();
         let (run, parent) = (chain.next_id(), chain.list_in_force().next_back());
+        let known = parent.and_then(|it| Some(it.state.header()?.target.clone()));
         let header = Header {
             format: FORMAT,
             baoctl: String::new(),
             run,
             mode: Mode::Live,
             runbook: RunbookText::from(&Loaded::named(runbook).unwrap()),
-            target: Target {
+            target: known.unwrap_or_else(|| Target {
                 platform: "local".to_owned(),
                 context: String::new(),
                 namespace: String::new(),
                 release: String::new(),
                 uid: "one".to_owned(),
-            },
+            }),
             server: String::new(),
             inputs: BTreeMap::from_iter(parent.map(|it| (PARENT.to_owned(), it.id.to_string()))),
             max_outage_ms: None,
