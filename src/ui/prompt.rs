@@ -3,8 +3,9 @@
 use std::io::IsTerminal;
 
 use console::Key;
-use rustix::termios::{self, OptionalActions, Termios};
+use rustix::termios::{self, LocalModes, OptionalActions, QueueSelector, Termios};
 use secrecy::SecretString;
+use zeroize::Zeroizing;
 
 use super::keys::{Input, Keys};
 use super::line::{Line, Text, write_lines};
@@ -64,12 +65,22 @@ impl Prompt {
             return None;
         }
         self.at_terminal(move |_, _| {
-            let typed = dialoguer::Password::new()
-                .with_prompt(label)
-                .report(false)
-                .allow_empty_password(true)
-                .interact()
-                .ok()?;
+            let (stdin, terminal) = (std::io::stdin(), console::Term::stderr());
+            let mut settings = termios::tcgetattr(&stdin)
+                .ok()
+                .filter(|_| terminal.is_term())?;
+            // Before the label appears: a program that types at once must not be shown or discarded.
+            settings.local_modes.remove(LocalModes::ECHO);
+            termios::tcsetattr(&stdin, OptionalActions::Flush, &settings).ok()?;
+            terminal.write_str(&format!("{label}: ")).ok()?;
+            // A terminal gives one line for each read, of at most this size.
+            let mut line = Zeroizing::new([0; 4096]);
+            let length = rustix::io::retry_on_intr(|| rustix::io::read(&stdin, &mut line[..]));
+            // More lines of a paste must not reach the shell.
+            let _ = termios::tcflush(&stdin, QueueSelector::IFlush);
+            let _ = terminal.clear_line();
+            let typed = str::from_utf8(&line[..length.ok()?]).ok()?;
+            let typed = typed.trim_end_matches(['\r', '\n']);
             (!typed.is_empty()).then(|| SecretString::from(typed))
         })
         .await

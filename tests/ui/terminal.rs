@@ -33,7 +33,7 @@ struct Session {
     writer: Box<dyn Write + Send>,
     child: Box<dyn portable_pty::Child + Send + Sync>,
     // Dropping it hangs up.
-    _master: Box<dyn portable_pty::MasterPty + Send>,
+    master: Box<dyn portable_pty::MasterPty + Send>,
 }
 
 impl Session {
@@ -86,7 +86,7 @@ impl Session {
             shown: 0,
             writer: pair.master.take_writer().unwrap(),
             child,
-            _master: pair.master,
+            master: pair.master,
         }
     }
 
@@ -145,9 +145,9 @@ impl Session {
 
     /// Waits for the end and returns the last screen.
     fn end(mut self) -> (String, String) {
-        let status = self.child.wait().unwrap();
-        assert!(status.success(), "{status:?}:\n{}", self.screen());
         let screen = self.expect("THE END");
+        let status = self.child.wait().unwrap();
+        assert!(status.success(), "{status:?}:\n{screen}");
         if let Ok(directory) = std::env::var("BAOCTL_TEST_SCREENS") {
             let name = std::thread::current().name().unwrap_or("screen").to_owned();
             std::fs::write(format!("{directory}/{name}.txt"), &screen).unwrap();
@@ -350,6 +350,8 @@ fn dumb_terminal_shows_a_log_without_escape_codes() {
 fn secret_is_not_shown_while_it_is_typed() {
     let mut session = Session::start("secret", 80, &[]);
     session.expect("Unseal share 1 of 3:");
+    let modes = session.master.get_termios().unwrap().local_flags;
+    assert!(modes.iter_names().all(|(name, _)| name != "ECHO"));
     session.type_in("hunter2\r");
     let (screen, raw) = session.end();
     assert!(screen.contains("answer: 7 characters"), "{screen}");
