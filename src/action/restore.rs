@@ -4,6 +4,7 @@
 //! Then nothing is unsealed, the Raft files of every member are moved aside, and the run
 //! rewinds to the init.
 
+use std::collections::BTreeSet;
 use std::sync::OnceLock;
 
 use tokio::time::Instant;
@@ -64,13 +65,19 @@ async fn observe_cluster(ctx: &Context) -> Result<ClusterState> {
     let (mut sealed, mut unsealed, mut absent, mut serving) = (vec![], vec![], vec![], vec![]);
     let mut silent = Vec::new();
     let ask = async |member: &String| Ok::<_, Error>(ctx.node(member)?.seal_status().await?);
-    let answers = ask_all(before.instances.keys().map(ask).collect()).await;
-    for ((member, instance), answer) in before.instances.iter().zip(answers) {
+    // A voter whose pod was gone when the processes were recorded has restarted, too.
+    let members: BTreeSet<&String> = before
+        .instances
+        .keys()
+        .chain(now.instances.keys())
+        .collect();
+    let answers = ask_all(members.iter().copied().map(ask).collect()).await;
+    for (&member, answer) in members.iter().zip(answers) {
         let Some(found) = now.instances.get(member) else {
             absent.push(member.clone());
             continue;
         };
-        let is_restarted = found != instance;
+        let is_restarted = before.instances.get(member) != Some(found);
         let status = match answer {
             Some(Ok(status)) => status,
             _ if is_restarted => {
@@ -108,7 +115,7 @@ async fn observe_cluster(ctx: &Context) -> Result<ClusterState> {
              without the data: {unsealed}"
         )
     };
-    let has_majority = sealed.len() > before.instances.len() / 2;
+    let has_majority = sealed.len() > members.len() / 2;
     if !silent.is_empty() && (!has_majority || !serving.is_empty()) {
         return Ok(ClusterState::Sealing(describe()));
     }

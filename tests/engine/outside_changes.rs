@@ -409,3 +409,25 @@ fn voter_unsealed_by_others_with_old_key_counts_as_restored() {
         lab.check_source();
     }
 }
+
+#[test]
+fn voter_that_terminates_while_the_voters_are_recorded_rewinds_the_run() {
+    let scenario = Scenario::of("migrate-raft", ONE);
+    let points = scenario.undisturbed().points();
+    let is_start = |it: &String| it.ends_with("event started: await-voters");
+    let crash = Faults::at(points.iter().position(is_start).unwrap(), Fault::Crash);
+    let lab = scenario.lab();
+    in_virtual_time(async {
+        lab.process(&Arc::new(crash)).await;
+        tokio::time::sleep(Duration::from_mins(1)).await;
+        lab.world().terminating = Some("openbao-2");
+        let output = lab.process(&Arc::new(Faults::none())).await.message();
+        assert!(output.contains("but 2 members run"), "{output}");
+        lab.world().terminating = None;
+        lab.world().stop("openbao-2");
+        lab.world().start("openbao-2").unwrap();
+        run_to_end(&lab, 1).await.unwrap();
+        let is_rewound = |it: &Record| matches!(it, Record::Rewound { .. });
+        assert!(lab.records().iter().any(is_rewound));
+    });
+}

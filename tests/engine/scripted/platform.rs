@@ -192,7 +192,10 @@ impl Servers for ScriptedPlatform {
 
     async fn instance(&self, member: &str) -> Result<Option<Instance>> {
         self.read(|world| {
-            world.server(member).map(|server| Instance {
+            let server = world
+                .server(member)
+                .filter(|_| world.terminating != Some(member));
+            server.map(|server| Instance {
                 id: server.id.to_string(),
                 restarts: 0,
             })

@@ -144,6 +144,8 @@ pub struct World {
     pub bare: bool,
     /// Standbys redirect reads to the leader (`disable_standby_reads`).
     pub standbys_redirect: bool,
+    /// The member whose pod is deleted, while its server still answers the others.
+    pub terminating: Option<&'static str>,
     /// The remaining lifetime of the source's token.
     pub token_left: Duration,
     /// A hook beside each server unseals it with the key in the release's Secret.
@@ -223,6 +225,7 @@ impl World {
             syncs: 0,
             bare: false,
             standbys_redirect: false,
+            terminating: None,
             token_left: Duration::from_hours(12),
             hooked: false,
             auto_seal: false,
