@@ -6,6 +6,7 @@
 mod cluster;
 mod data;
 mod engines;
+mod health;
 mod joining_server;
 mod keys;
 mod next_start;
@@ -30,6 +31,7 @@ use std::sync::Arc;
 use serde_json::json;
 
 pub use data::{NAMESPACE_RUNBOOK, NOT_MOVED};
+pub(crate) use health::{HealthCheck, has_moved};
 pub use other_release::{find_source_reconcilers, split_source_reconcilers};
 pub use repository::{compare_unseal_key, wanted_release};
 pub(crate) use repository::{list_key_writers, plan_repository, wanted_update};
@@ -65,6 +67,11 @@ struct Findings {
 }
 
 impl Findings {
+    fn new(observer: Arc<dyn Observer>) -> Self {
+        let list = Vec::new();
+        Self { observer, list }
+    }
+
     fn add(&mut self, finding: Finding) {
         self.observer.observe(&Event::Check(finding.clone()));
         self.list.push(finding);
@@ -130,10 +137,7 @@ impl Findings {
 
 /// Runs every check. An error means that a check could not be made at all.
 pub async fn run_checks(ctx: &Context) -> Result<Checked> {
-    let mut findings = Findings {
-        observer: ctx.observer.clone(),
-        list: Vec::new(),
-    };
+    let mut findings = Findings::new(ctx.observer.clone());
     let (mut source, mut snapshot, mut joining) = (None, None, None);
     for group in ctx.checks {
         let findings = &mut findings;

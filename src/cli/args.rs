@@ -56,6 +56,16 @@ impl OutputArgs {
         self.open_with(ui::system_clock())
     }
 
+    /// Opens an output that also lists the checks that pass, unless it is quiet.
+    pub(super) fn open_in_detail(&self) -> Output {
+        Output::detect(
+            self.json,
+            self.quiet,
+            (!self.quiet).into(),
+            ui::system_clock(),
+        )
+    }
+
     fn open_with(&self, clock: Clock) -> Output {
         Output::detect(self.json, self.quiet, self.verbose, clock)
     }

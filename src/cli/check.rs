@@ -1,17 +1,26 @@
 //! `baoctl check`.
 
-use super::args::{OutputArgs, RunbookArgs, SnapshotArgs, add_cluster_id};
+use std::sync::Arc;
+
+use super::args::{OutputArgs, RepositoryArgs, RunbookArgs, SnapshotArgs, add_cluster_id};
 use super::keys::KeysArgs;
 use super::target::TargetArgs;
-use crate::context::Keys;
+use crate::check::HealthCheck;
+use crate::context::{Context, DataOrigin, Keys};
 use crate::engine::{ExecutionPlan, StepRange};
-use crate::event::{Event, Level, Observer};
+use crate::event::{Fanout, Level};
 use crate::model::{CheckStatus, Finding, Mode};
-use crate::session::{Exit, Result, RunKind, RunOptions, RunSession, check_no_outage};
+use crate::session::{
+    ChainRun, CommandError, Exit, OpenTarget, Result, RunKind, RunOptions, RunSession,
+    blocks_new_run, check_no_outage,
+};
 use crate::{check, context};
 
-/// Run the preflight checks, and change nothing
+/// Run the preflight checks, or check the health of a cluster on Raft
+///
+/// It changes nothing. A cluster on Raft is healthy if no check fails; with --runbook it gets the checks of that runbook instead.
 #[derive(Debug, clap::Args)]
+#[command(mut_arg("repo", |it| it.help("Checkout of the Git repository that Flux or Argo CD reads, to compare it with the release")))]
 #[command(after_help = "\
 Examples:
   baoctl check --context prod -n vault
@@ -38,6 +47,8 @@ pub struct Args {
     #[command(flatten)]
     snapshot: SnapshotArgs,
     #[command(flatten)]
+    repository: RepositoryArgs,
+    #[command(flatten)]
     keys: KeysArgs,
     #[command(flatten)]
     output: OutputArgs,
@@ -54,48 +65,106 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
     let runbook = args.runbook.set_voters(runbook)?;
     args.target.vault = args.vault;
     let snapshot = args.snapshot.source()?;
+    let names_run = named.is_some() || snapshot.is_some() || args.target.vault.is_some();
     let target = args.target.open(true, Some(&runbook)).await?;
     check_no_outage(&target)?;
-    let all = StepRange::default();
-    let runbook = args.runbook.choose_route(runbook, &target, &all).await?;
     let options = RunOptions {
         snapshot: add_cluster_id(snapshot, &target),
+        repository: args.repository.source()?,
         ..RunOptions::default()
     };
     let options = args.keys.add_to(options, &target).await?;
-    let plan = ExecutionPlan::new(&runbook.runbook);
-    let mut session = RunSession::new(target, runbook, Mode::DryRun, options);
+    let mut session = RunSession::new(target, runbook.clone(), Mode::DryRun, options);
     session.replace_refused_token().await;
+    let unshown = session.context(Arc::new(Fanout::default()));
+    unshown.observe_auto_seal().await;
+    // The preflight checks report what cannot be read.
+    if !names_run && Box::pin(check::has_moved(&unshown)).await.unwrap_or(false) {
+        let output = args.output.open_in_detail();
+        let ctx = session.context(output.observer());
+        return Box::pin(check_health(&args.target, &session.target, ctx)).await;
+    }
+    let all = StepRange::default();
+    session.runbook = args
+        .runbook
+        .choose_route(runbook, &session.target, &all)
+        .await?;
     let output = args.output.open();
     let ctx = session.context(output.observer());
-    let failed = |error: context::Error| {
-        let exit = Exit::of_status(error.status());
-        session.target.error(exit, error, &["status"])
-    };
     ctx.observe_auto_seal().await;
     if let Some(origin) = Keys::find_token_origin(&ctx).await {
         ctx.note(Level::Info, format!("uses the token of {origin}"));
     }
+    let plan = ExecutionPlan::new(&session.runbook.runbook);
+    let failed = |error| describe_error(&session.target, error);
     let mut checked = check::run_checks(&ctx).await.map_err(failed)?;
     for action in plan.steps.iter().flat_map(|step| &step.actions) {
         if let Some(why) = action.inner.lacks(&ctx).await.map_err(failed)? {
             check::add_missing_requirement(&ctx, why, &mut checked);
         }
     }
-    let findings = &checked.findings;
-    let is_failed = |finding: &&Finding| finding.status == CheckStatus::Fail;
-    let (level, message, exit) = match findings.iter().filter(is_failed).count() {
-        0 => (Level::Info, check::summarize(findings), Exit::Done),
-        failed => {
-            let message = format!("{failed} of {} checks failed", findings.len());
-            (Level::Warn, message, Exit::Preflight)
-        }
-    };
+    let (level, message, exit) = judge(&checked.findings);
     if exit == Exit::Done && plan.has("trial-restore") {
         let untried = "checks start no server: the run tries the new one before the outage, \
                        and `--until test-keys` stops after that";
         ctx.note(Level::Info, untried);
     }
-    output.observe(&Event::Note { level, message });
+    ctx.note(level, message);
     Ok(exit)
+}
+
+/// Checks a cluster on Raft, and ends with the commands that apply to it.
+async fn check_health(flags: &TargetArgs, first: &OpenTarget, ctx: Context) -> Result<Exit> {
+    let failed = |error| describe_error(first, error);
+    let replicas = ctx
+        .platform
+        .release()
+        .await
+        .map_err(|it| failed(it.into()))?
+        .replicas
+        .max(1);
+    let (target, chain) = flags
+        .open_with(true, blocks_new_run, Some(replicas))
+        .await?;
+    let ctx = &Context {
+        platform: target.platform.clone(),
+        replicas,
+        kinds: Vec::new(),
+        planned_origin: DataOrigin::Cluster,
+        ..ctx
+    };
+    let (kubernetes, command) = (target.kubernetes.as_deref(), &|it: &str| target.command(it));
+    let health = HealthCheck {
+        ctx,
+        kubernetes,
+        command,
+    };
+    let (findings, mut next) = health.run().await.map_err(failed)?;
+    let (level, counts, exit) = judge(&findings);
+    if chain.find_unfinished().is_some() {
+        next = vec![("for the unfinished run", command("status"))];
+    } else if exit == Exit::Done && chain.list_uncleaned().any(ChainRun::has_finished) {
+        next.push(("when you need no rollback", command("cleanup --all")));
+    }
+    let not = if exit == Exit::Done { "" } else { "not " };
+    ctx.note(level, format!("the cluster is {not}healthy: {counts}"));
+    for (why, command) in next {
+        ctx.note(Level::Info, format!("next, {why}: `{command}`"));
+    }
+    Ok(exit)
+}
+
+fn describe_error(target: &OpenTarget, error: context::Error) -> CommandError {
+    target.error(Exit::of_status(error.status()), error, &["status"])
+}
+
+fn judge(findings: &[Finding]) -> (Level, String, Exit) {
+    let is_failed = |finding: &&Finding| finding.status == CheckStatus::Fail;
+    match findings.iter().filter(is_failed).count() {
+        0 => (Level::Info, check::summarize(findings), Exit::Done),
+        failed => {
+            let message = format!("{failed} of {} checks failed", findings.len());
+            (Level::Warn, message, Exit::Preflight)
+        }
+    }
 }

@@ -12,7 +12,7 @@ macro_rules! topics {
 }
 
 /// The pages by the names that messages use.
-const TOPICS: [(&str, &str); 26] = topics![
+const TOPICS: [(&str, &str); 30] = topics![
     "rehearse" "guide/rehearse.md",
     "kubernetes" "guide/migrate-on-kubernetes.md",
     "hosts" "guide/migrate-on-a-host.md",
@@ -25,6 +25,7 @@ const TOPICS: [(&str, &str); 26] = topics![
     "roll-back-by-hand" "guide/roll-back-by-hand.md",
     "several-runs" "guide/several-runs.md",
     "clean-up" "guide/clean-up.md",
+    "health" "guide/health.md",
     "scale" "guide/scale.md",
     "migrate-seal" "guide/migrate-seal.md",
     "rotate-keys" "guide/rotate-keys.md",
@@ -37,6 +38,9 @@ const TOPICS: [(&str, &str); 26] = topics![
     "checks" "reference/checks.md",
     "limits" "reference/limits.md",
     "compatibility" "compatibility.md",
+    "guarantees" "guarantees.md",
+    "performance" "performance.md",
+    "traps" "traps.md",
     "policy" "policy.hcl",
     "rbac" "rbac.yaml",
 ];

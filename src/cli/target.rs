@@ -189,7 +189,8 @@ impl TargetArgs {
         self.open_with(observe_only, wanted, None).await
     }
 
-    async fn open_with(
+    /// Opens the target with this number of members, or with that of its runs.
+    pub(super) async fn open_with(
         &self,
         observe_only: bool,
         wanted: impl Fn(&State) -> bool,

@@ -35,6 +35,13 @@ fn migrate(release: &Release) -> Option<f64> {
     outage
 }
 
+fn expect_healthy(release: &Release, lines: &[&str]) {
+    let said = release.run(&["check"]).expect(0).text;
+    for line in lines.iter().chain(&["the cluster is healthy"]) {
+        assert!(said.contains(line), "{line} in:\n{said}");
+    }
+}
+
 fn list_own_objects(release: &Release) -> Vec<String> {
     let all = release.kubectl(&["get", "lease,secret,pod", "-o", "name"]);
     all.lines()
@@ -93,6 +100,14 @@ pub fn file_storage_becomes_three_voters_on_2_7_whose_snapshot_restores() -> Fig
     let client = Client::start(&release);
     let outage = migrate(&release);
     client.end();
+    expect_healthy(
+        &release,
+        &[
+            "0 may fail",
+            "a script in its pod unseals",
+            "today's shares open",
+        ],
+    );
     scale_to_three(&release);
 
     let client = Client::start(&release);
@@ -110,6 +125,15 @@ pub fn file_storage_becomes_three_voters_on_2_7_whose_snapshot_restores() -> Fig
     run(&release, &UPGRADE);
     let client = Some(client.end());
     expect_each(&release, "version", &json!("2.7.2"));
+    expect_healthy(
+        &release,
+        &[
+            "1 may fail",
+            "on 3 node(s)",
+            "the seal unseals",
+            "no active CronJob",
+        ],
+    );
 
     clean_up_from_two_machines(&release);
     restore_after_loss(&release);

@@ -69,6 +69,7 @@ fn migrate_in_two_terminals(host: &Container) {
         record(&["resume"], 0);
     });
     host.shell("rm -r /etc/systemd/system/openbao.service.d; systemctl daemon-reload");
+    observe(host, "check", "the cluster is healthy");
     observe(host, "status", "finished");
     observe(host, "report", "migrate-host");
 }

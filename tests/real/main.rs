@@ -13,6 +13,7 @@ mod cleanup;
 mod direct;
 mod exact;
 mod faults;
+mod health;
 mod inputs;
 mod isolation;
 #[path = "../journal/common.rs"]

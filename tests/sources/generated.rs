@@ -106,7 +106,7 @@ fn every_check_is_in_the_reference() {
     check_ids(&source.join("check"), &mut ids);
     check_ids(&source.join("platform/kubernetes/inspect"), &mut ids);
     assert!(ids.len() > 40, "{ids:?}");
-    let reference = committed("docs/reference/checks.md");
+    let reference = committed("docs/reference/checks.md") + &committed("docs/guide/health.md");
     for id in ids {
         assert!(reference.contains(&format!("`{id}`")), "{id}");
     }

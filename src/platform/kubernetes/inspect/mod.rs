@@ -6,6 +6,7 @@ pub mod automation;
 pub mod clients;
 pub mod cluster;
 pub mod guard_rails;
+mod health;
 pub mod permissions;
 pub mod template;
 

@@ -1,0 +1,210 @@
+//! Checks if a cluster on Raft is healthy. Nothing changes, and no server starts.
+//!
+//! A check fails if clients or the data are affected now. It warns of what a later fault would cost.
+
+mod members;
+mod snapshots;
+
+use std::sync::Arc;
+
+use indicatif::HumanBytes;
+
+use super::{Findings, other_cluster, plan_repository};
+use crate::bao::SealStatus;
+use crate::context::{Context, Result, blocking};
+use crate::event::Fanout;
+use crate::model::{CheckStatus, Finding, StorageKind, parse_version};
+use crate::platform::kubernetes::KubernetesPlatform;
+
+/// A server needs room for a second copy of its store, and this much besides.
+const SPARE_BYTES: u64 = 64 << 20;
+
+/// The purpose of a command, and the command.
+type NextStep = (&'static str, String);
+
+/// The cluster to check.
+pub(crate) struct HealthCheck<'a> {
+    pub(crate) ctx: &'a Context,
+    pub(crate) kubernetes: Option<&'a KubernetesPlatform>,
+    /// Adds the flags of the target to a command of baoctl.
+    pub(crate) command: &'a dyn Fn(&str) -> String,
+}
+
+/// True if the release is on Raft, and has no data that still has to move there.
+pub(crate) async fn has_moved(ctx: &Context) -> Result<bool> {
+    let release = ctx.platform.release().await;
+    if !release.is_ok_and(|it| it.storage == StorageKind::Raft) {
+        return Ok(false);
+    }
+    // A pod keeps the old storage until it restarts.
+    let first = ctx.first()?;
+    if ctx.platform.instance(&first).await?.is_some()
+        && let Ok(status) = ctx.node(&first)?.seal_status().await
+        && status.storage_type != StorageKind::Raft.name()
+    {
+        return Ok(false);
+    }
+    let mut unshown = Findings::new(Arc::new(Fanout::default()));
+    if other_cluster::find(ctx, &mut unshown).await?.is_none() {
+        return Ok(true);
+    }
+    // After a move by hand the old data has no migration lock.
+    unshown.list.clear();
+    other_cluster::check(ctx, &mut unshown).await?;
+    Ok(unshown.list.iter().any(|it| it.id == "data-left-behind"))
+}
+
+impl HealthCheck<'_> {
+    /// Makes every check. Returns the findings, and the commands that improve a healthy cluster.
+    pub(crate) async fn run(&self) -> Result<(Vec<Finding>, Vec<NextStep>)> {
+        let (ctx, mut found) = (self.ctx, Findings::new(self.ctx.observer.clone()));
+        let serving = self.check_members(&mut found).await?;
+        let Some((_, status)) = serving.first() else {
+            return Ok((found.list, Vec::new()));
+        };
+        super::seal::check(ctx, status, &mut found).await?;
+        self.check_unsealer(status, &mut found).await;
+        let (mut voters, mut bytes) = (None, 0);
+        if let Some(keys) = self.find_keys(&serving[0].0, &mut found).await? {
+            for (member, _) in &serving {
+                let size = self.check_snapshot(member, &keys, &mut found).await;
+                bytes = bytes.max(found.or_unknown("keys-snapshot", size).unwrap_or(0));
+            }
+            let counted = self.check_voters(&serving[0].0, &keys, &mut found).await;
+            voters = found.or_unknown("raft-voters", counted);
+        }
+        if let Some(platform) = self.kubernetes {
+            found.extend(
+                platform
+                    .inspect_health(&(self.command)("land --repo DIR"))
+                    .await?,
+            );
+        } else {
+            let hint = "unless it has one, set one up: `baoctl docs health`";
+            found.warn(
+                "raft-backup",
+                "cannot tell if this machine has a job that saves snapshots",
+                hint,
+            );
+        }
+        for (member, _) in &serving {
+            let volume = ctx.platform.volume(member).await.map_err(Into::into);
+            if let Some(volume) = found.or_unknown("space-volumes", volume) {
+                found.add(judge_space(member, volume.free_bytes, bytes));
+            }
+        }
+        self.check_repository(&mut found).await?;
+        let mut next = self.list_improvements(status, voters);
+        next.retain(|_| found.list.iter().all(|it| it.status != CheckStatus::Fail));
+        Ok((found.list, next))
+    }
+
+    async fn check_unsealer(&self, status: &SealStatus, found: &mut Findings) {
+        let id = "server-restart";
+        let unsealer = match self.kubernetes {
+            _ if status.recovery_seal => Ok(Some("the seal".to_owned())),
+            Some(platform) => platform.find_unsealer().await.map_err(Into::into),
+            None => Ok(None),
+        };
+        match found.or_unknown(id, unsealer) {
+            Some(Some(name)) => found.pass(id, format!("{name} unseals a member that restarts")),
+            Some(None) => found.warn(
+                id,
+                format!("a member that restarts needs {} share(s), and baoctl knows of nothing that gives them", status.t),
+                format!("let it unseal itself: `{}`", (self.command)("migrate-seal --seal FILE")),
+            ),
+            None => {}
+        }
+    }
+
+    /// Compares the storage, the members and the unseal key in Git with those that run.
+    async fn check_repository(&self, found: &mut Findings) -> Result<()> {
+        let Some(plan) = plan_repository(self.ctx).await? else {
+            return Ok(());
+        };
+        let id = "repository-change";
+        let land = format!(
+            "land --repo {}",
+            crate::model::quote(&plan.root.to_string_lossy())
+        );
+        let hint = format!("`{}`", (self.command)(&land));
+        match found.or_unknown(id, blocking(move || plan.prepare()).await) {
+            Some(change) if change.is_empty() => found.pass(id, change.describe_empty()),
+            Some(change) => found.warn(
+                id,
+                format!("Git lacks: {}", change.titles.join("; ")),
+                &hint,
+            ),
+            None => {}
+        }
+        if let Err(error) = super::compare_unseal_key(self.ctx).await {
+            found.warn("repository-unseal-key", error.to_string(), hint);
+        }
+        Ok(())
+    }
+
+    fn list_improvements(&self, status: &SealStatus, voters: Option<usize>) -> Vec<NextStep> {
+        let is_host = self.ctx.platform.stops_sealed_source();
+        let steps = [
+            (voters == Some(1) && !is_host, "for three voters", "scale"),
+            (
+                !status.recovery_seal,
+                "for auto-unseal",
+                "migrate-seal --seal FILE",
+            ),
+            (
+                parse_version(&status.version) < vec![2, 7],
+                "for OpenBao 2.7",
+                "upgrade --to VERSION",
+            ),
+        ];
+        steps
+            .iter()
+            .filter(|it| it.0)
+            .map(|it| (it.1, (self.command)(it.2)))
+            .collect()
+    }
+}
+
+impl Findings {
+    /// Returns the value of a result, or warns that the check was not made.
+    fn or_unknown<T>(&mut self, id: &str, result: Result<T>) -> Option<T> {
+        let hint = "repeat the command. `baoctl docs policy` and `baoctl docs rbac` have the rights that it needs";
+        result
+            .map_err(|it| self.warn(id, format!("not checked: {it}"), hint))
+            .ok()
+    }
+}
+
+fn judge_space(member: &str, free: u64, data: u64) -> Finding {
+    let (id, hint) = (
+        "space-volumes",
+        "free some space there, or use a larger volume",
+    );
+    let found = format!("{member} has {} free", HumanBytes(free));
+    if free < SPARE_BYTES {
+        Finding::fail(id, found, hint)
+    } else if free < SPARE_BYTES + 2 * data {
+        Finding::warn(
+            id,
+            found + ", too little for a snapshot from the leader",
+            hint,
+        )
+    } else {
+        Finding::pass(id, found)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn volume_needs_room_for_a_second_copy_of_the_store() {
+        let status = |free: u64| judge_space("a", free << 20, 100 << 20).status;
+        assert_eq!(
+            [63, 263, 264].map(status),
+            [CheckStatus::Fail, CheckStatus::Warn, CheckStatus::Pass]
+        );
+    }
+}

@@ -1,0 +1,126 @@
+//! Checks that a snapshot of each member opens with what the operator holds.
+
+use super::HealthCheck;
+use crate::bao::{self, read_shares};
+use crate::check::keys::{OTHER_TOKEN, TOKEN};
+use crate::check::{Findings, KEYS_SNAPSHOT, RETIRED_KEY, SealedSums, SnapshotFile};
+use crate::context::{Error, Keys, Result, blocking};
+use crate::files::file_error;
+use crate::model::{Finding, SilentMeter};
+use crate::platform::SecretName;
+
+impl HealthCheck<'_> {
+    /// Returns keys with a token that the member accepts. They may have no shares.
+    pub(super) async fn find_keys(
+        &self,
+        member: &str,
+        found: &mut Findings,
+    ) -> Result<Option<Keys>> {
+        let ctx = self.ctx;
+        let mut keys = match Keys::find_stored(ctx).await {
+            Err(Error::Refused { .. }) if Keys::find_given(ctx).is_empty() => {
+                Keys::of_shares(Vec::new())
+            }
+            keys => keys?,
+        };
+        if let Some(token) = &ctx.cli_token {
+            token.complete(&mut keys);
+        }
+        let unknown = "voters, lag and snapshots are not checked";
+        if !keys.has_token() {
+            found.warn(TOKEN, format!("there is no token: {unknown}"), OTHER_TOKEN);
+            return Ok(None);
+        }
+        let asked = ctx.node(member)?.lookup_self(&keys.token).await;
+        let asked = asked.map_err(|it| format!("{it}: {unknown}"));
+        Ok(found.accept(TOKEN, asked, OTHER_TOKEN).map(|_| keys))
+    }
+
+    /// Reads a snapshot of the member, and keeps no file. Returns the size of its data.
+    pub(super) async fn check_snapshot(
+        &self,
+        member: &str,
+        keys: &Keys,
+        found: &mut Findings,
+    ) -> Result<u64> {
+        let (node, parent) = (self.ctx.node(member)?, self.ctx.platform.run_dir());
+        // A run or another check may read a snapshot at the same time.
+        let directory = tempfile::tempdir_in(parent).map_err(file_error("write to", parent))?;
+        let path = directory.path().join("health.snap");
+        let saved = node.save_snapshot(&keys.token, &path, &SilentMeter).await;
+        if let Err(bao::Error::Redirected { .. }) = saved {
+            let hint = "a standby gives none before OpenBao 2.5, or with `disable_standby_reads`: save those of the leader";
+            found.warn(
+                KEYS_SNAPSHOT,
+                format!("not checked: {member} gives no snapshot"),
+                hint,
+            );
+            return Ok(0);
+        }
+        saved?;
+        let read = blocking(move || SnapshotFile::read(&path, &SilentMeter)).await;
+        let hint = self.ctx.platform.diagnosis_hint(member);
+        let Some(file) = found.accept(KEYS_SNAPSHOT, read, &hint) else {
+            return Ok(0);
+        };
+        found.add(judge_snapshot(member, &file, keys, &hint));
+        let secret = self.ctx.platform.secret(SecretName::Unseal).await?;
+        let mut of_secret = keys.clone();
+        of_secret
+            .shares
+            .splice(..0, read_shares(&secret.unwrap_or_default()));
+        if file.open(keys).is_ok() && file.open(&of_secret).is_err() {
+            let why = format!("the shares in the unseal Secret would not unseal {member}");
+            found.fail("keys-unseal-secret", why, "write today's shares into it");
+        }
+        Ok(file.statistics.summarize().bytes)
+    }
+}
+
+/// Judges a snapshot whose checksums match. `diagnosis` leads to the member's log.
+fn judge_snapshot(member: &str, file: &SnapshotFile, keys: &Keys, diagnosis: &str) -> Finding {
+    let (id, name, seal) = (
+        KEYS_SNAPSHOT,
+        format!("the snapshot of {member}"),
+        file.seal(),
+    );
+    if file.sealed_sums.is_empty() {
+        return Finding::fail(
+            id,
+            format!("{name} is not whole: its seal does not work"),
+            diagnosis,
+        );
+    }
+    if seal.as_ref().is_some_and(|it| !it.is_shamir()) {
+        return Finding::pass(
+            id,
+            format!("{name} is whole, and the seal encrypts. Only a start shows that it decrypts"),
+        );
+    }
+    let needed = seal.map_or(1, |it| it.secret_threshold);
+    if keys.count_distinct_shares() < needed as usize {
+        let hint = "give them with --keys-file, --keys-command or --ask-keys";
+        return Finding::warn(
+            id,
+            format!("not checked: it takes {needed} share(s) to open {name}"),
+            hint,
+        );
+    }
+    match file.open(keys).map(|it| (it.has_retired_key, it.sums)) {
+        Err(error) => Finding::fail(
+            id,
+            format!("{error} in {name}"),
+            "restart no member until you have found today's shares: `baoctl docs keys`",
+        ),
+        Ok((_, SealedSums::Wrong(why))) => {
+            Finding::fail(id, format!("{name} is not whole: {why}"), diagnosis)
+        }
+        Ok((true, _)) => Finding::warn(id, RETIRED_KEY[0], RETIRED_KEY[1]),
+        Ok((_, SealedSums::Match)) => Finding::pass(id, format!("today's shares open {name}")),
+        Ok(_) => Finding::warn(
+            id,
+            format!("retired shares seal the checksums of {name}"),
+            format!("restart and unseal {member}"),
+        ),
+    }
+}

@@ -1,0 +1,156 @@
+//! What keeps a release on Raft alive over time: nodes, backups, reconcilers and unsealers.
+
+use std::collections::BTreeMap;
+
+use indicatif::HumanDuration;
+use k8s_openapi::api::batch::v1::CronJob;
+use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::jiff::{SignedDuration, Timestamp};
+
+use super::template::has_hook;
+use super::{failed_check, pass, warn, with_id};
+use crate::model::Finding;
+use crate::platform::kubernetes::KubernetesPlatform;
+use crate::platform::prelude::*;
+use crate::platform::{Result, SuspendedBy, name_some};
+
+/// A daily backup is never older, also if it takes a while.
+const BACKUP_AGE: SignedDuration = SignedDuration::from_hours(26);
+
+impl KubernetesPlatform {
+    /// Checks the objects around a cluster. `land` is the command that brings a change to Git.
+    pub(crate) async fn inspect_health(&self, land: &str) -> Result<Vec<Finding>> {
+        let own = [
+            ("raft-nodes", self.check_spread().await),
+            ("raft-backup", self.check_backup().await),
+            ("raft-automation", self.check_suspended(land).await),
+        ];
+        let mut all = self.inspect_guard_rails(&[]).await?;
+        // It tries a change, for which a reader has no right.
+        all.retain(|it| it.id != "raft-policies");
+        all.extend(own.map(|(id, it)| with_id(id, it.unwrap_or_else(|it| failed_check(&it)))));
+        Ok(all)
+    }
+
+    /// Names what gives the shares to a member that restarts.
+    pub(crate) async fn find_unsealer(&self) -> Result<Option<String>> {
+        let set = self.stateful_set().await?;
+        let pod = serde_json::json!(set.spec.as_ref().map(|it| &it.template.spec)).to_string();
+        let has_call = ["operator unseal", "sys/unseal"]
+            .iter()
+            .any(|it| pod.contains(it));
+        if has_call || has_hook(&set) && pod.contains("unseal") {
+            return Ok(Some("a script in its pod".to_owned()));
+        }
+        Ok(self
+            .search_clients()
+            .await?
+            .1
+            .first()
+            .map(ToString::to_string))
+    }
+
+    async fn check_spread(&self) -> Result<Finding> {
+        let mut nodes = Vec::new();
+        for member in self.members() {
+            let pod = self.cluster.find::<Pod>(&member).await?;
+            nodes.extend(pod.and_then(|it| it.spec?.node_name));
+        }
+        Ok(judge_spread(&nodes))
+    }
+
+    async fn check_backup(&self) -> Result<Finding> {
+        let mut jobs = Vec::new();
+        for name in self.snapshot_jobs().await? {
+            let job = self.cluster.find::<CronJob>(&name).await?;
+            jobs.push((
+                job.and_then(|it| Some(it.status?.last_successful_time?.0)),
+                name,
+            ));
+        }
+        Ok(judge_backup(
+            jobs.into_iter().max(),
+            &self.cluster.kubectl(),
+        ))
+    }
+
+    async fn check_suspended(&self, land: &str) -> Result<Finding> {
+        let mut all = self.find_automation().await?;
+        all.retain(|it| {
+            it.suspended
+                .is_some_and(|by| by == SuspendedBy::Run || it.reconciles)
+        });
+        let Some(first) = all.iter().max_by_key(|it| it.reconciles) else {
+            return Ok(pass("no reconciler of the release is suspended"));
+        };
+        let hint = if first.reconciles {
+            format!("Git may not have what runs: `{land}`")
+        } else {
+            format!("`{}`", first.command)
+        };
+        let names: Vec<String> = all.iter().map(ToString::to_string).collect();
+        Ok(warn(format!("suspended: {}", name_some(&names)), hint))
+    }
+}
+
+/// Judges the nodes of the members: the loss of one must leave a majority.
+fn judge_spread(nodes: &[String]) -> Finding {
+    let (mut counts, all) = (BTreeMap::<&str, usize>::new(), nodes.len());
+    for node in nodes {
+        *counts.entry(node).or_default() += 1;
+    }
+    match counts.iter().find(|it| *it.1 > 1 && 2 * it.1 >= all) {
+        None => pass(format!("{all} member(s) on {} node(s)", counts.len())),
+        Some((node, count)) => warn(
+            format!("{count} of {all} members run on {node}: its loss ends the quorum"),
+            "give the release a `podAntiAffinity` (the default of `server.affinity`), and move a member",
+        ),
+    }
+}
+
+/// Judges the CronJob with the newest snapshot, by its last success and its name.
+fn judge_backup(newest: Option<(Option<Timestamp>, String)>, kubectl: &str) -> Finding {
+    let Some((time, name)) = newest else {
+        return warn(
+            "no active CronJob of the namespace saves snapshots",
+            "set one up: `baoctl docs health`",
+        );
+    };
+    let hint = format!("`{kubectl} describe cronjob {name}`");
+    let Some(age) = time.map(|it| Timestamp::now().duration_since(it)) else {
+        return warn(format!("CronJob {name} has not succeeded yet"), hint);
+    };
+    let found = format!(
+        "CronJob {name} last succeeded {} ago",
+        HumanDuration(age.unsigned_abs())
+    );
+    if age > BACKUP_AGE {
+        warn(found, hint)
+    } else {
+        pass(found)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::CheckStatus::{Pass, Warn};
+
+    #[test]
+    fn node_whose_loss_ends_the_quorum_is_a_warning() {
+        let status =
+            |nodes: &str| judge_spread(&nodes.chars().map(String::from).collect::<Vec<_>>()).status;
+        assert_eq!(["a", "abc", "aabbc"].map(status), [Pass; 3]);
+        assert_eq!(["aab", "aabc", "aaabc"].map(status), [Warn; 3]);
+    }
+
+    #[test]
+    fn backup_that_is_missing_or_older_than_a_day_is_a_warning() {
+        let status = |hours: Option<i64>| {
+            let time = hours.map(|it| Timestamp::now() - SignedDuration::from_hours(it));
+            judge_backup(Some((time, "nightly".into())), "kubectl").status
+        };
+        assert_eq!([Some(25), Some(27), None].map(status), [Pass, Warn, Warn]);
+        assert_eq!(judge_backup(None, "kubectl").status, Warn);
+    }
+}
