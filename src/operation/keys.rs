@@ -1,32 +1,20 @@
 //! `baoctl rotate-keys`: a cluster on Raft gets new unseal or recovery keys.
 
-use super::{Command, OldData, Operation, Profile, Progress, RunKind, Service, request};
-use crate::context::{Achievement, AutoSeal, CheckGroup, DataOrigin, RetiredShares, fact};
+use super::{Command, Operation, Profile, Progress, RunKind, Service, request};
+use crate::context::{Achievement, AutoSeal, RetiredShares, fact};
 use crate::journal::{Phase, State};
 
-pub(super) const COMMAND: Command = Command {
-    kind: RunKind::RotateKeys,
-    name: "rotate-keys",
-    arguments: " --shares N --threshold N --out FILE",
-    runbook: "rotate-keys",
-    checked_by: None,
-    on_host: None,
-};
+pub(super) const COMMAND: Command = Command::of_request(
+    RunKind::RotateKeys,
+    "rotate-keys",
+    " --shares N --threshold N --out FILE",
+);
 
 pub(super) struct RotateKeys;
 
 impl Operation for RotateKeys {
     fn profile(&self) -> &'static Profile {
-        &Profile {
-            purpose: "replaces the keys of a cluster",
-            command: &COMMAND,
-            marker: Some("make-keys"),
-            origin: DataOrigin::Cluster,
-            checks: &[CheckGroup::Request, CheckGroup::Repository],
-            consent: Some("make-keys"),
-            starts_raft: None,
-            old_data: OldData::Kept,
-        }
+        const { &Profile::of_request("replaces the keys of a cluster", &COMMAND, "make-keys") }
     }
 
     fn service_before(&self, state: &State) -> Service {

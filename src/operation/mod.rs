@@ -70,6 +70,24 @@ pub(crate) struct Profile {
 }
 
 impl Profile {
+    /// Returns the profile of an operation that changes a cluster on Raft by the action `kind`.
+    const fn of_request(
+        purpose: &'static str,
+        command: &'static Command,
+        kind: &'static str,
+    ) -> Self {
+        Self {
+            purpose,
+            command,
+            marker: Some(kind),
+            origin: DataOrigin::Cluster,
+            checks: &[CheckGroup::Request, CheckGroup::Repository],
+            consent: Some(kind),
+            starts_raft: None,
+            old_data: OldData::Kept,
+        }
+    }
+
     /// True if this command starts the operation. `migrate-raft --host` also starts each `join`.
     pub(crate) fn is_started_by(&self, command: &str) -> bool {
         let joins = self.command.kind == RunKind::Join && command == migrate::COMMAND.name;
@@ -129,6 +147,20 @@ pub(crate) struct Command {
     pub(crate) checked_by: Option<&'static str>,
     /// The command to type instead on a host, if it works on Kubernetes only.
     pub(crate) on_host: Option<&'static str>,
+}
+
+impl Command {
+    /// Returns a command that follows the runbook of its name, and has flags that `check` lacks.
+    const fn of_request(kind: RunKind, name: &'static str, arguments: &'static str) -> Self {
+        Self {
+            kind,
+            name,
+            arguments,
+            runbook: name,
+            checked_by: None,
+            on_host: None,
+        }
+    }
 }
 
 /// Who serves clients.
@@ -204,15 +236,15 @@ impl RunKind {
 
 /// The operations with a marker. Those before the migration seal a source too.
 const MARKED: [&dyn Operation; 9] = [
-    &vault::Vault,
+    &vault::VAULT,
     &restore::Restore,
-    &reseed::Reseed,
+    &reseed::RESEED,
     &scale::Scale,
     &join::Join,
     &seal::MigrateSeal,
     &keys::RotateKeys,
     &upgrade::Upgrade,
-    &migrate::Migrate,
+    &migrate::MIGRATE,
 ];
 
 /// Returns the operation of the runbook that has these kinds of action.

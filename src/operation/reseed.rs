@@ -1,7 +1,8 @@
 //! `baoctl reseed`: an empty cluster with new keys replaces a server.
 
-use super::{Command, OldData, Operation, Profile, Progress, RunKind, Service, source};
-use crate::context::{CheckGroup, DataOrigin, STORE_KEYS, Source, fact};
+use super::source::{self, SourceOperation};
+use super::{Command, OldData, Profile, RunKind, migrate};
+use crate::context::{STORE_KEYS, Source, fact};
 use crate::journal::State;
 
 pub(super) const COMMAND: Command = Command {
@@ -13,60 +14,28 @@ pub(super) const COMMAND: Command = Command {
     on_host: Some("the same command with --context NAME --namespace NAME"),
 };
 
-pub(super) struct Reseed;
+pub(super) const RESEED: SourceOperation = SourceOperation {
+    profile: &Profile {
+        purpose: "starts an empty cluster with new keys",
+        command: &COMMAND,
+        marker: Some(STORE_KEYS),
+        old_data: OldData::Abandoned,
+        ..migrate::PROFILE
+    },
+    service_before: source::service_before,
+    served: "the new cluster serves the data that your Jobs have written so far; the old \
+                      data and the old keys are unchanged",
+    list_leftovers,
+    lasting_task: |_| None,
+};
 
-impl Operation for Reseed {
-    fn profile(&self) -> &'static Profile {
-        &Profile {
-            purpose: "starts an empty cluster with new keys",
-            command: &COMMAND,
-            marker: Some(STORE_KEYS),
-            origin: DataOrigin::Server,
-            checks: &[
-                CheckGroup::Platform,
-                CheckGroup::Repository,
-                CheckGroup::Source,
-            ],
-            consent: Some("seal-source"),
-            starts_raft: Some("switch-to-raft"),
-            old_data: OldData::Abandoned,
-        }
-    }
-
-    fn service_before(&self, state: &State) -> Service {
-        source::service_before(state)
-    }
-
-    fn service(&self, run: &Progress<'_>) -> Service {
-        source::service(run, source::service_before(run.state))
-    }
-
-    fn describe_changes(&self, run: &Progress<'_>) -> &'static str {
-        let served = "the new cluster serves the data that your Jobs have written so far; the old \
-                      data and the old keys are unchanged";
-        source::describe_changes(run, served)
-    }
-
-    fn announce_rollback(&self, state: &State, loses_writes: bool) -> &'static str {
-        source::announce_rollback(state, loses_writes)
-    }
-
-    fn describe_rollback(&self, state: &State) -> &'static str {
-        source::describe_rollback(state)
-    }
-
-    fn list_leftovers(&self, state: &State) -> Vec<String> {
-        let to_do = "to do: write the new keys to the source of the unseal Secret (Git, SOPS, an \
+fn list_leftovers(state: &State) -> Vec<String> {
+    let to_do = "to do: write the new keys to the source of the unseal Secret (Git, SOPS, an \
                      operator that syncs it) before you resume that source: it would restore the \
                      old ones";
-        let keys = "the old keys, which alone open the old data, and a copy of the new ones, in \
+    let keys = "the old keys, which alone open the old data, and a copy of the new ones, in \
                     Secrets of the run until `baoctl cleanup` removes them";
-        vec![to_do.into(), keys.into(), source::describe_old_data(state)]
-    }
-
-    fn lasting_task(&self, _: &State) -> Option<&'static str> {
-        None
-    }
+    vec![to_do.into(), keys.into(), source::describe_old_data(state)]
 }
 
 /// True for the id of the cluster that a run makes: that of the old data, or any with new keys.

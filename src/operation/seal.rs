@@ -1,34 +1,17 @@
 //! `baoctl migrate-seal`: a cluster on Raft gets another seal, one member at a time.
 
-use super::{Command, OldData, Operation, Profile, Progress, RunKind, Service, request};
-use crate::context::{
-    Achievement, CheckGroup, CheckedCluster, DataOrigin, Request, TriedChange, VerifiedKeys, fact,
-};
+use super::{Command, Operation, Profile, Progress, RunKind, Service, request};
+use crate::context::{Achievement, CheckedCluster, Request, TriedChange, VerifiedKeys, fact};
 use crate::journal::{Phase, State};
 
-pub(super) const COMMAND: Command = Command {
-    kind: RunKind::MigrateSeal,
-    name: "migrate-seal",
-    arguments: " --seal FILE",
-    runbook: "migrate-seal",
-    checked_by: None,
-    on_host: None,
-};
+pub(super) const COMMAND: Command =
+    Command::of_request(RunKind::MigrateSeal, "migrate-seal", " --seal FILE");
 
 pub(super) struct MigrateSeal;
 
 impl Operation for MigrateSeal {
     fn profile(&self) -> &'static Profile {
-        &Profile {
-            purpose: "changes the seal of a cluster",
-            command: &COMMAND,
-            marker: Some("add-seal"),
-            origin: DataOrigin::Cluster,
-            checks: &[CheckGroup::Request, CheckGroup::Repository],
-            consent: Some("add-seal"),
-            starts_raft: None,
-            old_data: OldData::Kept,
-        }
+        const { &Profile::of_request("changes the seal of a cluster", &COMMAND, "add-seal") }
     }
 
     fn service_before(&self, state: &State) -> Service {

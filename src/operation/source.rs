@@ -1,7 +1,7 @@
 //! What the operations share that seal a source: who serves around the outage.
 
-use super::Service;
 use super::progress::{Progress, platform_of};
+use super::{Operation, Profile, Service};
 use crate::context::{Source, fact};
 use crate::journal::{Phase, State};
 use crate::model::StorageKind;
@@ -9,6 +9,16 @@ use crate::platform::PEBBLEDB_LOCK;
 
 /// Describes a new cluster that has the source's data.
 pub(super) const MOVED: &str = "the new cluster serves the old data to clients";
+
+/// An operation that seals a source, and whose rollback returns to that.
+pub(super) struct SourceOperation {
+    pub(super) profile: &'static Profile,
+    pub(super) service_before: fn(&State) -> Service,
+    /// Describes the new cluster once it serves.
+    pub(super) served: &'static str,
+    pub(super) list_leftovers: fn(&State) -> Vec<String>,
+    pub(super) lasting_task: fn(&State) -> Option<&'static str>,
+}
 
 /// True if no client was served when the run started.
 ///
@@ -34,7 +44,7 @@ pub(super) fn service_before(state: &State) -> Service {
 }
 
 /// Returns who serves now, if `before` did when the run started.
-pub(super) fn service(run: &Progress<'_>, before: Service) -> Service {
+fn service(run: &Progress<'_>, before: Service) -> Service {
     let is_as_before = match run.state.phase() {
         Phase::RolledBack => true,
         Phase::Preparing | Phase::RollingBack => !run.state.is_in_outage() && run.has_changes(),
@@ -49,27 +59,76 @@ pub(super) fn service(run: &Progress<'_>, before: Service) -> Service {
     }
 }
 
-/// Describes the changes of a run. `served` describes the new cluster once it serves.
-pub(super) fn describe_changes(run: &Progress<'_>, served: &'static str) -> &'static str {
-    let (state, before) = (run.state, service_before(run.state));
-    match service(run, before) {
-        Service::Raft => served,
-        Service::Source | Service::OtherRelease => describe_serving_source(run),
-        Service::OtherCluster => {
-            "the cluster that ran before the run serves as before, without the old data"
-        }
-        Service::None | Service::Down => match before {
-            Service::Down if run.has_changed_target() => {
-                "clients are not served, as before the run; the data directory and the old keys are unchanged, with a copy of each"
-            }
-            _ if !state.is_in_outage() => run.describe_no_change(),
+impl Operation for SourceOperation {
+    fn profile(&self) -> &'static Profile {
+        self.profile
+    }
+
+    fn service_before(&self, state: &State) -> Service {
+        (self.service_before)(state)
+    }
+
+    fn service(&self, run: &Progress<'_>) -> Service {
+        service(run, self.service_before(run.state))
+    }
+
+    fn describe_changes(&self, run: &Progress<'_>) -> &'static str {
+        let (state, before) = (run.state, service_before(run.state));
+        match service(run, before) {
+            Service::Raft => self.served,
+            Service::Source | Service::OtherRelease => describe_serving_source(run),
             Service::OtherCluster => {
-                "clients are not served; the old data directory is unchanged, and so is what the stopped cluster held"
+                "the cluster that ran before the run serves as before, without the old data"
             }
-            _ => {
-                "clients are not served; the data of the source and the old keys are unchanged, with a copy of each"
+            Service::None | Service::Down => match before {
+                Service::Down if run.has_changed_target() => {
+                    "clients are not served, as before the run; the data directory and the old keys are unchanged, with a copy of each"
+                }
+                _ if !state.is_in_outage() => run.describe_no_change(),
+                Service::OtherCluster => {
+                    "clients are not served; the old data directory is unchanged, and so is what the stopped cluster held"
+                }
+                _ => {
+                    "clients are not served; the data of the source and the old keys are unchanged, with a copy of each"
+                }
+            },
+        }
+    }
+
+    fn announce_rollback(&self, state: &State, loses_writes: bool) -> &'static str {
+        match service_before(state) {
+            Service::Down => {
+                "clients are not served afterwards: the release is as before the run, and its server \
+             did not run. `baoctl docs rescue` says how it runs again"
             }
-        },
+            Service::OtherCluster => {
+                "the cluster that the run stopped serves again, with its own data and without the old \
+             data"
+            }
+            _ if loses_writes => {
+                "clients are not served until the source runs on its old storage again, with its data \
+             from before the outage"
+            }
+            _ => "the source serves from its old storage again, with all its data",
+        }
+    }
+
+    fn describe_rollback(&self, state: &State) -> &'static str {
+        if has_other_cluster(state) {
+            "the cluster that the run had stopped is as before, without the old data"
+        } else if had_no_clients(state) {
+            "clients are not served: the old server does not run, as before. `baoctl docs rescue` says how it runs again"
+        } else {
+            "the source serves from its old storage as before"
+        }
+    }
+
+    fn list_leftovers(&self, state: &State) -> Vec<String> {
+        (self.list_leftovers)(state)
+    }
+
+    fn lasting_task(&self, state: &State) -> Option<&'static str> {
+        (self.lasting_task)(state)
     }
 }
 
@@ -89,34 +148,6 @@ fn describe_serving_source(run: &Progress<'_>) -> &'static str {
         "the source serves as before; the run made only its own files, its scratch node and the followers' empty PVCs"
     } else {
         "the source serves as before; the run made only its own files and its scratch node"
-    }
-}
-
-pub(super) fn announce_rollback(state: &State, loses_writes: bool) -> &'static str {
-    match service_before(state) {
-        Service::Down => {
-            "clients are not served afterwards: the release is as before the run, and its server \
-             did not run. `baoctl docs rescue` says how it runs again"
-        }
-        Service::OtherCluster => {
-            "the cluster that the run stopped serves again, with its own data and without the old \
-             data"
-        }
-        _ if loses_writes => {
-            "clients are not served until the source runs on its old storage again, with its data \
-             from before the outage"
-        }
-        _ => "the source serves from its old storage again, with all its data",
-    }
-}
-
-pub(super) fn describe_rollback(state: &State) -> &'static str {
-    if has_other_cluster(state) {
-        "the cluster that the run had stopped is as before, without the old data"
-    } else if had_no_clients(state) {
-        "clients are not served: the old server does not run, as before. `baoctl docs rescue` says how it runs again"
-    } else {
-        "the source serves from its old storage as before"
     }
 }
 

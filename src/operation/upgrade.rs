@@ -1,32 +1,17 @@
 //! `baoctl upgrade`: a cluster on Raft gets a newer version, one member at a time.
 
-use super::{Command, OldData, Operation, Profile, Progress, RunKind, Service, request};
-use crate::context::{Achievement, CheckGroup, DataOrigin, ReturnPoint, fact};
+use super::{Command, Operation, Profile, Progress, RunKind, Service, request};
+use crate::context::{Achievement, ReturnPoint, fact};
 use crate::journal::{Phase, State};
 
-pub(super) const COMMAND: Command = Command {
-    kind: RunKind::Upgrade,
-    name: "upgrade",
-    arguments: " --to VERSION",
-    runbook: "upgrade",
-    checked_by: None,
-    on_host: None,
-};
+pub(super) const COMMAND: Command =
+    Command::of_request(RunKind::Upgrade, "upgrade", " --to VERSION");
 
 pub(super) struct Upgrade;
 
 impl Operation for Upgrade {
     fn profile(&self) -> &'static Profile {
-        &Profile {
-            purpose: "upgrades a cluster",
-            command: &COMMAND,
-            marker: Some("set-version"),
-            origin: DataOrigin::Cluster,
-            checks: &[CheckGroup::Request, CheckGroup::Repository],
-            consent: Some("set-version"),
-            starts_raft: None,
-            old_data: OldData::Kept,
-        }
+        const { &Profile::of_request("upgrades a cluster", &COMMAND, "set-version") }
     }
 
     fn service_before(&self, state: &State) -> Service {
