@@ -2,10 +2,11 @@
 
 use super::prelude::*;
 use super::support::cluster::{
-    active_member, await_active_member, clear_followers, start_and_unseal,
+    active_member, await_active_member, call_each, clear_followers, start_and_unseal,
 };
 use super::support::release::{
-    keep_reconcilers_suspended, note_manual_steps, raft_switch, route_clients,
+    apply_switch, is_switched, keep_reconcilers_suspended, note_manual_steps, raft_switch,
+    route_clients,
 };
 use super::support::voters::{count_voters, find_remaining_members};
 use crate::platform::{PreviousRelease, Release, ReleaseChange};
@@ -24,13 +25,7 @@ async fn find_leader(ctx: &Context, keys: &Keys, armed: &Armed) -> Result<String
     if let Some(leader) = active_member(ctx).await? {
         return Ok(leader);
     }
-    let mut joined = Vec::new();
-    for member in ctx.running().await? {
-        let status = ctx.node(&member)?.seal_status().await;
-        if status.is_ok_and(|status| status.initialized) {
-            joined.push(member);
-        }
-    }
+    let joined = ctx.find_members(|it| it.initialized).await?;
     start_and_unseal(ctx, &joined, keys, armed).await?;
     await_active_member(ctx).await
 }
@@ -89,11 +84,7 @@ impl Action for AddMembers {
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
-        let switch = raft_switch(ctx, ctx.replicas);
-        let is_scaled = match ctx.find::<PreviousRelease>() {
-            Some(before) => ctx.platform.is_switched(&switch, &before).await?,
-            None => false,
-        };
+        let is_scaled = is_switched(ctx, ctx.replicas).await?;
         let are_started = ctx.platform.has_controller()
             || ctx.running().await?.len() >= ctx.platform.members().len();
         let summary = format!("new: {}", new_members(ctx)?.join(", "));
@@ -103,12 +94,8 @@ impl Action for AddMembers {
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
         keep_reconcilers_suspended(ctx, &armed).await?;
         let switch = raft_switch(ctx, ctx.replicas);
-        let before: PreviousRelease = ctx.fact()?;
-        note_manual_steps(ctx, ReleaseChange::SwitchToRaft(&switch), &before).await?;
-        let meter = ctx.meter.as_ref();
-        ctx.platform
-            .switch_to_raft(&switch, &before, meter, &armed)
-            .await?;
+        note_manual_steps(ctx, ReleaseChange::SwitchToRaft(&switch)).await?;
+        apply_switch(ctx, &switch, &armed).await?;
         let summary = format!("new: {}", new_members(ctx)?.join(", "));
         Ok(Evidence::new(summary).into())
     }
@@ -116,16 +103,15 @@ impl Action for AddMembers {
     fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {
         let (new, before) = (new_members(ctx)?, ctx.fact::<PreviousRelease>()?);
         let revision = before.revision;
-        let mut calls: Vec<String> = new
-            .iter()
-            .map(|member| format!("leader: PUT sys/storage/raft/remove-peer, {member}"))
-            .collect();
-        calls.extend(new.iter().map(|member| format!("{member}: stop")));
+        let mut calls = Vec::new();
+        for member in &new {
+            calls.push(format!(
+                "leader: PUT sys/storage/raft/remove-peer, {member}"
+            ));
+        }
+        calls.extend(call_each(&new, "stop"));
         calls.push(format!("change the release back to revision {revision}"));
-        calls.extend(
-            new.iter()
-                .map(|member| format!("{member}: move its Raft files aside")),
-        );
+        calls.extend(call_each(&new, "move its Raft files aside"));
         Ok(calls)
     }
 
@@ -143,7 +129,7 @@ impl Action for AddMembers {
         }
         // An unseal hook may have let one join until it stopped. It does not vote yet.
         remove_peers(ctx, &new, &armed).await?;
-        note_manual_steps(ctx, ReleaseChange::SwitchBack, &before).await?;
+        note_manual_steps(ctx, ReleaseChange::SwitchBack).await?;
         let meter = ctx.meter.as_ref();
         ctx.platform.switch_back(&before, meter, &armed).await?;
         clear_followers(ctx, &new, &armed).await;

@@ -84,8 +84,7 @@ impl Action for AwaitVoters {
 
 async fn are_unsealed(ctx: &Context, members: &[String]) -> Result<bool> {
     for member in members {
-        let status = ctx.node(member)?.seal_status().await;
-        if !status.is_ok_and(|status| !status.sealed) {
+        if !ctx.reports(member, |it| !it.sealed).await? {
             return Ok(false);
         }
     }

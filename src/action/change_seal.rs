@@ -60,11 +60,7 @@ async fn find_seal_of_data(ctx: &Context, armed: &Armed) -> Result<String> {
                     backup.display()
                 );
                 ctx.note(Level::Warn, format!("no member leads: {error}. {hint}"));
-                let has_migrated = ctx
-                    .state
-                    .actions()
-                    .values()
-                    .any(|it| it.kind == "settle-seal");
+                let has_migrated = ctx.find_action("settle-seal").is_some();
                 return Ok(if has_migrated {
                     new_seal(ctx)?.kind.clone()
                 } else {
@@ -209,10 +205,8 @@ impl Action for ChangeSeal {
             has_change(ctx, &change).await? && !has_change(ctx, &ServerChange::default()).await?;
         if has_both || find_seal_of_data(ctx, &armed).await? != old {
             apply_change(ctx, &change, &armed).await?;
-            Pass::open(ctx, "Backward", &change)
-                .await?
-                .run(RollTo::NewLeader, &armed)
-                .await?;
+            let pass = Pass::open(ctx, "Backward", &change).await?;
+            pass.run(RollTo::NewLeader, &armed).await?;
             check_data_has(ctx, &old).await?;
             if old == SHAMIR {
                 repair_shamir_key(ctx, ("Backward", &change), &armed).await?;
@@ -220,10 +214,8 @@ impl Action for ChangeSeal {
         }
         let change = ServerChange::default();
         apply_change(ctx, &change, &armed).await?;
-        Pass::open(ctx, "back", &change)
-            .await?
-            .run(RollTo::All, &armed)
-            .await?;
+        let pass = Pass::open(ctx, "back", &change).await?;
+        pass.run(RollTo::All, &armed).await?;
         let to_do = super::mounts::name_sealed_namespaces(ctx).await;
         Ok(to_do.unwrap_or_else(|| format!("each member runs with the `{old}` seal")))
     }

@@ -171,11 +171,7 @@ async fn read_follower(
 /// True unless the member's version or its log says that it answers no reads as a standby.
 async fn has_standby_reads(ctx: &Context, member: &str) -> Result<bool> {
     let version = ctx.node(member)?.seal_status().await?.version;
-    let log = ctx
-        .platform
-        .log_tail(member, LOG_LINES)
-        .await
-        .unwrap_or_default();
+    let log = ctx.read_log(member, LOG_LINES).await;
     let has_line = |words| log.iter().any(|line| line.contains(words));
     let is_off = has_line("entering standby mode") && !has_line("enabling horizontal scalability");
     Ok(parse_version(&version) >= vec![2, 5] && !is_off)

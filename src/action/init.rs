@@ -29,12 +29,11 @@ async fn is_clear_interrupted(ctx: &Context, first: &str) -> Result<bool> {
 /// Returns a follower that has data of a cluster, if one reports it.
 async fn find_initialized_follower(ctx: &Context) -> Result<Option<String>> {
     for member in ctx.followers() {
-        if ctx.platform.instance(&member).await?.is_some() {
-            // One that was started a moment ago may not listen yet; `apply` asks it again.
-            let status = ctx.node(&member)?.seal_status().await;
-            if status.is_ok_and(|status| status.initialized) {
-                return Ok(Some(member));
-            }
+        // One that was started a moment ago may not listen yet; `apply` asks it again.
+        if ctx.platform.instance(&member).await?.is_some()
+            && ctx.reports(&member, |it| it.initialized).await?
+        {
+            return Ok(Some(member));
         }
     }
     Ok(None)
@@ -185,8 +184,7 @@ impl Action for Init {
         } else {
             // A rollback that could not stop them has changed the release back all the same.
             for member in ctx.running().await? {
-                let status = ctx.node(&member)?.seal_status().await;
-                if status.is_ok_and(|it| it.storage_type == StorageKind::Raft.name()) {
+                if ctx.reports(&member, |it| it.storage_type == "raft").await? {
                     ctx.platform.stop_server(&member, &armed).await?;
                 }
             }

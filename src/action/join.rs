@@ -47,8 +47,8 @@ async fn find_tls_failure(ctx: &Context, followers: &[String]) -> Result<Option<
             && !others.iter().any(|address| line.contains(address))
     };
     for member in followers {
-        let log = ctx.platform.log_tail(member, LOG_LINES).await;
-        if let Some(line) = log.unwrap_or_default().into_iter().rfind(is_failure)
+        let log = ctx.read_log(member, LOG_LINES).await;
+        if let Some(line) = log.into_iter().rfind(is_failure)
             && !ctx.node(member)?.seal_status().await?.initialized
         {
             let member = member.clone();

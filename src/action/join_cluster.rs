@@ -5,7 +5,7 @@
 
 use super::prelude::*;
 use super::support::cluster::{rollback_label, unseal_node};
-use super::support::release::start_dependents;
+use super::support::release::{apply_switch, start_dependents};
 use super::support::voters::{advance_index, await_applied_index, find_remaining_members};
 use crate::bao::{self, Node, RaftServer, Tunnel};
 use crate::platform::{PreviousRelease, RaftSwitch};
@@ -63,11 +63,8 @@ async fn remove_member(ctx: &Context, armed: &Armed) -> Result<()> {
         own.step_down(&token, armed).await?;
         let observe = async || {
             let now = own.leader().await?;
-            Ok(if now.is_self || now.leader_address.is_empty() {
-                Readiness::NotYet("no other leader yet".to_owned())
-            } else {
-                Readiness::Ready(())
-            })
+            let has_other = !now.is_self && !now.leader_address.is_empty();
+            Ok(Readiness::ready_if(has_other, (), "no other leader yet"))
         };
         let (limit, pause) = (Duration::from_mins(1), Duration::from_millis(200));
         let what = "another member to lead";
@@ -173,10 +170,7 @@ impl Action for JoinCluster {
             status.storage_type
         );
         let keys = Keys::find_old(ctx).await?;
-        let (before, switch): (PreviousRelease, _) = (ctx.fact()?, raft_switch(ctx));
-        let meter = ctx.meter.as_ref();
-        let switched = ctx.platform.switch_to_raft(&switch, &before, meter, &armed);
-        switched.await?;
+        apply_switch(ctx, &raft_switch(ctx), &armed).await?;
         let is_member = match observe_member(ctx).await {
             Ok(Readiness::Ready(_)) => true,
             // It may have the entries and not vote yet.

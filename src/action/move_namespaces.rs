@@ -13,10 +13,10 @@ use serde::Deserialize;
 use super::prelude::*;
 use super::support::cluster::{await_active_member, reset_cluster, unseal_node, voter_processes};
 use super::support::configuration::{find_differences, read_configuration};
-use super::support::release::raft_switch;
+use super::support::release::{apply_switch, raft_switch};
 use crate::bao::{Mount, Node};
 use crate::model::Unit;
-use crate::platform::{PreviousRelease, RaftSwitch};
+use crate::platform::RaftSwitch;
 
 /// See [`super::ActionSpec::MoveNamespaces`].
 pub struct MoveNamespaces {
@@ -125,15 +125,11 @@ impl Action for MoveNamespaces {
             checked.map_err(add_rollback_hint)?;
             // Stopped before the change: a running server is always where the release says.
             ctx.platform.stop_server(&first, &armed).await?;
-            let before: PreviousRelease = ctx.fact()?;
             let switch = RaftSwitch {
                 isolated: false,
                 ..raft_switch(ctx, 1)
             };
-            let meter = ctx.meter.as_ref();
-            ctx.platform
-                .switch_to_raft(&switch, &before, meter, &armed)
-                .await?;
+            apply_switch(ctx, &switch, &armed).await?;
         }
         if ctx.platform.instance(&first).await?.is_none() {
             ctx.platform.start_server(&first, &armed).await?;
@@ -212,7 +208,7 @@ async fn await_panic(ctx: &Context, first: &str) -> Result<Error> {
     while before.is_some() && ctx.platform.instance(first).await? == before {
         tokio::time::sleep(Duration::from_millis(200)).await;
     }
-    let log = ctx.platform.log_tail(first, 200).await.unwrap_or_default();
+    let log = ctx.read_log(first, 200).await;
     let panic = log.into_iter().find(|line| line.starts_with("panic:"));
     let panic = panic.unwrap_or_else(|| "its log has no panic".to_owned());
     Ok(Error::refused(format!(

@@ -35,9 +35,7 @@ async fn start_and_serve(ctx: &Context, first: &str, armed: &Armed) -> Result<()
     await_own_unseal(ctx, ctx.node(first)?.as_ref()).await?;
     await_active_member(ctx).await?;
     await_cluster_id(ctx, first, &ctx.fact::<Source>()?.cluster_id).await?;
-    if ctx.state.is_in_outage() {
-        ctx.mark(Mark::OutageEnded).await?;
-    }
+    ctx.end_outage(Mark::OutageEnded).await?;
     start_dependents(ctx, armed).await
 }
 

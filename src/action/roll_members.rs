@@ -74,9 +74,8 @@ impl RollMembers {
             (None, true) => format!("; {} mounts and auth methods answer", answers.count),
             (None, false) => "; some mounts could not be asked".to_owned(),
         };
-        let has_lost_mounts = lost.is_some();
         let to_do = [
-            lost.map(|it| {
+            lost.as_ref().map(|it| {
                 format!("to do: repair the {it}; {START_PLUGIN}. Or run `baoctl rollback`")
             }),
             name_all(
@@ -85,14 +84,11 @@ impl RollMembers {
             ),
             name_all("mounts that did not answer before the upgrade either", &old),
         ];
-        let to_do = to_do.into_iter().flatten().collect();
-        Ok((
-            RestartFindings {
-                to_do,
-                has_lost_mounts,
-            },
-            clause,
-        ))
+        let found = RestartFindings {
+            to_do: to_do.into_iter().flatten().collect(),
+            has_lost_mounts: lost.is_some(),
+        };
+        Ok((found, clause))
     }
 }
 
@@ -144,12 +140,7 @@ impl Action for RollMembers {
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
-        let is_settled = !ctx.has_action("add-seal")
-            || ctx
-                .state
-                .actions()
-                .values()
-                .any(|it| it.kind == "settle-seal");
+        let is_settled = !ctx.has_action("add-seal") || ctx.find_action("settle-seal").is_some();
         let stage = if is_settled {
             SealStage::Done
         } else {

@@ -2,7 +2,7 @@
 
 use super::prelude::*;
 use super::support::key_files::{self, KeyFiles};
-use super::support::rolling::{await_members_caught_up, start_and_open};
+use super::support::rolling::{await_caught_up, start_and_open};
 use super::support::rotation::{Rotator, find_new_shares, key_request};
 use crate::bao::RotationCall;
 
@@ -42,7 +42,7 @@ async fn open_members(ctx: &Context, new: Option<&Keys>, armed: &Armed) -> Resul
             Err(error) => return Err(error),
         }
     }
-    await_members_caught_up(ctx, &open, armed).await
+    await_caught_up(ctx, &open, armed).await
 }
 
 #[async_trait]
@@ -73,16 +73,9 @@ impl Action for MakeKeys {
     }
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
-        let KeyRequest {
-            shares,
-            threshold,
-            out,
-            ..
-        } = key_request(ctx)?;
-        let (out, path) = (
-            out.display(),
-            crate::bao::rotation_path(ctx.auto_seal().is_some(), ""),
-        );
+        let request = key_request(ctx)?;
+        let (shares, threshold, out) = (request.shares, request.threshold, request.out.display());
+        let path = crate::bao::rotation_path(ctx.auto_seal().is_some(), "");
         Ok(calls![
             "leader: POST {path}init, {threshold} of {shares} shares, with verification",
             "leader: POST {path}update, with each old share",
@@ -215,6 +208,7 @@ impl Action for ActivateKeys {
         let (request, new) = (key_request(ctx)?, find_new_shares(ctx).await?);
         open_members(ctx, Some(&new), &armed).await?;
         let rotator = Rotator::find(ctx).await?;
+        let (sets, is_repeated) = (std::slice::from_ref(&new), ctx.earlier_intents() > 0);
         if rotator.read().await?.nonce == ctx.fact::<NewShares>()?.nonce {
             // An interrupted attempt has left shares, and a server before 2.7.3 counts one twice.
             rotator
@@ -231,16 +225,7 @@ impl Action for ActivateKeys {
                 is_complete,
                 "the server wants more shares than were asked for: the old ones stay valid"
             );
-        } else if rotator
-            .start(
-                request,
-                std::slice::from_ref(&new),
-                ctx.earlier_intents() > 0,
-                &armed,
-            )
-            .await?
-            .is_some()
-        {
+        } else if let Some(_started) = rotator.start(request, sets, is_repeated, &armed).await? {
             // Only valid shares start a rotation.
             rotator.call(RotationCall::Cancel, &armed).await?;
         } else {
@@ -248,32 +233,20 @@ impl Action for ActivateKeys {
             KeyFiles::of(ctx)?;
             let why = "the leader has forgotten the rotation, so its shares will never be in force: making others".to_owned();
             // A runbook may make the shares in an earlier step.
-            let made = ctx
-                .state
-                .actions()
-                .iter()
-                .find(|it| it.1.kind == "make-keys");
-            let to = made.map_or(&ctx.step, |((step, _), _)| step).clone();
+            let made = ctx.find_action("make-keys");
+            let to = made.map_or(&ctx.step, |(step, _)| step).clone();
             return Ok(Outcome::Rewind { to, why });
         }
         open_members(ctx, Some(&new), &armed).await?;
         tokio::time::sleep(SETTLE).await;
-        let KeyRequest {
-            shares,
-            threshold,
-            out,
-            ..
-        } = request;
+        let (shares, threshold, out) = (request.shares, request.threshold, request.out.display());
         let void = if ctx.state.count_intents("make-keys") > 1 {
             ". The run has made shares more than once: copy them again, because earlier copies are void"
         } else {
             ""
         };
-        let result = format!(
-            "{threshold} of {shares} new {} are in force: {}{void}",
-            describe_keys(ctx),
-            out.display()
-        );
+        let keys = describe_keys(ctx);
+        let result = format!("{threshold} of {shares} new {keys} are in force: {out}{void}");
         Ok(Evidence::new("the leader has verified them")
             .with(&Achievement(result))
             .into())

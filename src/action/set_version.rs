@@ -131,11 +131,8 @@ impl Action for SetVersion {
         if restores && !ctx.state.is_restore_received() {
             place_stores(ctx, &armed).await?;
         }
-        match Pass::open(ctx, "back", &running)
-            .await?
-            .run(RollTo::All, &armed)
-            .await
-        {
+        let pass = Pass::open(ctx, "back", &running).await?;
+        match pass.run(RollTo::All, &armed).await {
             Err(error @ Error::Stuck { .. }) if !restores => {
                 bail!(
                     "{error}. If the new version had led, repeat `baoctl rollback`: it then offers the snapshot"
@@ -143,9 +140,7 @@ impl Action for SetVersion {
             }
             rolled => rolled?,
         };
-        if ctx.state.is_in_outage() {
-            ctx.mark(Mark::OutageEnded).await?;
-        }
+        ctx.end_outage(Mark::OutageEnded).await?;
         let to_do = super::mounts::name_sealed_namespaces(ctx).await;
         Ok(to_do.unwrap_or_else(|| format!("each member runs OpenBao {old}")))
     }

@@ -10,8 +10,7 @@ use super::support::cluster::{
     await_active_member, list_unsealed_members, outage_end_mark, rollback_label, start_and_unseal,
     start_members,
 };
-use super::support::release::check_automation_is_suspended;
-use super::support::release::start_dependents;
+use super::support::release::{check_automation_is_suspended, start_dependents};
 use super::support::source_cluster::save_newest_store;
 use super::support::trial::check_trial_age;
 use crate::context::sealed_data::{SALT, read_value};
@@ -36,7 +35,11 @@ fn snapshot_file(ctx: &Context) -> PathBuf {
 /// Returns the members of the other cluster: those with Raft files, now or at an earlier attempt.
 async fn list_members(ctx: &Context) -> Result<Vec<String>> {
     let known = ctx.find::<StoppedCluster>();
-    let mut members = known.map_or_else(Vec::new, |it| it.members);
+    add_members_with_files(ctx, known.map_or_else(Vec::new, |it| it.members)).await
+}
+
+/// Adds each other member that has Raft files to these.
+async fn add_members_with_files(ctx: &Context, mut members: Vec<String>) -> Result<Vec<String>> {
     for member in ctx.platform.members() {
         if !members.contains(&member) && ctx.platform.volume(&member).await?.raft_files {
             members.push(member);
@@ -155,9 +158,7 @@ impl Action for StopOtherCluster {
         }
         let salt = read_value(ctx, SALT).await?;
         // Clients write until the last member is stopped.
-        for member in platform.members() {
-            platform.stop_server(&member, &armed).await?;
-        }
+        ctx.stop_members(&armed).await?;
         // An earlier process has moved files only after all of them were saved.
         if ctx.earlier_intents() == 0 || find_moved(ctx).await?.is_empty() {
             save_newest_store(ctx, &members, &snapshot_file(ctx)).await?;
@@ -194,9 +195,7 @@ impl Action for StopOtherCluster {
     async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
         let (platform, moved) = (&ctx.platform, find_moved(ctx).await?);
         if !moved.is_empty() {
-            for member in platform.members() {
-                platform.stop_server(&member, &armed).await?;
-            }
+            ctx.stop_members(&armed).await?;
             // Other members have files only from this run, which started them after this action.
             if let Some(stopped) = ctx.find::<StoppedCluster>().filter(|it| it.is_saved) {
                 let mut others = platform.members();
@@ -212,12 +211,7 @@ impl Action for StopOtherCluster {
                     .await?;
             }
         }
-        let mut members = Vec::new();
-        for member in platform.members() {
-            if platform.volume(&member).await?.raft_files {
-                members.push(member);
-            }
-        }
+        let members = add_members_with_files(ctx, Vec::new()).await?;
         if ctx.other_cluster() != Some(OtherCluster::Serving) {
             start_members(ctx, &members, &armed).await?;
             start_dependents(ctx, &armed).await?;
@@ -240,9 +234,7 @@ impl Action for StopOtherCluster {
         };
         ensure!(is_open, "{NO_KEYS}");
         await_active_member(ctx).await?;
-        if ctx.state.is_in_outage() {
-            ctx.mark(end).await?;
-        }
+        ctx.end_outage(end).await?;
         start_dependents(ctx, &armed).await?;
         Ok("the other cluster serves its data again".to_owned())
     }

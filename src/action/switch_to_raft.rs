@@ -7,7 +7,8 @@ use super::support::cluster::{
 use super::support::keys::check_old_key_is_stashed;
 use super::support::new_cluster::is_serving;
 use super::support::release::{
-    keep_reconcilers_suspended, list_switches, note_manual_steps, raft_switch, tidy_up_release,
+    apply_switch, is_switched, keep_reconcilers_suspended, list_switches, note_manual_steps,
+    raft_switch, tidy_up_release,
 };
 use crate::platform::{PreviousRelease, ReleaseChange};
 
@@ -167,11 +168,7 @@ impl Action for SwitchToRaft {
                 checked => checked?,
             }
         }
-        let switch = raft_switch(ctx, self.replicas);
-        let is_switched = match ctx.find::<PreviousRelease>() {
-            Some(before) => ctx.platform.is_switched(&switch, &before).await?,
-            None => false,
-        };
+        let is_switched = is_switched(ctx, self.replicas).await?;
         let first = ctx.first()?;
         // The first member is not counted: `replace-source` restarts it.
         let running = ctx.running().await?;
@@ -207,17 +204,13 @@ impl Action for SwitchToRaft {
         check_old_key_is_stashed(ctx).await?;
         keep_reconcilers_suspended(ctx, &armed).await?;
         let switch = raft_switch(ctx, self.replicas);
-        let before: PreviousRelease = ctx.fact()?;
-        note_manual_steps(ctx, ReleaseChange::SwitchToRaft(&switch), &before).await?;
+        note_manual_steps(ctx, ReleaseChange::SwitchToRaft(&switch)).await?;
         if ctx.origin() == DataOrigin::StoppedServer && !is_on_raft {
             // A pod that crashes again and again would start on Raft by itself, as soon as it gets
             // the new configuration, but with its old environment.
             ctx.platform.stop_server(&ctx.first()?, &armed).await?;
         }
-        let meter = ctx.meter.as_ref();
-        ctx.platform
-            .switch_to_raft(&switch, &before, meter, &armed)
-            .await?;
+        apply_switch(ctx, &switch, &armed).await?;
         Ok(evidence(ctx).await?.into())
     }
 
@@ -251,7 +244,7 @@ impl Action for SwitchToRaft {
             }
             clear_raft_files(ctx, &armed).await?;
         }
-        note_manual_steps(ctx, ReleaseChange::SwitchBack, &before).await?;
+        note_manual_steps(ctx, ReleaseChange::SwitchBack).await?;
         let meter = ctx.meter.as_ref();
         ctx.platform.switch_back(&before, meter, &armed).await?;
         Ok(format!(

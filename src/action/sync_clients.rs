@@ -156,11 +156,8 @@ impl Action for SyncClients {
         before.retain(|it| !problems.contains_key(&it.to_string()));
         let observe = async || {
             let observed = observe_clients(ctx, &before).await?;
-            Ok(if observed.worse.is_empty() {
-                Readiness::Ready(observed)
-            } else {
-                Readiness::NotYet(name_some(&join(&observed.worse)))
-            })
+            let (is_done, seen) = (observed.worse.is_empty(), name_some(&join(&observed.worse)));
+            Ok(Readiness::ready_if(is_done, observed, seen))
         };
         let waited = ctx.wait_for("every client to be healthy", LIMIT, PAUSE, observe);
         let observed = match waited.await {

@@ -219,10 +219,7 @@ impl Unseal {
             let leader = await_active_member(ctx).await?;
             await_cluster_id(ctx, &leader, &cluster_id).await?;
             // The restore of a snapshot ends no outage: no client was served before.
-            if ctx.state.is_in_outage() {
-                ctx.mark(end).await?;
-            }
-            Ok(())
+            ctx.end_outage(end).await
         };
         if restored.sealed.len() > 1 {
             unseal_voters(ctx, &present, &keys, armed, serve).await?;
@@ -258,10 +255,7 @@ impl Unseal {
         let keys = current_keys(ctx).await?;
         ctx.node(&leader)?.lookup_self(&keys.token).await?;
         // The unseal of the first member ended the outage for those that follow.
-        if ctx.state.is_in_outage() {
-            ctx.mark(end).await?;
-        }
-        Ok(())
+        ctx.end_outage(end).await
     }
 }
 

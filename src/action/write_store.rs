@@ -24,11 +24,7 @@ const WRITTEN: &str = "written to";
 /// A controller does that by itself with a member that was down, perhaps in a moment.
 async fn stop_if_empty(ctx: &Context, member: &str, armed: &Armed) -> Result<()> {
     let may_start = match ctx.platform.instance(member).await? {
-        Some(_) => !ctx
-            .node(member)?
-            .seal_status()
-            .await
-            .is_ok_and(|it| it.initialized),
+        Some(_) => !ctx.reports(member, |it| it.initialized).await?,
         None => ctx.platform.has_controller(),
     };
     if may_start {

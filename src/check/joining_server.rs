@@ -97,12 +97,7 @@ async fn check_is_empty(
     findings: &mut Findings,
 ) -> Result<()> {
     let volume = ctx.platform.volume(member).await?;
-    let is_initialized = is_running
-        && ctx
-            .node(member)?
-            .seal_status()
-            .await
-            .is_ok_and(|it| it.initialized);
+    let is_initialized = is_running && ctx.reports(member, |it| it.initialized).await?;
     if volume.file_data || volume.pebbledb_data || is_initialized {
         let hint = "only a server without data can join a cluster. If you do not need this data, \
                     stop the server and move its data directory away";

@@ -90,8 +90,7 @@ async fn check_raft(
     }
     let (mut away, members) = (Vec::new(), source.platform.members());
     for member in &members {
-        let status = source.node(member)?.seal_status().await;
-        if !status.is_ok_and(|status| !status.sealed) {
+        if !source.reports(member, |it| !it.sealed).await? {
             away.push(member.as_str());
         }
     }

@@ -14,7 +14,7 @@ pub(super) fn pass(server: &str, label: &str, status: &SealStatus, findings: &mu
 
 /// Reports a server that does not answer.
 pub(super) async fn fail(ctx: &Context, member: &str, error: &Error, findings: &mut Findings) {
-    let log = ctx.platform.log_tail(member, 3).await.unwrap_or_default();
+    let log = ctx.read_log(member, 3).await;
     let (why, log) = (error.to_string(), log.join(" | "));
     let hint = if why.contains("_CLIENT_") {
         "then repeat the command".to_owned()
@@ -69,12 +69,7 @@ pub(super) async fn check_cluster(
 /// Returns the member that leads.
 pub(super) async fn find_leader(ctx: &Context) -> Result<Option<String>> {
     for member in ctx.running().await? {
-        if ctx
-            .node(&member)?
-            .health()
-            .await
-            .is_ok_and(|it| it == Health::Active)
-        {
+        if let Ok(Health::Active) = ctx.node(&member)?.health().await {
             return Ok(Some(member));
         }
     }

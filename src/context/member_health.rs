@@ -42,11 +42,8 @@ pub async fn observe_member_health(
     };
     let all_up = async || {
         let health = read().await?;
-        Ok(if health.down.is_empty() {
-            Readiness::Ready(health)
-        } else {
-            Readiness::NotYet(format!("{} not healthy", health.down.join(", ")))
-        })
+        let seen = format!("{} not healthy", health.down.join(", "));
+        Ok(Readiness::ready_if(health.down.is_empty(), health, seen))
     };
     let (what, pause) = ("the members to be healthy", Duration::from_secs(1));
     match ctx.wait_for(what, ELECTION, pause, all_up).await {

@@ -8,6 +8,7 @@ mod estimate;
 mod facts;
 mod keys;
 mod member_health;
+mod members;
 pub mod migration_lock;
 mod namespaces;
 mod origin;

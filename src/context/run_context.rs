@@ -17,7 +17,7 @@ use super::keys::Keys;
 use super::{CheckGroup, ClusterAddress, DataOrigin, Error, Fact, OtherCluster, Result, Source};
 use crate::bao::Node;
 use crate::event::{Event, Level, Observer};
-use crate::journal::{Mark, State};
+use crate::journal::{ActionState, Mark, State};
 use crate::model::{SharedMeter, SilentMeter};
 use crate::platform::Platform;
 
@@ -159,6 +159,17 @@ pub enum Readiness<T> {
     NotYet(String),
 }
 
+impl<T> Readiness<T> {
+    /// Returns `Ready` with the value if the condition holds, else `NotYet` with what was seen.
+    pub(crate) fn ready_if(holds: bool, value: T, seen: impl Into<String>) -> Self {
+        if holds {
+            Self::Ready(value)
+        } else {
+            Self::NotYet(seen.into())
+        }
+    }
+}
+
 impl Context {
     /// Creates the context of a run without a journal: a check or a dry run.
     pub fn new(
@@ -208,6 +219,12 @@ impl Context {
     /// True if the runbook has this kind of action.
     pub(crate) fn has_action(&self, kind: &str) -> bool {
         self.kinds.contains(&kind)
+    }
+
+    /// Returns an action of this kind that the journal has, with its step.
+    pub(crate) fn find_action(&self, kind: &str) -> Option<(&String, &ActionState)> {
+        let found = self.state.actions().iter().find(|it| it.1.kind == kind);
+        found.map(|((step, _), action)| (step, action))
     }
 
     /// False if a stashed key can only be that of an earlier run, and of its old data.
@@ -354,6 +371,14 @@ impl Context {
                 "cannot record the start of the outage in the cluster ({why}). Nothing was \
                  sealed, and clients are served as before"
             )));
+        }
+        Ok(())
+    }
+
+    /// Records the end of the outage with this mark, if the action began in one.
+    pub(crate) async fn end_outage(&self, end: Mark) -> Result<()> {
+        if self.state.is_in_outage() {
+            self.mark(end).await?;
         }
         Ok(())
     }

@@ -8,7 +8,7 @@ use super::shared::{
 };
 use crate::action::prelude::*;
 use crate::action::support::cluster::{
-    active_member, await_active_member, outage_end_mark, unseal_node,
+    active_member, await_active_member, call_each, outage_end_mark, unseal_node,
 };
 use crate::check::find_source_reconcilers;
 
@@ -30,9 +30,8 @@ impl Action for StopCluster {
     }
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
-        let (mut calls, members) = (describe_reads(ctx)?, ctx.platform.members());
-        calls.extend(members.iter().map(|member| format!("{member}: stop")));
-        Ok(calls)
+        let stops = call_each(&ctx.platform.members(), "stop");
+        Ok([describe_reads(ctx)?, stops].concat())
     }
 
     async fn read_before(&self, ctx: &Context) -> Result<Evidence> {
@@ -62,15 +61,13 @@ impl Action for StopCluster {
             check_source_can_stop(target).await?;
             ctx.mark(Mark::OutageStarted).await?;
         }
-        for member in &members {
-            ctx.platform.stop_server(member, &armed).await?;
-        }
+        ctx.stop_members(&armed).await?;
         Ok(describe_stopped(ctx).await?.into())
     }
 
     fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {
-        let start = |member| format!("{member}: start, PUT sys/unseal with the old key");
-        Ok(ctx.platform.members().into_iter().map(start).collect())
+        let start = "start, PUT sys/unseal with the old key";
+        Ok(call_each(&ctx.platform.members(), start))
     }
 
     async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {

@@ -147,9 +147,7 @@ pub(super) async fn end_outage(
         on == source.storage.name() && found == source.cluster_id,
         "{member} serves another cluster than the source's: {found}, on {on} storage"
     );
-    if ctx.state.is_in_outage() {
-        ctx.mark(end).await?;
-    }
+    ctx.end_outage(end).await?;
     start_dependents(ctx, armed).await
 }
 

@@ -48,15 +48,10 @@ pub async fn await_active_member(ctx: &Context) -> Result<String> {
     let observe = async || {
         let members = ctx.running().await?;
         let answers = ask_all(members.iter().map(|it| ask_if_active(ctx, it)).collect()).await;
-        let leader = answers
-            .into_iter()
-            .flatten()
-            .find_map(Result::transpose)
-            .transpose()?;
-        Ok(leader.map_or_else(
-            || Readiness::NotYet("none is active".to_owned()),
-            Readiness::Ready,
-        ))
+        match answers.into_iter().flatten().find_map(Result::transpose) {
+            Some(leader) => leader.map(Readiness::Ready),
+            None => Ok(Readiness::NotYet("none is active".to_owned())),
+        }
     };
     let (limit, pause) = (Duration::from_mins(1), Duration::from_millis(50));
     ctx.wait_for("the cluster to elect a leader", limit, pause, observe)
@@ -65,14 +60,7 @@ pub async fn await_active_member(ctx: &Context) -> Result<String> {
 
 /// Returns the members that are unsealed, and so may serve clients.
 pub async fn list_unsealed_members(ctx: &Context) -> Result<Vec<String>> {
-    let mut unsealed = Vec::new();
-    for member in ctx.running().await? {
-        let status = ctx.node(&member)?.seal_status().await;
-        if status.is_ok_and(|status| !status.sealed) {
-            unsealed.push(member);
-        }
-    }
-    Ok(unsealed)
+    ctx.find_members(|it| !it.sealed).await
 }
 
 /// Waits until a node reports a status that is `wanted`, and returns it.
@@ -85,16 +73,12 @@ pub async fn await_status(
 ) -> Result<SealStatus> {
     let observe = async || {
         let status = node.seal_status().await?;
-        Ok(match &status {
-            status if wanted(status) => Readiness::Ready(status.clone()),
-            SealStatus {
-                initialized: false, ..
-            } => Readiness::NotYet("not initialized".to_owned()),
-            SealStatus { sealed: false, .. } => Readiness::NotYet("unsealed".to_owned()),
-            SealStatus { progress, t, .. } => {
-                Readiness::NotYet(format!("sealed, {progress} of {t} shares taken"))
-            }
-        })
+        let seen = match (status.initialized, status.sealed) {
+            (false, _) => "not initialized".to_owned(),
+            (true, false) => "unsealed".to_owned(),
+            (true, true) => format!("sealed, {} of {} shares taken", status.progress, status.t),
+        };
+        Ok(Readiness::ready_if(wanted(&status), status, seen))
     };
     let pause = Duration::from_millis(100);
     ctx.wait_for(what, limit, pause, observe).await
@@ -206,8 +190,7 @@ pub async fn start_and_unseal(
     start_members(ctx, members, armed).await?;
     let (mut joined, mut new) = (Vec::new(), Vec::new());
     for member in members {
-        let status = ctx.node(member)?.seal_status().await;
-        let initialized = status.is_ok_and(|status| status.initialized);
+        let initialized = ctx.reports(member, |it| it.initialized).await?;
         if initialized { &mut joined } else { &mut new }.push(member);
     }
     // A member with data of the cluster is unsealed without a leader. A new one finds its leader
@@ -230,11 +213,10 @@ pub async fn start_cluster(ctx: &Context, keys: &Keys, armed: &Armed) -> Result<
 ///
 /// It does so for ever, takes no other key and answers nothing. It holds no data yet.
 async fn has_wrong_join_key(ctx: &Context, member: &str) -> Result<bool> {
-    let status = ctx.node(member)?.seal_status().await;
-    if status.is_ok_and(|status| !status.sealed) {
+    if ctx.reports(member, |it| !it.sealed).await? {
         return Ok(false);
     }
-    let log = ctx.platform.log_tail(member, 40).await.unwrap_or_default();
+    let log = ctx.read_log(member, 40).await;
     let is_refusal = |line: &String| line.contains("error decrypting challenge");
     Ok(log.iter().any(is_refusal))
 }
@@ -395,12 +377,15 @@ fn members_to_clear(ctx: &Context) -> Vec<String> {
     members
 }
 
+/// Describes the same call on each of these members.
+pub(crate) fn call_each(members: &[String], call: &str) -> Vec<String> {
+    members.iter().map(|it| format!("{it}: {call}")).collect()
+}
+
 /// Describes the calls of [`clear_raft_files`].
 pub fn describe_clear(ctx: &Context) -> Vec<String> {
-    let members = members_to_clear(ctx).into_iter();
-    let mut calls = calls!["all members: stop"];
-    calls.extend(members.map(|member| format!("{member}: move its Raft files aside")));
-    calls
+    let moves = call_each(&members_to_clear(ctx), "move its Raft files aside");
+    [calls!["all members: stop"], moves].concat()
 }
 
 /// Returns the label of the Raft files that a rollback moves aside.

@@ -22,12 +22,25 @@ pub fn raft_switch(ctx: &Context, replicas: u32) -> RaftSwitch {
     }
 }
 
+/// True if the run has switched the release to Raft with this many replicas.
+pub(crate) async fn is_switched(ctx: &Context, replicas: u32) -> Result<bool> {
+    let switch = raft_switch(ctx, replicas);
+    match ctx.find::<PreviousRelease>() {
+        Some(before) => Ok(ctx.platform.is_switched(&switch, &before).await?),
+        None => Ok(false),
+    }
+}
+
+/// Switches the release to Raft, from what it was before the run.
+pub(crate) async fn apply_switch(ctx: &Context, switch: &RaftSwitch, armed: &Armed) -> Result<()> {
+    let (before, meter) = (ctx.fact::<PreviousRelease>()?, ctx.meter.as_ref());
+    let switched = ctx.platform.switch_to_raft(switch, &before, meter, armed);
+    Ok(switched.await?)
+}
+
 /// Notes the changes that the operator has to make.
-pub async fn note_manual_steps(
-    ctx: &Context,
-    change: ReleaseChange<'_>,
-    before: &PreviousRelease,
-) -> Result<()> {
+pub async fn note_manual_steps(ctx: &Context, change: ReleaseChange<'_>) -> Result<()> {
+    let before = &ctx.fact::<PreviousRelease>()?;
     if let Some(steps) = ctx.platform.manual_instructions(change, before).await? {
         ctx.note(Level::Warn, steps);
     }

@@ -86,8 +86,8 @@ pub async fn check_shares_open(ctx: &Context) -> Result<()> {
 pub async fn renew_if_outdated(ctx: &Context) -> Result<Option<Outcome>> {
     const SAVE: &str = "save-return-point";
     let is_old = ctx.state.was_done_earlier(SAVE) || ctx.earlier_intents() > 0;
-    let saved = ctx.state.actions().iter().find(|it| it.1.kind == SAVE);
-    let Some(((step, _), _)) = saved.filter(|it| is_old && it.1.result.is_some()) else {
+    let saved = ctx.find_action(SAVE);
+    let Some((step, _)) = saved.filter(|it| is_old && it.1.result.is_some()) else {
         return Ok(None);
     };
     let has_served = read_leading_version(ctx).await? == ctx.fact::<Source>()?.version;

@@ -10,7 +10,7 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use super::auto_unseal::await_own_unseal;
-use super::cluster::{await_status, give_shares};
+use super::cluster::{await_status, give_shares, voter_processes};
 use super::opening::check_shares_are_valid;
 use super::voters::await_applied_index;
 use crate::action::prelude::*;
@@ -82,11 +82,7 @@ pub async fn find_leader_or_first(ctx: &Context) -> Result<String> {
 /// Returns the last line in which a member says why it cannot lead.
 async fn find_failure_to_lead(ctx: &Context) -> Option<String> {
     for member in ctx.platform.members() {
-        let log = ctx
-            .platform
-            .log_tail(&member, 200)
-            .await
-            .unwrap_or_default();
+        let log = ctx.read_log(&member, 200).await;
         let is_failure = |line: &&String| FAILS_TO_LEAD.iter().any(|it| line.contains(it));
         if let Some(line) = log.iter().rfind(is_failure) {
             return Some(format!("{member}: {}", line.trim()));
@@ -178,17 +174,10 @@ pub async fn await_write(
     Ok((node, index))
 }
 
-/// Waits until every voter has a write that is made now; on a follower's machine, the leader's last one.
-pub async fn await_caught_up(ctx: &Context, armed: &Armed) -> Result<()> {
-    await_members_caught_up(ctx, &ctx.platform.members(), armed).await
-}
-
-/// Does the same for these members of the platform.
-pub async fn await_members_caught_up(
-    ctx: &Context,
-    members: &[String],
-    armed: &Armed,
-) -> Result<()> {
+/// Waits until these members, and voters on other machines, have a write that is made now.
+///
+/// On a follower's machine that is the leader's last write.
+pub async fn await_caught_up(ctx: &Context, members: &[String], armed: &Armed) -> Result<()> {
     let token = Keys::find_old(ctx).await?.token;
     let (node, index) = await_write(ctx, members, &token, armed).await?;
     if !has_remote_voters(ctx) {
@@ -249,23 +238,16 @@ pub async fn open_server(
             |_| Readiness::Ready(()),
         ))
     };
-    ctx.wait_for(
-        &format!("{} to be unsealed", node.name()),
-        LIMIT,
-        PAUSE,
-        observe,
-    )
-    .await
+    let what = format!("{} to be unsealed", node.name());
+    ctx.wait_for(&what, LIMIT, PAUSE, observe).await
 }
 
 /// Starts a member that is down, lets one without data find its leader, and unseals it.
 pub async fn start_and_open(ctx: &Context, member: &str, keys: &Keys, armed: &Armed) -> Result<()> {
     ctx.platform.start_server(member, armed).await?;
-    let (node, what) = (
-        ctx.node(member)?,
-        format!("{member} to have data, or to find its leader"),
-    );
+    let node = ctx.node(member)?;
     if node.leader().await.is_err() {
+        let what = format!("{member} to have data, or to find its leader");
         await_status(ctx, node.as_ref(), &what, LIMIT, |it| it.initialized).await?;
     }
     open_server(ctx, node.as_ref(), keys, false, armed).await
@@ -301,16 +283,10 @@ impl<'a> Pass<'a> {
             pass.outdated = outdated;
             return Ok(pass);
         }
-        for member in ctx.platform.members() {
-            let instance = ctx.platform.instance(&member).await?;
-            pass.outdated.extend(instance.map(|it| (member, it.id)));
-        }
-        write_private(
-            &file,
-            serde_json::json!((name, &pass.outdated))
-                .to_string()
-                .as_bytes(),
-        )?;
+        let running = voter_processes(ctx).await?.instances.into_iter();
+        pass.outdated = running.map(|(member, it)| (member, it.id)).collect();
+        let text = serde_json::json!((name, &pass.outdated)).to_string();
+        write_private(&file, text.as_bytes())?;
         Ok(pass)
     }
 
@@ -373,7 +349,7 @@ impl<'a> Pass<'a> {
                 self.open_member(member, *is_outdated, &keys, armed).await?;
                 continue;
             }
-            await_caught_up(ctx, armed).await?;
+            await_caught_up(ctx, &ctx.platform.members(), armed).await?;
             let members = self.observe().await?;
             let leader = members.iter().find(|it| it.0 == Role::Leader);
             if members[0].0 <= Role::Sealed || leader.is_none() && !has_remote_voters(ctx) {
@@ -441,14 +417,8 @@ impl<'a> Pass<'a> {
             let what = format!("{member} to run with the new settings");
             ctx.wait_for(&what, LIMIT, PAUSE, observe).await?;
         }
-        open_server(
-            ctx,
-            ctx.node(member)?.as_ref(),
-            keys,
-            self.is_migrating,
-            armed,
-        )
-        .await
+        let node = ctx.node(member)?;
+        open_server(ctx, node.as_ref(), keys, self.is_migrating, armed).await
     }
 
     async fn step_down(&self, leader: &str, keys: &Keys, armed: &Armed) -> Result<()> {
@@ -468,11 +438,7 @@ impl<'a> Pass<'a> {
         node.step_down(&keys.token, armed).await?;
         let observe = async || {
             let leads = node.leader().await.is_ok_and(|it| it.is_self);
-            Ok(if leads {
-                Readiness::NotYet("it leads".to_owned())
-            } else {
-                Readiness::Ready(())
-            })
+            Ok(Readiness::ready_if(!leads, (), "it leads"))
         };
         ctx.wait_for(&format!("{leader} to step down"), LIMIT, PAUSE, observe)
             .await

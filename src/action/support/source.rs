@@ -112,8 +112,7 @@ pub async fn check_source_is_unchanged(ctx: &Context) -> Result<()> {
 /// ended yet also answers from its old storage, beside Raft files that are already in place.
 pub async fn take_source_off_raft(ctx: &Context, armed: &Armed) -> Result<()> {
     let first = ctx.first()?;
-    let status = ctx.node(&first)?.seal_status().await;
-    let is_source = status.is_ok_and(|status| status.storage_type != StorageKind::Raft.name());
+    let is_source = ctx.reports(&first, |it| it.storage_type != "raft").await?;
     // If a later change of the release was undone, every member is off Raft already.
     let on_raft = ctx.platform.release().await?.storage == StorageKind::Raft && !is_source;
     if on_raft || ctx.platform.volume(&first).await?.raft_files {

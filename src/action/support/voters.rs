@@ -97,11 +97,8 @@ pub async fn advance_index(node: &dyn Node, token: &SecretString, armed: &Armed)
 pub async fn await_applied_index(ctx: &Context, node: &dyn Node, index: u64) -> Result<()> {
     let observe = async || {
         let applied = node.leader().await?.raft_applied_index;
-        Ok(if applied >= index {
-            Readiness::Ready(())
-        } else {
-            Readiness::NotYet(format!("applied Raft index {applied} of {index}"))
-        })
+        let seen = format!("applied Raft index {applied} of {index}");
+        Ok(Readiness::ready_if(applied >= index, (), seen))
     };
     let what = format!("{} to have all entries", node.name());
     let (limit, pause) = (Duration::from_mins(1), Duration::from_millis(200));
