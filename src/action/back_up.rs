@@ -3,53 +3,50 @@
 use super::prelude::*;
 use super::support::cluster_copy::back_up_cluster;
 use super::support::live_copy::copy_live_data;
-use crate::files::hash_file;
+use super::support::run_files::hash_run_file;
 
 /// See [`super::ActionSpec::BackUp`].
 pub struct BackUp;
 
-/// Returns the title and the calls of the backup.
-fn describe_backup(ctx: &Context) -> (&'static str, Vec<String>) {
-    if ctx.origin().is_on_raft() {
-        let calls = calls!["leader: GET sys/storage/raft/snapshot"];
-        return ("save a snapshot of the cluster and read it back", calls);
-    }
-    let first = ctx.of_source().first().unwrap_or_default();
-    let tar = ctx.file("backup.tar").display().to_string();
-    let calls = calls![
-        "{first}: archive the data directory to {tar}",
-        "read every entry of the archive, and record its SHA-256",
-    ];
-    (
-        "archive the data directory and read the archive back",
-        calls,
-    )
+/// True if the backup is a snapshot, and no archive.
+fn is_snapshot(ctx: &Context) -> bool {
+    ctx.origin().is_on_raft()
 }
 
 #[async_trait]
 impl Action for BackUp {
     fn title(&self, ctx: &Context) -> String {
-        describe_backup(ctx).0.to_owned()
+        if is_snapshot(ctx) {
+            "save a snapshot of the cluster and read it back".to_owned()
+        } else {
+            "archive the data directory and read the archive back".to_owned()
+        }
     }
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
-        Ok(describe_backup(ctx).1)
+        if is_snapshot(ctx) {
+            return Ok(calls!["leader: GET sys/storage/raft/snapshot"]);
+        }
+        let first = ctx.of_source().first().unwrap_or_default();
+        let tar = ctx.file("backup.tar").display().to_string();
+        Ok(calls![
+            "{first}: archive the data directory to {tar}",
+            "read every entry of the archive, and record its SHA-256",
+        ])
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
         let Some(backup) = ctx.find::<Backup>() else {
             return Ok(Observation::Pending);
         };
-        let (path, expected) = (backup.archive.clone(), backup.sha256.clone());
-        let is_intact = blocking(move || -> Result<bool> {
-            Ok(path.is_file() && hash_file(&path)? == expected)
-        });
-        let found = is_intact.await?.then(|| evidence(&backup));
+        let path = &backup.archive;
+        let is_intact = path.is_file() && hash_run_file(path).await? == backup.sha256;
+        let found = is_intact.then(|| evidence(&backup));
         Ok(Observation::from_evidence(found))
     }
 
     async fn apply(&self, ctx: &Context, _: Armed) -> Result<Outcome> {
-        let backup = if ctx.origin().is_on_raft() {
+        let backup = if is_snapshot(ctx) {
             back_up_cluster(&ctx.of_source()).await?
         } else {
             copy_live_data(ctx, "backup", false).await?

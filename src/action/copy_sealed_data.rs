@@ -7,7 +7,6 @@ use super::support::sealed_copy::{can_old_keys_open, changed_entries, make_seale
 use super::support::source::{ROLLBACK_HINT, check_source_is_sealed};
 use super::support::trial::{TrialData, raft_tls_of, run_trial_restore};
 use crate::context::migration_lock::find_own_lock;
-use crate::storage::{ReadOptions, SourceState};
 
 /// See [`super::ActionSpec::CopySealedData`].
 pub struct CopySealedData {
@@ -105,24 +104,12 @@ async fn repeat_trial_restore(
 ) -> Result<TrialResult> {
     let (files, raft_tls) = (SealedCopyFiles::of(ctx), raft_tls_of(trial)?);
     let data = if ctx.origin().is_on_raft() {
-        TrialData::Snapshot {
-            snapshot: Snapshot {
-                path: files.snapshot,
-                sha256: copied.sha256.clone(),
-            },
-            raft_tls,
-        }
+        let (path, sha256) = (files.snapshot, copied.sha256.clone());
+        TrialData::Snapshot(Snapshot { path, sha256 })
     } else {
-        TrialData::Archive {
-            tar: files.archive,
-            options: ReadOptions {
-                phase: SourceState::Sealed,
-                migration_lock: find_own_lock(ctx).await?,
-            },
-            raft_tls,
-        }
+        TrialData::SealedArchive(files.archive, find_own_lock(ctx).await?)
     };
-    let repeated = run_trial_restore(ctx, data, Timings::default(), armed).await;
+    let repeated = run_trial_restore(ctx, data, raft_tls, Timings::default(), armed).await;
     let repeated = repeated.map_err(|error| {
         Error::refused(format!(
             "the trial restore of the sealed copy failed: {error}. {ROLLBACK_HINT}"

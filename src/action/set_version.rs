@@ -9,8 +9,8 @@ use super::support::return_point::{
 use super::support::rolling::{
     Pass, await_spokesman, find_leader, has_remote_voters, start_and_open,
 };
+use super::support::run_files::hash_run_file;
 use super::support::settings::{apply_change, describe_change, describe_restarts, has_change};
-use crate::files::hash_file;
 use crate::platform::{Release, SealStage, ServerChange};
 
 /// See [`super::ActionSpec::SetVersion`].
@@ -180,11 +180,8 @@ impl Action for SaveReturnPoint {
                 Evidence::new("the first snapshot stays the last of the old version").into(),
             );
         }
-        let (file, summary) = (
-            path.clone(),
-            format!("{entries} entries in {}", path.display()),
-        );
-        let sha256 = blocking(move || hash_file(&file)).await?;
+        let summary = format!("{entries} entries in {}", path.display());
+        let sha256 = hash_run_file(&path).await?;
         if find_leader(ctx).await?.is_some() {
             ctx.note(
                 Level::Info,

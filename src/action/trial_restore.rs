@@ -3,7 +3,6 @@
 use super::prelude::*;
 use super::support::target_trial::{TRIAL_CALLS, try_target, waits_for_open_ports};
 use super::support::trial::{TrialData, run_trial_restore, undo_trial};
-use crate::storage::{ReadOptions, SourceState};
 
 /// See [`super::ActionSpec::TrialRestore`].
 pub struct TrialRestore;
@@ -52,33 +51,22 @@ impl Action for TrialRestore {
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
-        let raft_tls = None;
-        let (data, timings, has_stores) = match ctx.origin() {
-            DataOrigin::Snapshot => {
-                let snapshot = ctx.fact::<Snapshot>()?.with_current_path(ctx);
-                let data = TrialData::Snapshot { snapshot, raft_tls };
-                (data, Timings::default(), false)
-            }
-            DataOrigin::RaftRelease | DataOrigin::Cluster => {
-                let backup: Backup = ctx.fact()?;
-                let (path, sha256) = (backup.archive, backup.sha256);
-                let snapshot = Snapshot { path, sha256 };
-                let data = TrialData::Snapshot { snapshot, raft_tls };
-                (data, backup.timings, true)
-            }
-            DataOrigin::Server | DataOrigin::StoppedServer | DataOrigin::OtherRelease => {
-                let backup: Backup = ctx.fact()?;
-                let data = TrialData::Archive {
-                    tar: backup.archive,
-                    options: ReadOptions::new(SourceState::Live),
-                    raft_tls,
-                };
-                (data, backup.timings, false)
+        let origin = ctx.origin();
+        let (data, timings) = if origin == DataOrigin::Snapshot {
+            let snapshot = ctx.fact::<Snapshot>()?.with_current_path(ctx);
+            (TrialData::Snapshot(snapshot), Timings::default())
+        } else {
+            let backup: Backup = ctx.fact()?;
+            let timings = backup.timings;
+            if origin.is_on_raft() {
+                (TrialData::Snapshot(backup.into_snapshot()), timings)
+            } else {
+                (TrialData::LiveArchive(backup.archive), timings)
             }
         };
-        let trial = run_trial_restore(ctx, data, timings, &armed).await?;
+        let trial = run_trial_restore(ctx, data, None, timings, &armed).await?;
         let mut timings = trial.timings;
-        if has_stores {
+        if origin.is_on_raft() {
             // The stores of stopped members are read in helper pods.
             timings.copy += timings.end;
         }

@@ -7,8 +7,8 @@ use super::support::trial::{
     TrialData, check_cluster_id, convert_copy, raft_tls_of, remove_scratch, start_on_store,
     undo_trial,
 };
+use crate::storage::EntryFilter;
 use crate::storage::barrier::offline::StoredCopy;
-use crate::storage::{EntryFilter, ReadOptions, SourceState};
 
 /// See [`super::ActionSpec::TrialStore`].
 pub struct TrialStore;
@@ -21,20 +21,14 @@ fn evidence(timings: &Timings) -> Evidence {
 async fn open_store(ctx: &Context, armed: &Armed) -> Result<Timings> {
     let (snapshot, raft_tls) = (ctx.file(STORE_SNAPSHOT), raft_tls_of(&ctx.fact()?)?);
     let data = if let Some(given) = ctx.find::<Snapshot>() {
-        let snapshot = given.with_current_path(ctx);
-        TrialData::Snapshot { snapshot, raft_tls }
+        TrialData::Snapshot(given.with_current_path(ctx))
     } else {
         let tar = ctx.fact::<Backup>()?.archive;
         // A table that cannot be split must not show up in the outage.
         split_mount_tables(ctx, StoredCopy::Archive(tar.clone())).await?;
-        let options = ReadOptions::new(SourceState::Live);
-        TrialData::Archive {
-            tar,
-            options,
-            raft_tls,
-        }
+        TrialData::LiveArchive(tar)
     };
-    convert_copy(ctx, data, EntryFilter::Inert, snapshot.clone()).await?;
+    convert_copy(ctx, data, raft_tls, EntryFilter::Inert, &snapshot).await?;
     let mut timings = ctx.fact()?;
     let node = start_on_store(ctx, &snapshot, &mut timings, armed).await?;
     check_cluster_id(node.as_ref(), &ctx.fact()?).await?;

@@ -6,7 +6,7 @@ use super::prelude::*;
 use super::support::auto_unseal::await_own_unseal;
 use super::support::change_trial::{open_on_scratch, start_on_copy};
 use super::support::run_files::STORE_SNAPSHOT;
-use super::support::trial::{remove_scratch, undo_trial};
+use super::support::trial::{make_root_token, remove_scratch, undo_trial};
 use crate::bao::Node;
 use crate::files::remove_file;
 use crate::platform::config::SHAMIR;
@@ -49,12 +49,7 @@ async fn open_copy(ctx: &Context, armed: &Armed) -> Result<(Evidence, Vec<String
 
 /// Lets a newly made scratch node open what this one has migrated: each may make a key of its own.
 async fn open_again(ctx: &Context, node: &dyn Node, armed: &Armed) -> Result<()> {
-    let shares = Keys::find_old(ctx)
-        .await?
-        .split_into(node.seal_status().await?.t);
-    let token = node
-        .generate_root(&shares.unwrap_or_default(), armed)
-        .await?;
+    let token = make_root_token(node, &Keys::find_old(ctx).await?, armed).await?;
     let (copy, change) = (
         ctx.file(STORE_SNAPSHOT),
         ctx.request()?.change_at(SealStage::Done),

@@ -146,9 +146,7 @@ impl<'a> Verification<'a> {
     async fn verify_member(&mut self, member: &str) -> Result<()> {
         let snapshot = save_member(self.ctx, member, &self.keys).await;
         let verified = match snapshot {
-            Ok(it) if it.seal().is_some_and(|it| !it.is_shamir()) => {
-                self.open_with_seal(member, it).await
-            }
+            Ok(it) if it.has_auto_seal() => self.open_with_seal(member, it).await,
             Ok(it) => self.open_with_shares(member, it).await,
             Err(error) => Err(error),
         };
@@ -159,14 +157,13 @@ impl<'a> Verification<'a> {
     /// Lets a new server open the snapshot. Members with the same stored keys need no second one.
     async fn open_with_seal(&mut self, member: &str, file: SnapshotFile) -> Result<()> {
         let (ctx, stored) = (self.ctx, file.stored_keys().to_vec());
-        let (path, sha256) = (file.path, file.sha256);
-        let (snapshot, raft_tls) = (Snapshot { path, sha256 }, None);
+        let snapshot = file.to_snapshot();
         let opened = if self.opened_by_seal.as_ref() == Some(&stored) {
             Ok(())
         } else if ctx.request.is_some() {
             test_start(ctx, snapshot, &ServerChange::default(), self.armed).await
         } else if ctx.has_action("trial-restore") {
-            test_seal(ctx, TrialData::Snapshot { snapshot, raft_tls }, self.armed).await
+            test_seal(ctx, TrialData::Snapshot(snapshot), None, self.armed).await
         } else {
             // The run has only added members: they are new servers, and have opened the data.
             Ok(())

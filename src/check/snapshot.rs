@@ -71,6 +71,7 @@ pub(super) async fn check(
         (known.unwrap_or_default(), !release.audit.is_empty())
     };
     check_target(ctx, findings, &cluster_id).await?;
+    let checked = snapshot.to_snapshot();
     let data = snapshot.statistics.check_sizes(findings);
     super::space::check(ctx, &ctx.platform.members(), data.bytes, findings).await?;
     let switch = RaftSwitch::new(ctx.replicas, data.max_entry_size);
@@ -84,11 +85,7 @@ pub(super) async fn check(
         without_audit: !audited,
         ..data
     };
-    let snapshot = Snapshot {
-        path: from.path.clone(),
-        sha256: snapshot.sha256,
-    };
-    Ok(Some((source, snapshot)))
+    Ok(Some((source, checked)))
 }
 
 pub(super) fn check_namespaces(findings: &mut Findings, snapshot: &SnapshotFile) {

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use super::data::EntryStatistics;
-use crate::context::Result;
 use crate::context::sealed_data::{AUTH_TABLES, CLUSTER, MOUNT_TABLES, SALT, SEAL, TOKENS};
+use crate::context::{Result, Snapshot};
 use crate::files::hash_file;
 use crate::model::{Meter, Unit};
 use crate::storage::barrier::{KEYRING, SHAMIR_KEY, UNSEAL_KEYS};
@@ -75,6 +75,12 @@ impl SnapshotFile {
             entries,
             unsplit_table,
         })
+    }
+
+    /// Returns its path and digest, as the journal and trials take them.
+    pub(crate) fn to_snapshot(&self) -> Snapshot {
+        let (path, sha256) = (self.path.clone(), self.sha256.clone());
+        Snapshot { path, sha256 }
     }
 
     pub(super) fn entry(&self, key: &str) -> &[u8] {

@@ -54,6 +54,11 @@ impl SnapshotFile {
         serde_json::from_slice(self.entry(SEAL)).ok()
     }
 
+    /// True if only a seal opens the data, and no shares do.
+    pub(crate) fn has_auto_seal(&self) -> bool {
+        self.seal().is_some_and(|it| !it.is_shamir())
+    }
+
     /// Returns the entry that the seal opens.
     pub(crate) fn stored_keys(&self) -> &[u8] {
         self.entry(UNSEAL_KEYS)

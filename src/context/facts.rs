@@ -291,6 +291,20 @@ pub struct Scope<'a> {
 }
 
 impl Scope<'_> {
+    /// Lists mounts and auth methods, each with its storage prefix and its route in the namespace.
+    ///
+    /// For example `auth/UUID` and `auth/ldap/`.
+    pub(crate) fn list_mounts(&self) -> Vec<(String, String, &Mount)> {
+        let mut all = Vec::new();
+        for (stored, shown, table) in [("logical", "", self.mounts), ("auth", "auth/", self.auth)] {
+            for (path, mount) in table {
+                let prefix = format!("{}{stored}/{}", self.prefix, mount.uuid);
+                all.push((prefix, format!("{shown}{path}"), mount));
+            }
+        }
+        all
+    }
+
     /// Names a policy, with its namespace unless that is the root.
     pub fn describe_policy(&self, name: &str) -> String {
         if self.path.is_empty() {

@@ -51,10 +51,6 @@ fn find_own_copy(ctx: &Context) -> Option<PathBuf> {
         .find(|it| it.is_file())
 }
 
-fn has_auto_seal(file: &SnapshotFile) -> bool {
-    file.seal().is_some_and(|it| !it.is_shamir())
-}
-
 /// Saves a snapshot of the cluster. Refuses shares that do not open it.
 async fn save_opened(ctx: &Context) -> Result<SnapshotFile> {
     let mut keys = current_keys(ctx).await?;
@@ -67,7 +63,7 @@ async fn save_opened(ctx: &Context) -> Result<SnapshotFile> {
     let member = find_leader_or_first(ctx).await?;
     let file = save_member(ctx, &member, &keys).await?;
     ensure!(
-        has_auto_seal(&file) || !keys.shares.is_empty() && !is_closed_to(&file, &keys),
+        file.has_auto_seal() || !keys.shares.is_empty() && !is_closed_to(&file, &keys),
         "the shares at hand do not open the snapshot of {member}"
     );
     Ok(file)
@@ -113,18 +109,11 @@ impl KeepSnapshot {
             Err(why) => return keep_own_copy(ctx, &why),
         };
         // Otherwise the copies that go need the same seal.
+        let request = ctx.find::<CheckedCluster>().map(|it| it.request);
         let has_new_seal = self.has_later_seal
-            || matches!(
-                ctx.find(),
-                Some(CheckedCluster {
-                    request: Request::Seal(..),
-                    ..
-                })
-            ) && !ctx.state.is_rolling_back();
-        if has_auto_seal(&file) && has_new_seal {
-            let (path, sha256) = (file.path.clone(), file.sha256.clone());
-            let (snapshot, change) = (Snapshot { path, sha256 }, ServerChange::default());
-            match test_start(today, snapshot, &change, armed).await {
+            || matches!(request, Some(Request::Seal(..))) && !ctx.state.is_rolling_back();
+        if file.has_auto_seal() && has_new_seal {
+            match test_start(today, file.to_snapshot(), &ServerChange::default(), armed).await {
                 Err(error) if !error.is_transient() => bail!(
                     "a new server does not open the data with the seal, so {} stays: the keys from before the run \
                      open it. Restart no member. Repair the seal, then clean up again. Cause: {error}",
@@ -146,7 +135,7 @@ impl KeepSnapshot {
             ctx.note(Level::Warn, message);
         }
         rename(&file.path, &latest)?;
-        let keys = if has_auto_seal(&file) {
+        let keys = if file.has_auto_seal() {
             "needs today's seal"
         } else {
             "today's shares open"

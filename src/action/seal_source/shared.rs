@@ -11,7 +11,6 @@ use crate::action::support::sealed_copy::copy_before_seal;
 use crate::action::support::source::find_source_obstacle;
 use crate::action::support::trial::{TrialData, check_trial_age, raft_tls_of, test_seal};
 use crate::bao::Node;
-use crate::storage::{ReadOptions, SourceState};
 
 /// Copies of the data that the run's directory must have room for.
 ///
@@ -123,12 +122,8 @@ pub(super) async fn copy_and_test_seal(ctx: &Context, armed: &Armed) -> Result<(
     if ctx.auto_seal().is_none() {
         return Ok(());
     }
-    let data = TrialData::Archive {
-        tar: SealedCopyFiles::of(ctx).archive,
-        options: ReadOptions::new(SourceState::Live),
-        raft_tls: raft_tls_of(&ctx.fact()?)?,
-    };
-    test_seal(ctx, data, armed).await
+    let data = TrialData::LiveArchive(SealedCopyFiles::of(ctx).archive);
+    test_seal(ctx, data, raft_tls_of(&ctx.fact()?)?, armed).await
 }
 
 /// Ends the outage with this mark, once the member serves the source's data again.

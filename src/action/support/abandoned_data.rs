@@ -31,10 +31,7 @@ pub async fn list_data(ctx: &Context) -> Result<Vec<String>> {
         if !scope.path.is_empty() {
             data.push(format!("namespace {}", scope.path));
         }
-        let engines = scope.mounts.iter().map(|(path, it)| (path.clone(), it));
-        let methods = scope.auth.iter();
-        let methods = methods.map(|(path, it)| (format!("auth/{path}"), it));
-        for (within, mount) in engines.chain(methods) {
+        for (_, within, mount) in scope.list_mounts() {
             let path = format!("{}{within}", scope.path);
             let count = entries.get(&path).copied().unwrap_or_default();
             if count > 0 || !FRESH_MOUNTS.contains(&within.as_str()) {

@@ -30,9 +30,8 @@ pub async fn open_on_scratch(
     needs_seal: bool,
     armed: &Armed,
 ) -> Result<StartedScratch> {
-    let (copy, raft_tls) = (ctx.file(STORE_SNAPSHOT), None);
-    let data = TrialData::Snapshot { snapshot, raft_tls };
-    convert_copy(ctx, data, filter, copy).await?;
+    let copy = ctx.file(STORE_SNAPSHOT);
+    convert_copy(ctx, TrialData::Snapshot(snapshot), None, filter, &copy).await?;
     ctx.meter
         .waiting("the scratch node to get its image and start");
     let started = start_on_copy(ctx, change, needs_seal, armed).await?;

@@ -1,15 +1,15 @@
 //! Snapshots of a cluster that serves.
 
-use std::fs::File;
 use std::path::Path;
 
 use super::cluster::await_active_member;
 use super::rolling::{await_spokesman, has_remote_voters};
-use super::run_files::{BACKUP_SNAPSHOT, SealedCopyFiles};
+use super::run_files::{
+    BACKUP_SNAPSHOT, SealedCopyFiles, convert_options, hash_run_file, open_and_remove,
+};
 use super::stopwatch::Stopwatch;
 use crate::action::prelude::*;
-use crate::files::{hash_file, remove_file};
-use crate::storage::{self, ConvertOptions, ReadOptions, SnapshotReader, SourceState};
+use crate::storage::{self, SnapshotReader, SourceState};
 
 /// Saves a snapshot of a member's store, and reads it to its end. Returns its entries and bytes.
 pub async fn save_verified_snapshot(
@@ -38,9 +38,8 @@ pub async fn back_up_cluster(ctx: &Context) -> Result<Backup> {
     let mut watch = Stopwatch::start();
     let (entries, bytes) = save_verified_snapshot(ctx, &leader, &keys.token, &archive).await?;
     let copy = watch.lap();
-    let path = archive.clone();
     Ok(Backup {
-        sha256: blocking(move || hash_file(&path)).await?,
+        sha256: hash_run_file(&archive).await?,
         archive,
         entries,
         bytes,
@@ -62,15 +61,10 @@ pub async fn list_leader_entries(ctx: &Context, leader: &str, token: &SecretStri
     let node = ctx.node(leader)?;
     node.save_snapshot(token, &path, meter.as_ref()).await?;
     let out = SealedCopyFiles::of(ctx).snapshot;
-    let scratch = ctx.platform.run_dir().to_owned();
+    let mut options = convert_options(ctx, SourceState::Sealed);
+    options.write_values = true;
     blocking(move || -> Result<u64> {
-        let snapshot: SnapshotReader<File> = SnapshotReader::open(&path)?;
-        // It stays readable while it is open, and no failure leaves it behind.
-        remove_file(&path)?;
-        let options = ConvertOptions {
-            write_values: true,
-            ..ConvertOptions::new(ReadOptions::new(SourceState::Sealed), &scratch)
-        };
+        let snapshot = open_and_remove(&path)?;
         let read = storage::rewrite_snapshot(snapshot, &out, &options, meter.as_ref())?;
         Ok(read.entries)
     })

@@ -47,17 +47,13 @@ impl MountTable {
     pub fn new(configuration: &Configuration) -> Self {
         let mut rows = BTreeMap::new();
         for scope in configuration.scopes() {
-            for (of, before, mounts) in
-                [("logical", "", scope.mounts), ("auth", "auth/", scope.auth)]
-            {
-                rows.extend(mounts.iter().map(|(path, mount)| {
-                    let row = Row {
-                        path: format!("{}{before}{path}", scope.path),
-                        namespace: scope.path.len(),
-                        is_versioned: is_versioned(mount),
-                    };
-                    (format!("{}{of}/{}", scope.prefix, mount.uuid), row)
-                }));
+            for (stored, route, mount) in scope.list_mounts() {
+                let row = Row {
+                    path: format!("{}{route}", scope.path),
+                    namespace: scope.path.len(),
+                    is_versioned: is_versioned(mount),
+                };
+                rows.insert(stored, row);
             }
         }
         Self(rows)

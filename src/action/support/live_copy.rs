@@ -1,11 +1,11 @@
 //! A copy of the data directory while its server runs.
 
-use super::run_files::open_run_file;
+use super::run_files::{convert_options, open_run_file};
 use super::source::read_manifest;
 use super::stopwatch::Stopwatch;
 use crate::action::prelude::*;
 use crate::files::hash_file;
-use crate::storage::{self, ConvertOptions, DataSource, ReadOptions, SourceState};
+use crate::storage::{self, DataSource, SourceState};
 
 /// Copies the live data directory to `NAME.tar` and converts that to `NAME.snap`.
 ///
@@ -25,24 +25,14 @@ pub async fn copy_live_data(ctx: &Context, name: &str, write_values: bool) -> Re
     watch.lap();
     read_manifest(ctx, SourceState::Live).await?;
     timings.manifest = watch.lap();
-    platform
-        .copy_data(
-            &first,
-            SourceState::Live,
-            Some(&tar),
-            &again,
-            meter.as_ref(),
-        )
-        .await?;
+    let copied = platform.copy_data(&first, SourceState::Live, Some(&tar), &again, &*meter);
+    copied.await?;
     timings.copy = (watch.lap() - timings.manifest).max(0.0);
     let _ = std::fs::remove_file(&again);
-    let scratch = ctx.platform.run_dir().to_owned();
+    let mut options = convert_options(ctx, SourceState::Live);
+    options.write_values = write_values;
     blocking(move || -> Result<Backup> {
         let mut watch = Stopwatch::start();
-        let options = ConvertOptions {
-            write_values,
-            ..ConvertOptions::new(ReadOptions::new(SourceState::Live), &scratch)
-        };
         // A conversion is the strictest way to read the copy: it decodes each entry.
         let data = DataSource::Tar(Box::new(open_run_file(&tar)?));
         let snapshot = tar.with_extension("snap");

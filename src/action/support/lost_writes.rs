@@ -7,7 +7,8 @@ use super::cluster::{await_active_member, list_unsealed_members};
 use super::cluster_copy::save_verified_snapshot;
 use super::keys::current_keys;
 use super::new_cluster::is_serving;
-use super::parity::{compare_with_source, parity_counts, source_configuration};
+use super::parity::replication::StoreDigests;
+use super::parity::{classify_entries, parity_counts, source_configuration};
 use super::return_point;
 use super::run_files::SealedCopyFiles;
 use super::sealed_copy::{can_old_keys_open, ensure_sealed_copy};
@@ -58,10 +59,12 @@ pub async fn count_lost_writes(ctx: &Context) -> Result<Option<ParityCounts>> {
     ensure_sealed_copy(ctx).await?;
     let token = Keys::find_old(ctx).await?.token;
     let configuration = source_configuration(ctx, &leader, &token).await?;
-    let parity = compare_with_source(ctx, &leader, &token, &configuration, true).await;
-    Ok(Some(parity_counts(
-        &parity.map_err(|it| name_seal(ctx, it))?,
-    )))
+    let compare = async {
+        let store = StoreDigests::read(ctx, ctx.node(&leader)?.as_ref(), &token).await?;
+        classify_entries(ctx, &store, &configuration, true).await
+    };
+    let parity = compare.await.map_err(|it| name_seal(ctx, it))?;
+    Ok(Some(parity_counts(&parity)))
 }
 
 /// Names the usual cause of a snapshot that breaks off.
@@ -90,7 +93,7 @@ pub(super) async fn test_seal_of_source(ctx: &Context, armed: &Armed) -> Result<
         ensure_sealed_copy(ctx).await?.sha256,
     );
     let (snapshot, raft_tls) = (Snapshot { path, sha256 }, raft_tls_of(&ctx.fact()?)?);
-    test_seal(ctx, TrialData::Snapshot { snapshot, raft_tls }, armed).await
+    test_seal(ctx, TrialData::Snapshot(snapshot), raft_tls, armed).await
 }
 
 /// Saves and verifies a Raft snapshot of the new cluster; returns its number of entries.

@@ -42,18 +42,6 @@ pub fn parity_counts(parity: &Parity) -> ParityCounts {
     }
 }
 
-/// Compares the entries of a member's own store with the source's values.
-pub async fn compare_with_source(
-    ctx: &Context,
-    member: &str,
-    token: &SecretString,
-    configuration: &Configuration,
-    served: bool,
-) -> Result<Parity> {
-    let store = StoreDigests::read(ctx, ctx.node(member)?.as_ref(), token).await?;
-    classify_entries(ctx, &store, configuration, served).await
-}
-
 /// Finds the reason for each difference between the source and a store.
 pub async fn classify_entries(
     ctx: &Context,
@@ -90,15 +78,9 @@ pub async fn count_changes(
 fn mount_paths(configuration: &Configuration) -> MountPaths {
     let mut paths = MountPaths::new();
     for scope in configuration.scopes() {
-        for (stored, shown, table) in [("logical", "", scope.mounts), ("auth", "auth/", scope.auth)]
-        {
-            paths.extend(table.iter().map(|(path, mount)| {
-                let prefix = format!("{}{stored}/{}/", scope.prefix, mount.uuid);
-                (
-                    prefix,
-                    format!("{}{shown}{path} ({})", scope.path, mount.kind),
-                )
-            }));
+        for (stored, route, mount) in scope.list_mounts() {
+            let name = format!("{}{route} ({})", scope.path, mount.kind);
+            paths.insert(format!("{stored}/"), name);
         }
     }
     paths

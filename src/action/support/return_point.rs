@@ -5,9 +5,9 @@ use std::path::Path;
 use super::cluster::rollback_label;
 use super::opening::{is_closed_to, read_file};
 use super::rolling::{await_spokesman, find_leader, has_remote_voters, read_voters};
-use super::run_files::WRITTEN_STORE;
+use super::run_files::{WRITTEN_STORE, hash_run_file};
 use crate::action::prelude::*;
-use crate::files::{hash_file, remove_file};
+use crate::files::remove_file;
 use crate::model::ParityCounts;
 use crate::storage::barrier::offline::{EntryEdits, split_namespace};
 use crate::storage::snapshot::merge_digests;
@@ -57,11 +57,9 @@ pub async fn find_snapshot(ctx: &Context) -> Result<Snapshot> {
     snapshot.path = ctx
         .run_dir()
         .join(snapshot.path.file_name().unwrap_or_default());
-    let path = snapshot.path.clone();
+    let found = hash_run_file(&snapshot.path).await;
     ensure!(
-        blocking(move || hash_file(&path))
-            .await
-            .is_ok_and(|it| it == snapshot.sha256),
+        found.is_ok_and(|it| it == snapshot.sha256),
         "the snapshot from before the upgrade is missing or changed: put it back as {} (SHA-256 {})",
         snapshot.path.display(),
         snapshot.sha256

@@ -66,8 +66,7 @@ async fn try_old_seal(ctx: &Context, armed: &Armed) -> Result<()> {
     };
     let leader = find_leader_or_first(ctx).await?;
     let saved = save_member(ctx, &leader, &Keys::find_old(ctx).await?).await?;
-    let (path, sha256) = (saved.path, saved.sha256);
-    let tried = test_start(ctx, Snapshot { path, sha256 }, &change, armed).await;
+    let tried = test_start(ctx, saved.to_snapshot(), &change, armed).await;
     remove_file(&ctx.file(CLUSTER_SNAPSHOT))?;
     tried
 }

@@ -4,6 +4,8 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use crate::action::prelude::*;
+use crate::files::{hash_file, remove_file};
+use crate::storage::{ConvertOptions, ReadOptions, SnapshotReader, SourceState};
 
 /// The snapshot from before the first change of a run.
 pub const BACKUP_SNAPSHOT: &str = "backup.snap";
@@ -55,4 +57,22 @@ impl SealedCopyFiles {
 pub fn open_run_file(path: &Path) -> Result<File> {
     File::open(path)
         .map_err(|error| Error::refused(format!("cannot read {}: {error}", path.display())))
+}
+
+/// Opens a snapshot and removes its file: it stays readable, and no failure leaves it behind.
+pub(crate) fn open_and_remove(path: &Path) -> Result<SnapshotReader<File>> {
+    let snapshot = SnapshotReader::open(path)?;
+    remove_file(path)?;
+    Ok(snapshot)
+}
+
+/// Returns the SHA-256 of a file in hex, without blocking the run.
+pub(crate) async fn hash_run_file(path: &Path) -> Result<String> {
+    let path = path.to_owned();
+    blocking(move || hash_file(&path)).await
+}
+
+/// Returns the options that convert all entries, with a temporary file beside those of the run.
+pub(crate) fn convert_options(ctx: &Context, phase: SourceState) -> ConvertOptions<'static> {
+    ConvertOptions::new(ReadOptions::new(phase), ctx.platform.run_dir())
 }

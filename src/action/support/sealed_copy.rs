@@ -4,15 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::data_keys::data_key_fingerprints;
-use super::run_files::{SealedCopyFiles, open_run_file};
+use super::run_files::{SealedCopyFiles, convert_options, hash_run_file, open_run_file};
 use super::snapshot::prepare_snapshot;
 use super::source::{ROLLBACK_HINT, read_manifest};
 use super::source_cluster::copy_newest_store;
 use super::trial::raft_tls_of;
 use crate::action::prelude::*;
 use crate::context::migration_lock::find_own_lock;
-use crate::files::hash_file;
-use crate::storage::{self, ConvertOptions, DataSource, DigestList, ReadOptions, SourceState};
+use crate::storage::{self, ConvertOptions, DataSource, DigestList, SourceState};
 
 /// Returns the sealed copy; makes it again if its files are gone or damaged.
 ///
@@ -21,10 +20,7 @@ use crate::storage::{self, ConvertOptions, DataSource, DigestList, ReadOptions, 
 pub async fn ensure_sealed_copy(ctx: &Context) -> Result<SealedCopy> {
     let copied: SealedCopy = ctx.fact()?;
     let files = SealedCopyFiles::of(ctx);
-    let (path, expected) = (files.snapshot.clone(), copied.sha256.clone());
-    let is_intact = files.are_complete(&copied)
-        && blocking(move || -> Result<bool> { Ok(hash_file(&path)? == expected) }).await?;
-    if is_intact {
+    if files.are_complete(&copied) && hash_run_file(&files.snapshot).await? == copied.sha256 {
         return Ok(copied);
     }
     let path = files.snapshot.display();
@@ -97,20 +93,17 @@ pub async fn make_sealed_copy(
     let meter = ctx.meter.clone();
 
     let filter = ctx.fact::<Source>()?.entry_filter();
-    let scratch = ctx.platform.run_dir().to_owned();
+    let mut options = convert_options(ctx, SourceState::Sealed);
+    options.data.migration_lock = migration_lock;
     let (conversion, manifest_digest) = blocking(move || -> Result<_> {
         let digest = manifest.save(&files.manifest)?;
         let data = DataSource::Tar(Box::new(open_run_file(&files.archive)?));
-        let read = ReadOptions {
-            phase: SourceState::Sealed,
-            migration_lock,
-        };
         let options = ConvertOptions {
             filter,
             raft_tls,
             manifest: Some(&manifest),
             write_values: true,
-            ..ConvertOptions::new(read, &scratch)
+            ..options
         };
         let conversion = storage::convert_data(data, &files.snapshot, &options, meter.as_ref())?;
         let values = conversion.values.as_ref().map(|(path, _)| path);

@@ -2,10 +2,9 @@
 
 use super::release::keep_reconcilers_suspended;
 use super::rolling::{Pass, await_spokesman, find_leader};
+use super::run_files::open_and_remove;
 use crate::action::prelude::*;
-use crate::files::remove_file;
 use crate::platform::{ServerChange, SwitchPlan};
-use crate::storage::SnapshotReader;
 
 /// Lists the calls of a change, and its difference.
 pub async fn describe_change(ctx: &Context, change: &ServerChange) -> Result<Vec<String>> {
@@ -65,8 +64,7 @@ pub async fn read_seal_of_data(ctx: &Context) -> Result<String> {
     node.save_snapshot(&token, &file, ctx.meter.as_ref())
         .await?;
     blocking(move || -> Result<String> {
-        let mut snapshot = SnapshotReader::open(&file)?;
-        remove_file(&file)?;
+        let mut snapshot = open_and_remove(&file)?;
         while let Some((key, value)) = snapshot.next_entry()? {
             if key == "core/seal-config" {
                 let config: serde_json::Value = serde_json::from_slice(value).unwrap_or_default();

@@ -3,17 +3,17 @@
 use std::fs::File;
 
 use super::opening::has_retired_key;
-use super::run_files::SealedCopyFiles;
+use super::run_files::{SealedCopyFiles, convert_options, open_and_remove};
 use super::trial::raft_tls_of;
 use crate::action::prelude::*;
-use crate::files::{hash_file, remove_file};
+use crate::files::hash_file;
 use crate::storage::barrier::SHAMIR_KEY;
 use crate::storage::barrier::offline::EntryEdits;
 use crate::storage::convert::edit_snapshot;
 use crate::storage::snapshot::RAFT_TLS;
 use crate::storage::{
-    self, AUDIT_TABLES, Conversion, ConvertOptions, EntryFilter, PLUGIN_CATALOG, ReadOptions,
-    SnapshotReader, SourceState,
+    self, AUDIT_TABLES, Conversion, ConvertOptions, EntryFilter, PLUGIN_CATALOG, SnapshotReader,
+    SourceState,
 };
 
 /// Rewrites the operator's snapshot with the `core/raft/tls` of the trial restore.
@@ -35,18 +35,14 @@ pub async fn prepare_snapshot(ctx: &Context) -> Result<SealedCopy> {
         edits.insert(RAFT_TLS.to_owned(), None);
     }
     let (edited, meter) = (ctx.file(CLUSTER_SNAPSHOT), ctx.meter.clone());
-    let scratch = ctx.platform.run_dir().to_owned();
+    let options = convert_options(ctx, SourceState::Sealed);
     let open = move || {
         let original = snapshot.open()?;
         if edits.is_empty() {
             return Ok(original);
         }
-        let options = ConvertOptions::new(ReadOptions::new(SourceState::Sealed), &scratch);
         edit_snapshot(original, &edits, &edited, &options, meter.as_ref())?;
-        let reader = SnapshotReader::open(&edited)?;
-        // It stays readable while it is open.
-        remove_file(&edited)?;
-        Ok(reader)
+        open_and_remove(&edited)
     };
     let made = convert_snapshot(ctx, raft_tls, open).await?;
     Ok(SealedCopy {
@@ -64,16 +60,14 @@ pub async fn convert_snapshot(
     raft_tls: Option<Vec<u8>>,
     open: impl FnOnce() -> Result<SnapshotReader<File>> + Send + 'static,
 ) -> Result<Conversion> {
-    let filter = ctx.fact::<Source>()?.entry_filter();
-    let out = SealedCopyFiles::of(ctx).snapshot;
-    let (scratch, meter) = (ctx.platform.run_dir().to_owned(), ctx.meter.clone());
+    let options = ConvertOptions {
+        filter: ctx.fact::<Source>()?.entry_filter(),
+        raft_tls,
+        write_values: true,
+        ..convert_options(ctx, SourceState::Sealed)
+    };
+    let (out, meter) = (SealedCopyFiles::of(ctx).snapshot, ctx.meter.clone());
     blocking(move || -> Result<_> {
-        let options = ConvertOptions {
-            filter,
-            raft_tls,
-            write_values: true,
-            ..ConvertOptions::new(ReadOptions::new(SourceState::Sealed), &scratch)
-        };
         let made = storage::rewrite_snapshot(open()?, &out, &options, meter.as_ref())?;
         Ok(made)
     })

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 use futures_util::future::{join_all, try_join_all};
 
-use super::run_files::SealedCopyFiles;
+use super::run_files::{SealedCopyFiles, open_and_remove};
 use super::snapshot::convert_snapshot;
 use crate::action::prelude::*;
 use crate::files::{file_error, remove_file};
@@ -54,10 +54,8 @@ pub async fn check_stores_exist(ctx: &Context) -> Result<()> {
     let ctx = &ctx.of_source();
     let members = ctx.platform.members();
     let volumes = join_all(members.iter().map(|member| ctx.platform.volume(member))).await;
-    let mut found = volumes
-        .into_iter()
-        .map(|it| it.is_ok_and(|it| it.raft_files));
-    let (all, found) = (members.len(), found.by_ref().filter(|it| *it).count());
+    let found = volumes.iter().flatten().filter(|it| it.raft_files).count();
+    let all = members.len();
     ensure!(
         found > all / 2,
         "only {found} of {all} members of the source have their data: there is no old cluster to return to"
@@ -77,13 +75,7 @@ async fn save_source_store(ctx: &Context) -> Result<PathBuf> {
 /// Lists the entries of the source's newest store.
 pub async fn list_source_entries(ctx: &Context) -> Result<DigestList> {
     let store = save_source_store(ctx).await?;
-    blocking(move || {
-        let snapshot = SnapshotReader::open(&store)?;
-        // It stays readable while it is open, and no failure leaves it behind.
-        remove_file(&store)?;
-        list_entries(snapshot)
-    })
-    .await
+    blocking(move || list_entries(open_and_remove(&store)?)).await
 }
 
 fn list_entries(snapshot: SnapshotReader<File>) -> Result<DigestList> {
@@ -103,8 +95,7 @@ pub async fn copy_newest_store(
 ) -> Result<(SealedCopy, BTreeMap<String, String>)> {
     let (store, files) = (save_source_store(ctx).await?, SealedCopyFiles::of(ctx));
     let (manifest, snapshot) = blocking(move || -> Result<_> {
-        let (listed, snapshot) = (SnapshotReader::open(&store)?, SnapshotReader::open(&store)?);
-        remove_file(&store)?;
+        let (listed, snapshot) = (SnapshotReader::open(&store)?, open_and_remove(&store)?);
         Ok((list_entries(listed)?, snapshot))
     })
     .await?;

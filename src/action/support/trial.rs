@@ -12,7 +12,7 @@ use futures_util::{TryStreamExt, stream};
 use super::cluster::{await_status, unseal_node};
 use super::data_keys::data_key_fingerprints;
 use super::opening::has_retired_key;
-use super::run_files::{STORE_SNAPSHOT, open_run_file};
+use super::run_files::{STORE_SNAPSHOT, convert_options, open_run_file};
 use super::stopwatch::Stopwatch;
 use crate::action::prelude::*;
 use crate::bao::{Health, Node};
@@ -20,9 +20,7 @@ use crate::files::remove_file;
 use crate::model::Unit;
 use crate::platform::{self, ScratchOptions};
 use crate::storage::key_index::KeyIndex;
-use crate::storage::{
-    self, ConvertOptions, DataSource, EntryFilter, ReadOptions, SnapshotReader, SourceState,
-};
+use crate::storage::{self, DataSource, EntryFilter, SnapshotReader, SourceState};
 
 /// Entries that are decrypted at the same time.
 const PARALLEL_READS: usize = 16;
@@ -49,25 +47,16 @@ const UNREADABLE: [&str; 9] = [
 
 /// The data of a trial restore.
 pub enum TrialData {
-    /// A copy of the data directory.
-    Archive {
-        /// The copy, a tar.
-        tar: PathBuf,
-        /// Options for reading it.
-        options: ReadOptions,
-        /// A Raft TLS keyring to add.
-        ///
-        /// The scratch node leads only if the old key opens it too.
-        raft_tls: Option<Vec<u8>>,
-    },
+    /// A tar of the data directory, made while its server ran.
+    LiveArchive(PathBuf),
+    /// A tar of the sealed data directory, and the migration lock in it.
+    SealedArchive(PathBuf, Option<Vec<u8>>),
     /// A snapshot of the source.
-    Snapshot {
-        /// Its file.
-        snapshot: Snapshot,
-        /// See [`TrialData::Archive`].
-        raft_tls: Option<Vec<u8>>,
-    },
+    Snapshot(Snapshot),
 }
+
+/// A Raft TLS keyring to add to the data. The scratch node leads only if the old key opens it too.
+type RaftTls = Option<Vec<u8>>;
 
 /// What a trial has found out.
 pub struct FinishedTrial {
@@ -97,10 +86,11 @@ pub fn check_trial_age(trial: &TrialResult) -> Result<()> {
 pub async fn run_trial_restore(
     ctx: &Context,
     data: TrialData,
+    raft_tls: RaftTls,
     timings: Timings,
     armed: &Armed,
 ) -> Result<FinishedTrial> {
-    let restored = open_on_scratch_node(ctx, data, timings, armed).await;
+    let restored = open_on_scratch_node(ctx, data, raft_tls, timings, armed).await;
     let discarded = ctx.platform.discard_scratch(armed).await;
     let restored = restored?;
     discarded?;
@@ -122,13 +112,14 @@ pub async fn remove_scratch(ctx: &Context, armed: &Armed) -> Result<()> {
 async fn open_on_scratch_node(
     ctx: &Context,
     data: TrialData,
+    raft_tls: RaftTls,
     mut timings: Timings,
     armed: &Armed,
 ) -> Result<FinishedTrial> {
     let mut source: Source = ctx.fact()?;
     let old = Keys::find_old(ctx).await?;
     let inert = ctx.file("trial-inert.snap");
-    let seal_material = convert_copy(ctx, data, EntryFilter::Inert, inert.clone()).await?;
+    let seal_material = convert_copy(ctx, data, raft_tls, EntryFilter::Inert, &inert).await?;
     let has_shares = ctx.auto_seal().is_none();
     // A restore leaves the entry out. A server that is down cannot rotate: the end of the run names the cure.
     if ctx.origin().is_served() && !ctx.has_action(STORE_KEYS) {
@@ -158,10 +149,7 @@ async fn open_on_scratch_node(
     // A token that is not root has a lease, and the copy has no leases: the server refuses it. With
     // the leases the node would act on them.
     let token = if has_shares {
-        let shares = old
-            .split_into(node.seal_status().await?.t)
-            .unwrap_or_default();
-        Some(node.generate_root(&shares, armed).await?)
+        Some(make_root_token(node, &old, armed).await?)
     } else {
         let is_root = old.has_token()
             && node
@@ -188,6 +176,17 @@ async fn open_on_scratch_node(
         timings,
         source,
     })
+}
+
+/// Makes a root token of the scratch node with these shares.
+pub(crate) async fn make_root_token(
+    node: &dyn Node,
+    keys: &Keys,
+    armed: &Armed,
+) -> Result<SecretString> {
+    let shares = keys.split_into(node.seal_status().await?.t);
+    let shares = shares.unwrap_or_default();
+    Ok(node.generate_root(&shares, armed).await?)
 }
 
 /// Restores a snapshot on a new scratch node, and unseals it with the old shares.
@@ -265,9 +264,14 @@ pub async fn start_on_store(
 }
 
 /// Lets a scratch node open the keyring of this data with the seal, and removes the node.
-pub async fn test_seal(ctx: &Context, data: TrialData, armed: &Armed) -> Result<()> {
+pub async fn test_seal(
+    ctx: &Context,
+    data: TrialData,
+    raft_tls: RaftTls,
+    armed: &Armed,
+) -> Result<()> {
     let snapshot = ctx.file(STORE_SNAPSHOT);
-    convert_copy(ctx, data, EntryFilter::for_seal(), snapshot.clone()).await?;
+    convert_copy(ctx, data, raft_tls, EntryFilter::for_seal(), &snapshot).await?;
     let opened = start_on_store(ctx, &snapshot, &mut Timings::default(), armed).await;
     remove_scratch(ctx, armed).await?;
     opened.map(drop)
@@ -305,27 +309,26 @@ pub async fn check_cluster_id(node: &dyn Node, source: &Source) -> Result<String
 pub async fn convert_copy(
     ctx: &Context,
     data: TrialData,
+    raft_tls: RaftTls,
     filter: EntryFilter,
-    out: PathBuf,
+    out: &Path,
 ) -> Result<BTreeMap<String, String>> {
-    let (scratch, meter) = (ctx.platform.run_dir().to_owned(), ctx.meter.clone());
+    let out = out.to_owned();
+    let (mut options, meter) = (convert_options(ctx, SourceState::Sealed), ctx.meter.clone());
+    (options.filter, options.raft_tls) = (filter, raft_tls);
     blocking(move || -> Result<_> {
-        let inert = |read, raft_tls| ConvertOptions {
-            filter,
-            raft_tls,
-            ..ConvertOptions::new(read, &scratch)
-        };
         let converted = match data {
-            TrialData::Archive {
-                tar,
-                options,
-                raft_tls,
-            } => {
+            TrialData::LiveArchive(tar) => {
+                options.data.phase = SourceState::Live;
                 let data = DataSource::Tar(Box::new(open_run_file(&tar)?));
-                storage::convert_data(data, &out, &inert(options, raft_tls), meter.as_ref())?
+                storage::convert_data(data, &out, &options, meter.as_ref())?
             }
-            TrialData::Snapshot { snapshot, raft_tls } => {
-                let options = inert(ReadOptions::new(SourceState::Sealed), raft_tls);
+            TrialData::SealedArchive(tar, lock) => {
+                options.data.migration_lock = lock;
+                let data = DataSource::Tar(Box::new(open_run_file(&tar)?));
+                storage::convert_data(data, &out, &options, meter.as_ref())?
+            }
+            TrialData::Snapshot(snapshot) => {
                 storage::rewrite_snapshot(snapshot.open()?, &out, &options, meter.as_ref())?
             }
         };

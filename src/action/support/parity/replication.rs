@@ -10,12 +10,13 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use crate::action::prelude::*;
+use crate::action::support::run_files::open_and_remove;
 use crate::action::support::voters::{advance_index, await_applied_index};
 use crate::bao::{self, Node};
-use crate::files::{file_error, remove_file};
+use crate::files::file_error;
 use crate::storage::digests::DigestWriter;
 use crate::storage::snapshot::differing_keys;
-use crate::storage::{Digest, DigestReader, DigestSource, SnapshotReader};
+use crate::storage::{Digest, DigestReader, DigestSource};
 
 /// Entries that a message names.
 const NAMED: usize = 5;
@@ -36,9 +37,7 @@ impl StoreDigests {
         node.save_snapshot(token, &origin, meter).await?;
         let directory = ctx.platform.run_dir().to_owned();
         blocking(move || -> Result<Self> {
-            let snapshot = SnapshotReader::open(&origin)?;
-            // It stays readable while it is open, and no failure leaves it behind.
-            remove_file(&origin)?;
+            let snapshot = open_and_remove(&origin)?;
             let failed = |error| file_error("write to", &directory)(error);
             let file = Arc::new(tempfile::tempfile_in(&directory).map_err(failed)?);
             let mut out = BufWriter::new(file.clone());
