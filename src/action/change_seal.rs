@@ -17,6 +17,8 @@ pub struct ChangeSeal {
     pub stage: SealStage,
 }
 
+const CHANGED: &str = "running members keep their seal";
+
 fn new_seal(ctx: &Context) -> Result<&NewSeal> {
     match ctx.request()? {
         Request::Seal(seal, _) => Ok(seal),
@@ -149,10 +151,7 @@ impl Action for ChangeSeal {
             .action(&ctx.step, ctx.action_index)
             .is_some_and(|it| it.intents > 0);
         let is_done = has_intent && has_change(ctx, &ctx.request()?.change_at(self.stage)).await?;
-        Ok(Observation::done_if(
-            is_done,
-            "running members keep their seal",
-        ))
+        Ok(Observation::done_if(is_done, CHANGED))
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
@@ -164,7 +163,7 @@ impl Action for ChangeSeal {
             repair_shamir_key(ctx, ("Forward", &forward), &armed).await?;
         }
         apply_change(ctx, &ctx.request()?.change_at(self.stage), &armed).await?;
-        Ok(Evidence::new("running members keep their seal").into())
+        Ok(Evidence::new(CHANGED).into())
     }
 
     async fn check_undo(&self, ctx: &Context) -> Result<Option<String>> {
@@ -187,14 +186,11 @@ impl Action for ChangeSeal {
     /// The first of the two undoes both, and the restarts.
     fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {
         let old = ctx.fact::<CheckedCluster>()?.seal;
-        Ok(match self.stage {
-            SealStage::Done => Vec::new(),
-            _ => calls![
-                "if the data has the new seal: disable that, restart the followers, PUT sys/unseal with `migrate`, let the leader step down",
-                "return the release to the `{old}` seal, its probes and its hook",
-                "each member: restart, unseal; the leader last",
-            ],
-        })
+        Ok(calls![if self.stage != SealStage::Done =>
+            "if the data has the new seal: disable that, restart the followers, PUT sys/unseal with `migrate`, let the leader step down",
+            "return the release to the `{old}` seal, its probes and its hook",
+            "each member: restart, unseal; the leader last",
+        ])
     }
 
     async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {

@@ -31,12 +31,10 @@ impl Action for CompareConfiguration {
             let why = "left out: the source did not show them, and only its seal opens them";
             return Ok(Observation::NotApplicable(why.to_owned()));
         }
-        Ok(Observation::from_evidence(ctx.find().map(
-            |same: MatchingConfiguration| {
-                let members = same.members.join(", ");
-                Evidence::new(format!("{members} are configured like the source")).with(&same)
-            },
-        )))
+        Ok(Observation::of_fact(ctx, |same: &MatchingConfiguration| {
+            let members = same.members.join(", ");
+            Evidence::new(format!("{members} are configured like the source")).with(same)
+        }))
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {

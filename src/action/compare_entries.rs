@@ -62,9 +62,7 @@ impl Action for CompareEntries {
         if let Some(skipped) = skip_without_token(ctx).await? {
             return Ok(skipped);
         }
-        Ok(Observation::from_evidence(
-            ctx.find().as_ref().map(evidence),
-        ))
+        Ok(Observation::of_fact(ctx, evidence))
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
@@ -103,12 +101,8 @@ impl Action for CompareEntries {
                 .by_mount,
             by_index: Vec::new(),
         };
-        for member in ctx
-            .platform
-            .members()
-            .into_iter()
-            .filter(|it| *it != leader)
-        {
+        let members = ctx.platform.members();
+        for member in members.into_iter().filter(|it| *it != leader) {
             let Some(store) = read_follower(ctx, node, &member, &old, &armed).await? else {
                 changes.by_index.push(member);
                 continue;
@@ -118,15 +112,8 @@ impl Action for CompareEntries {
                 "{SOURCE_IS_SAFE}. Compare again (`baoctl resume`), or roll back: see \
                  `baoctl docs roll-back`"
             );
-            check_replication(
-                ctx,
-                (node, &of_leader),
-                (follower.as_ref(), &store),
-                token,
-                &next,
-                &armed,
-            )
-            .await?;
+            let (older, newer) = ((node, &of_leader), (follower.as_ref(), &store));
+            check_replication(ctx, older, newer, token, &next, &armed).await?;
             let counts = compare_voter(ctx, &member, &store, &configuration).await?;
             by_voter.insert(member, counts);
         }

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use super::prelude::*;
-use super::support::parity::replication::{Replication, StoreDigests, check_replication};
+use super::support::parity::replication::{StoreDigests, check_replication};
 use super::support::voters::advance_index;
-use crate::model::ParityCounts;
+use crate::bao::Node;
 
 /// See [`super::ActionSpec::CompareMembers`].
 pub struct CompareMembers;
@@ -25,8 +25,7 @@ impl Action for CompareMembers {
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
-        let compared = ctx.find::<EntryComparison>();
-        Ok(Observation::from_evidence(compared.as_ref().map(evidence)))
+        Ok(Observation::of_fact(ctx, evidence))
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
@@ -46,25 +45,11 @@ impl Action for CompareMembers {
             return Ok(Evidence::new(summary).with(&changes).into());
         };
         let next = "The cluster is not affected: roll this member back and let it join again";
-        let Replication { identical, written } = check_replication(
-            ctx,
-            (&cluster, &before),
-            (node.as_ref(), &own),
-            &token,
-            next,
-            &armed,
-        )
-        .await?;
-        let counts = ParityCounts {
-            identical,
-            written,
-            ..ParityCounts::default()
-        };
-        Ok(evidence(&EntryComparison {
-            by_voter: BTreeMap::from([(first, counts)]),
-            entries: identical + written,
-        })
-        .into())
+        let (older, newer) = ((&cluster as &dyn Node, &before), (node.as_ref(), &own));
+        let counts = check_replication(ctx, older, newer, &token, next, &armed).await?;
+        let entries = counts.identical + counts.written;
+        let by_voter = BTreeMap::from([(first, counts)]);
+        Ok(evidence(&EntryComparison { by_voter, entries }).into())
     }
 }
 

@@ -10,7 +10,12 @@ use crate::event::Confirmation;
 use crate::journal::Armed;
 
 /// Formats the calls of a dry run, one per line; variables stand in braces.
+///
+/// After `if CONDITION =>` there are none unless it holds.
 macro_rules! calls {
+    (if $applies:expr => $($call:literal),* $(,)?) => {
+        if $applies { vec![$(format!($call)),*] } else { Vec::new() }
+    };
     ($($call:literal),* $(,)?) => {
         vec![$(format!($call)),*]
     };
@@ -134,6 +139,11 @@ impl Observation {
         found.map_or(Self::Pending, Self::Done)
     }
 
+    /// Returns `Done` with the evidence of a fact if that is recorded, else `Pending`.
+    pub(crate) fn of_fact<F: Fact>(ctx: &Context, evidence: impl FnOnce(&F) -> Evidence) -> Self {
+        Self::from_evidence(ctx.find().as_ref().map(evidence))
+    }
+
     /// Returns `Done` if the awaited condition holds, else `Pending`. A transient failure counts as
     /// pending.
     pub fn of_wait(observed: Result<Readiness<Evidence>>) -> Result<Self> {
@@ -189,6 +199,12 @@ impl Evidence {
         let value = serde_json::to_value(fact).unwrap_or(Value::Null);
         self.facts.insert(F::NAME.to_owned(), value);
         self
+    }
+
+    /// Adds a fact if there is one.
+    #[must_use]
+    pub(crate) fn with_optional<F: Fact>(self, fact: Option<F>) -> Self {
+        fact.into_iter().fold(self, |it, fact| it.with(&fact))
     }
 }
 

@@ -4,17 +4,17 @@
 
 use std::collections::{BTreeSet, HashSet};
 use std::fmt::Write;
-use std::io::BufReader;
 
 use super::prelude::*;
 use super::support::cluster::start_cluster;
 use super::support::configuration::read_configuration;
 use super::support::entry_paths::{MountTable, VersionedSecrets};
 use super::support::keys::current_keys;
-use super::support::run_files::{SealedCopyFiles, open_run_file};
+use super::support::parity::exact::open_list;
+use super::support::run_files::SealedCopyFiles;
 use super::support::sealed_copy::ensure_sealed_copy;
 use crate::files::write_private;
-use crate::storage::{DigestReader, DigestSource, SnapshotReader};
+use crate::storage::{DigestSource, SnapshotReader};
 
 /// See [`super::ActionSpec::ListLostData`].
 pub struct ListLostData;
@@ -45,9 +45,7 @@ impl Action for ListLostData {
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
-        Ok(Observation::from_evidence(
-            ctx.find().as_ref().map(evidence),
-        ))
+        Ok(Observation::of_fact(ctx, evidence))
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
@@ -78,7 +76,7 @@ impl Action for ListLostData {
             })?;
             let _ = std::fs::remove_file(&snapshot);
             let (mounts, mut key) = (MountTable::new(&was), String::new());
-            let mut keys = DigestReader::new(BufReader::new(open_run_file(&manifest)?));
+            let mut keys = open_list(&manifest)?;
             while keys.next_digest(&mut key)?.is_some() {
                 let entry = mounts.path_of(&key);
                 if let Some((mount, path)) = entry.filter(|(_, path)| !present.contains(path)) {

@@ -70,11 +70,9 @@ impl Action for OpenPorts {
     }
 
     fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {
-        Ok(if ctx.platform.has_network() {
-            calls!["delete the test pods, and the NetworkPolicy if the run added one"]
-        } else {
-            Vec::new()
-        })
+        Ok(calls![if ctx.platform.has_network() =>
+            "delete the test pods, and the NetworkPolicy if the run added one"
+        ])
     }
 
     async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {

@@ -26,35 +26,23 @@ impl Action for Preflight {
         let is_failed = |finding: &&Finding| finding.status == CheckStatus::Fail;
         let failed: Vec<Finding> = checked.findings.iter().filter(is_failed).cloned().collect();
         let (of, passed) = (checked.findings.len(), check::summarize(&checked.findings));
-        let with_seal = |evidence: Evidence| match ctx.auto_seal() {
-            Some(seal) => evidence.with(&seal),
-            None => evidence,
+        let evidence = match (checked.joining, checked.source) {
+            (Some(joining), _) if failed.is_empty() => {
+                let before = ctx.platform.previous_release().await?;
+                Evidence::new(passed).with(&joining).with(&before)
+            }
+            (None, Some(source)) if failed.is_empty() => {
+                let (entries, bytes) = (source.entries, HumanBytes(source.bytes));
+                Evidence::new(format!("{passed}; {entries} entries, {bytes}"))
+                    .with(&source)
+                    .with(&ctx.platform.release().await?)
+                    .with_optional(ctx.find::<CheckedCluster>())
+                    .with_optional(checked.snapshot)
+            }
+            _ => return Err(Error::Preflight { failed, of }),
         };
-        if let Some(joining) = checked.joining.filter(|_| failed.is_empty()) {
-            let before = ctx.platform.previous_release().await?;
-            let evidence = with_seal(Evidence::new(passed))
-                .with(&joining)
-                .with(&before);
-            return Ok(Observation::Done(evidence.with(&Checks(checked.findings))));
-        }
-        let Some(source) = checked.source.filter(|_| failed.is_empty()) else {
-            return Err(Error::Preflight { failed, of });
-        };
-        let (entries, bytes) = (source.entries, HumanBytes(source.bytes));
-        let evidence = with_seal(Evidence::new(format!(
-            "{passed}; {entries} entries, {bytes}"
-        )))
-        .with(&source)
-        .with(&ctx.platform.release().await?)
-        .with(&Checks(checked.findings));
-        let evidence = ctx
-            .find::<CheckedCluster>()
-            .iter()
-            .fold(evidence, Evidence::with);
-        Ok(Observation::Done(match &checked.snapshot {
-            Some(snapshot) => evidence.with(snapshot),
-            None => evidence,
-        }))
+        let evidence = evidence.with_optional(ctx.auto_seal());
+        Ok(Observation::Done(evidence.with(&Checks(checked.findings))))
     }
 
     async fn apply(&self, _: &Context, _: Armed) -> Result<Outcome> {

@@ -18,10 +18,7 @@ impl Action for PrepareFollowers {
     }
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
-        if !ctx.platform.has_controller() {
-            return Ok(Vec::new());
-        }
-        Ok(calls![
+        Ok(calls![if ctx.platform.has_controller() =>
             "each follower: create its PVCs if they are absent",
             "each follower: run a helper pod with them and the server's image on the node where it \
              would run; inspect its volume; delete the pod",
@@ -33,9 +30,7 @@ impl Action for PrepareFollowers {
             let why = "members on this machine need neither volumes nor an image";
             return Ok(Observation::NotApplicable(why.to_owned()));
         }
-        Ok(Observation::from_evidence(
-            ctx.find().as_ref().map(evidence),
-        ))
+        Ok(Observation::of_fact(ctx, evidence))
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {

@@ -15,6 +15,7 @@ pub struct RouteToAll;
 /// See [`super::ActionSpec::TakeServices`].
 pub struct TakeServices;
 
+const TO_ALL: &str = "each Service that was changed: select all members again";
 const NO_SERVICE: &str = "no Service sends clients to sealed members";
 
 /// Observes whether clients reach only `member`, or every member.
@@ -53,9 +54,7 @@ impl Action for RouteToFirst {
     }
 
     fn describe_undo(&self, _: &Context) -> Result<Vec<String>> {
-        Ok(calls![
-            "each Service that was changed: select all members again"
-        ])
+        Ok(calls!["{TO_ALL}"])
     }
 
     async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
@@ -70,9 +69,7 @@ impl Action for RouteToAll {
     }
 
     async fn describe(&self, _: &Context) -> Result<Vec<String>> {
-        Ok(calls![
-            "each Service that was changed: select all members again"
-        ])
+        Ok(calls!["{TO_ALL}"])
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
@@ -113,10 +110,7 @@ impl Action for TakeServices {
     }
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
-        if !ctx.take_services {
-            return Ok(Vec::new());
-        }
-        Ok(calls![
+        Ok(calls![if ctx.take_services =>
             "each Service that sends clients to the source: select the new members"
         ])
     }

@@ -31,15 +31,13 @@ async fn run_job(ctx: &Context, job: &str, armed: &Armed) -> Result<Option<Strin
     }
     match platform.run_job(job, ctx.run, armed).await {
         // For example by an admission policy.
-        Err(error) if is_refusal(&error) => return Ok(Some(error.to_string())),
+        Err(error) if error.status().is_some() && !error.is_transient() => {
+            return Ok(Some(error.to_string()));
+        }
         created => created?,
     }
     let what = format!("the backup Job {job} to complete");
     await_job(ctx, &what, LIMIT, || platform.job_state(job, ctx.run)).await
-}
-
-fn is_refusal(error: &crate::platform::Error) -> bool {
-    error.status().is_some() && !error.is_transient()
 }
 
 /// Shows a problem, and keeps it for the report.
@@ -103,11 +101,9 @@ impl Action for RunBackupJobs {
     }
 
     fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {
-        Ok(if ctx.platform.has_jobs() {
-            calls!["delete the run's copies of the backup Jobs, and await their pods' end"]
-        } else {
-            Vec::new()
-        })
+        Ok(calls![if ctx.platform.has_jobs() =>
+            "delete the run's copies of the backup Jobs, and await their pods' end"
+        ])
     }
 
     async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
@@ -164,8 +160,7 @@ impl Action for VerifyBackups {
             let why = "no backup Job of the platform has completed in this run";
             return Ok(Observation::NotApplicable(why.to_owned()));
         }
-        let found = ctx.find().as_ref().map(evidence_of_snapshots);
-        Ok(Observation::from_evidence(found))
+        Ok(Observation::of_fact(ctx, evidence_of_snapshots))
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {

@@ -19,6 +19,8 @@ pub struct SetVersion;
 /// See [`super::ActionSpec::SaveReturnPoint`].
 pub struct SaveReturnPoint;
 
+const CHANGED: &str = "running members keep their version";
+
 fn wanted(ctx: &Context) -> Result<ServerChange> {
     let change = ctx.request()?.change_at(SealStage::Done);
     ensure!(
@@ -71,15 +73,12 @@ impl Action for SetVersion {
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
         let is_done =
             ctx.state.count_intents("set-version") > 0 && has_change(ctx, &wanted(ctx)?).await?;
-        Ok(Observation::done_if(
-            is_done,
-            "running members keep their version",
-        ))
+        Ok(Observation::done_if(is_done, CHANGED))
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
         apply_change(ctx, &wanted(ctx)?, &armed).await?;
-        Ok(Evidence::new("running members keep their version").into())
+        Ok(Evidence::new(CHANGED).into())
     }
 
     async fn check_undo(&self, ctx: &Context) -> Result<Option<String>> {

@@ -28,10 +28,7 @@ impl Action for StashUnsealKey {
     }
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
-        if !self.applies(ctx) {
-            return Ok(Vec::new());
-        }
-        Ok(calls![
+        Ok(calls![if self.applies(ctx) =>
             "copy the unseal Secret to a Secret of the run, read it back and compare",
             "empty `{UNSEAL_KEY}` in the unseal Secret",
         ])
@@ -129,10 +126,7 @@ impl Action for ReturnUnsealKey {
     }
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
-        if !self.applies(ctx) {
-            return Ok(Vec::new());
-        }
-        Ok(calls![
+        Ok(calls![if self.applies(ctx) =>
             "write `{UNSEAL_KEY}` of the stashed copy into the unseal Secret, read it back and compare"
         ])
     }

@@ -112,12 +112,9 @@ impl Action for StopOtherCluster {
     }
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
-        if ctx.other_cluster().is_none() {
-            return Ok(Vec::new());
-        }
         let to = snapshot_file(ctx);
         let (to, label) = (to.display(), label(ctx));
-        Ok(calls![
+        Ok(calls![if ctx.other_cluster().is_some() =>
             "all members: stop",
             "save their newest Raft store to {to}, as a snapshot",
             "each member: move its Raft files to raft-aside-{label}",

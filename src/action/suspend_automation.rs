@@ -53,22 +53,13 @@ impl Action for SuspendAutomation {
     }
 
     fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {
-        Ok(if ctx.platform.has_automation() {
-            calls!["resume what this run suspended"]
-        } else {
-            Vec::new()
-        })
+        Ok(calls![if ctx.platform.has_automation() => "resume what this run suspended"])
     }
 
     async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
         if ctx.find::<SuspendedReconcilers>().is_none() {
-            if ctx
-                .platform
-                .find_automation()
-                .await?
-                .iter()
-                .any(|it| it.reconciles)
-            {
+            let all = ctx.platform.find_automation().await?;
+            if all.iter().any(|it| it.reconciles) {
                 // Flux acts on helm's history. The undo of `preview-switch` reports a failure.
                 tidy_up_release(ctx, &armed).await;
             }
@@ -83,7 +74,8 @@ impl Action for SuspendAutomation {
             "it would switch the release to Raft again. Once its source has file storage, resume it"
         };
         let mut results = vec![resumed];
-        results.extend(remind_to_resume(ctx, &all, why));
+        let remind = |it: &Automation| format!("{it} stays suspended: {why}: {}", it.command);
+        results.extend(remind_to_resume(ctx, &all, remind));
         Ok(results.join("; "))
     }
 }
@@ -96,11 +88,9 @@ async fn suspend_all(ctx: &Context, armed: &Armed) -> Result<String> {
         for automation in all.iter().filter(|it| it.suspended.is_none()) {
             ctx.platform.toggle(automation, armed).await?;
         }
-        Ok(if all.iter().any(Automation::acts) {
-            Readiness::NotYet(join_names(all.iter().filter(|it| it.acts())))
-        } else {
-            Readiness::Ready(join_names(&all))
-        })
+        let active = join_names(all.iter().filter(|it| it.acts()));
+        let is_done = !all.iter().any(Automation::acts);
+        Ok(Readiness::ready_if(is_done, join_names(&all), active))
     };
     let what = "their pods to end";
     let suspended = ctx.wait_for(what, LIMIT, PAUSE, observe).await?;
@@ -152,11 +142,9 @@ impl Action for ResumeAutomation {
     }
 
     fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {
-        Ok(if ctx.platform.has_automation() {
-            calls!["suspend automation that changes the release"]
-        } else {
-            Vec::new()
-        })
+        Ok(
+            calls![if ctx.platform.has_automation() => "suspend automation that changes the release"],
+        )
     }
 
     async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
@@ -179,14 +167,9 @@ fn evidence(ctx: &Context, all: &[Automation]) -> Evidence {
         };
         format!("{done}; still suspended: {}", join_names(suspended))
     };
-    let mut reminders = Vec::new();
-    for automation in suspended_reconcilers(all) {
-        let reminder = format!(
-            "{automation} stays suspended until Git has this release; `baoctl land` resumes it"
-        );
-        ctx.note(Level::Warn, reminder.clone());
-        reminders.push(reminder);
-    }
+    let reminders = remind_to_resume(ctx, all, |it| {
+        format!("{it} stays suspended until Git has this release; `baoctl land` resumes it")
+    });
     Evidence::new(summary).with(&SuspendedReconcilers { reminders })
 }
 
@@ -196,15 +179,11 @@ fn suspended_reconcilers(all: &[Automation]) -> impl Iterator<Item = &Automation
 }
 
 /// Notes for each suspended reconciler when and how to resume it.
-fn remind_to_resume(ctx: &Context, all: &[Automation], why: &str) -> Vec<String> {
-    let mut reminders = Vec::new();
-    for automation in suspended_reconcilers(all) {
-        let reminder = format!(
-            "{automation} stays suspended: {why}: {}",
-            automation.command
-        );
-        ctx.note(Level::Warn, reminder.clone());
-        reminders.push(reminder);
-    }
-    reminders
+fn remind_to_resume(
+    ctx: &Context,
+    all: &[Automation],
+    remind: impl Fn(&Automation) -> String,
+) -> Vec<String> {
+    let reminders = suspended_reconcilers(all).map(remind);
+    reminders.inspect(|it| ctx.note(Level::Warn, it)).collect()
 }

@@ -132,10 +132,7 @@ impl Action for SyncClients {
         if ctx.find::<KnownClients>().is_none() {
             return Ok(Observation::NotApplicable(NONE.to_owned()));
         }
-        let synced: Option<SyncedClients> = ctx.find();
-        Ok(Observation::from_evidence(
-            synced.map(|it| Evidence::new(it.summary.clone()).with(&it)),
-        ))
+        Ok(Observation::of_fact(ctx, evidence))
     }
 
     /// A client that is not healthy is named, and the run continues: its data is there.
@@ -171,9 +168,12 @@ impl Action for SyncClients {
                 format!("{problem}; before the outage it was healthier"),
             );
         }
-        let synced = summarize(&observed.now, problems);
-        Ok(Evidence::new(synced.summary.clone()).with(&synced).into())
+        Ok(evidence(&summarize(&observed.now, problems)).into())
     }
+}
+
+fn evidence(synced: &SyncedClients) -> Evidence {
+    Evidence::new(&synced.summary).with(synced)
 }
 
 fn join(problems: &BTreeMap<String, String>) -> Vec<String> {

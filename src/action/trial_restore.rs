@@ -45,9 +45,7 @@ impl Action for TrialRestore {
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
-        Ok(Observation::from_evidence(
-            ctx.find().map(|it| evidence(ctx, &it)),
-        ))
+        Ok(Observation::of_fact(ctx, |it| evidence(ctx, it)))
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {

@@ -37,14 +37,10 @@ async fn open_copy(ctx: &Context, armed: &Armed) -> Result<(Evidence, Vec<String
     if started.may_make_key && seal.is_some_and(|it| !it.stanza.is_empty()) {
         Box::pin(open_again(ctx, node.as_ref(), armed)).await?;
     }
-    let (mut evidence, old) = (
-        Evidence::new(format!("{found} opens the copy")),
-        ctx.fact::<Source>()?.version,
-    );
-    if let Some(image) = started.former_image.filter(|it| it.contains(&old)) {
-        evidence = evidence.with(&FormerImage(image));
-    }
-    Ok((evidence, warnings))
+    let old = ctx.fact::<Source>()?.version;
+    let image = started.former_image.filter(|it| it.contains(&old));
+    let evidence = Evidence::new(format!("{found} opens the copy"));
+    Ok((evidence.with_optional(image.map(FormerImage)), warnings))
 }
 
 /// Lets a newly made scratch node open what this one has migrated: each may make a key of its own.

@@ -9,11 +9,6 @@ use super::support::rotation::find_new_shares;
 /// See [`super::ActionSpec::UpdateUnsealSecret`].
 pub struct UpdateUnsealSecret;
 
-async fn read_secret(ctx: &Context) -> Result<Keys> {
-    let secret = ctx.platform.secret(SecretName::Unseal).await?;
-    Ok(Keys::of_shares(read_shares(&secret.unwrap_or_default())))
-}
-
 /// Returns the file for the shares that a rotation takes out of the Secret: older snapshots need them.
 ///
 /// The directory of encrypted shares may be in Git, so no plain share goes beside it.
@@ -31,7 +26,7 @@ fn retired_file(ctx: &Context) -> Option<PathBuf> {
 
 /// Saves the Secret's shares, unless a keys file has them or the Secret keeps them.
 async fn save_last_copy(ctx: &Context, wanted: &Keys) -> Result<()> {
-    let (mut found, mut kept) = (read_secret(ctx).await?, Keys::find_kept(ctx));
+    let (mut found, mut kept) = (Keys::of_hook(ctx).await?, Keys::find_kept(ctx));
     kept.shares.extend(wanted.shares.iter().cloned());
     if kept.includes(&found) {
         return Ok(());
@@ -47,16 +42,10 @@ async fn save_last_copy(ctx: &Context, wanted: &Keys) -> Result<()> {
 }
 
 async fn write_shares(ctx: &Context, keys: &Keys, armed: &Armed) -> Result<()> {
-    let mut secret = ctx
-        .platform
-        .secret(SecretName::Unseal)
-        .await?
-        .unwrap_or_default();
+    let name = SecretName::Unseal;
+    let mut secret = ctx.platform.secret(name).await?.unwrap_or_default();
     secret.extend(keys.to_secret().remove_entry(UNSEAL_KEY));
-    Ok(ctx
-        .platform
-        .write_secret(SecretName::Unseal, &secret, armed)
-        .await?)
+    Ok(ctx.platform.write_secret(name, &secret, armed).await?)
 }
 
 /// Returns the shares that the Secret gets in place of those that it had, or why it stays as it is.
@@ -98,17 +87,15 @@ async fn find_wanted(
 async fn find_former(ctx: &Context) -> Result<FormerShares> {
     Ok(match ctx.find() {
         Some(recorded) => recorded,
-        None => FormerShares(read_secret(ctx).await?.fingerprint_each(ctx.run)),
+        None => FormerShares(Keys::of_hook(ctx).await?.fingerprint_each(ctx.run)),
     })
 }
 
 fn evidence(ctx: &Context, wanted: &Keys) -> Evidence {
     let count = wanted.shares.len();
     let evidence = Evidence::new(format!("the unseal Secret has {count} share(s)"));
-    match retired_file(ctx).filter(|it| it.is_file()) {
-        Some(file) => evidence.with(&RetiredShares(file)),
-        None => evidence,
-    }
+    let file = retired_file(ctx).filter(|it| it.is_file());
+    evidence.with_optional(file.map(RetiredShares))
 }
 
 #[async_trait]
@@ -126,7 +113,7 @@ impl Action for UpdateUnsealSecret {
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
         Ok(match find_wanted(ctx, &find_former(ctx).await?.0).await? {
             Err(why) => Observation::NotApplicable(why),
-            Ok(wanted) if read_secret(ctx).await?.decode_shares() == wanted.decode_shares() => {
+            Ok(wanted) if Keys::of_hook(ctx).await?.decode_shares() == wanted.decode_shares() => {
                 Observation::Done(evidence(ctx, &wanted))
             }
             Ok(_) => Observation::Pending,
@@ -147,16 +134,13 @@ impl Action for UpdateUnsealSecret {
     }
 
     fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {
-        Ok(match ctx.request()? {
-            Request::Seal(..) => {
-                calls!["write the shares that the unseal Secret had into it again"]
-            }
-            _ => Vec::new(),
-        })
+        Ok(calls![if matches!(ctx.request()?, Request::Seal(..)) =>
+            "write the shares that the unseal Secret had into it again"
+        ])
     }
 
     async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
-        if !read_secret(ctx).await?.shares.is_empty() {
+        if !Keys::of_hook(ctx).await?.shares.is_empty() {
             return Ok("the unseal Secret has shares, and keeps them".to_owned());
         }
         let (former, mut given) = (ctx.fact::<FormerShares>()?.0, Keys::find_old(ctx).await?);

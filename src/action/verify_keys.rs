@@ -217,10 +217,8 @@ impl<'a> Verification<'a> {
 
     /// True if the Secret's shares, completed by the operator's, open the snapshot.
     async fn fits_unseal_secret(&self, file: &SnapshotFile) -> Result<bool> {
-        let secret = self.ctx.platform.secret(SecretName::Unseal).await?;
-        let mut keys = self.keys.clone();
-        keys.shares
-            .splice(..0, read_shares(&secret.unwrap_or_default()));
+        let (mut keys, of_hook) = (self.keys.clone(), Keys::of_hook(self.ctx).await?);
+        keys.shares.splice(..0, of_hook.shares);
         Ok(!is_closed_to(file, &keys))
     }
 

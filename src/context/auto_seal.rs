@@ -65,13 +65,8 @@ impl Context {
     pub(crate) async fn set_auto_seal(&self, kind: &str) {
         let set = |lacks_token| {
             let kind = kind.to_owned();
-            self.add_facts(
-                [(
-                    AutoSeal::NAME.to_owned(),
-                    json!(AutoSeal { kind, lacks_token }),
-                )]
-                .into(),
-            );
+            let seal = json!(AutoSeal { kind, lacks_token });
+            self.add_facts([(AutoSeal::NAME.to_owned(), seal)].into());
         };
         set(false);
         set(Keys::find_old(self).await.is_ok_and(|it| !it.has_token()));

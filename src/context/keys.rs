@@ -143,8 +143,7 @@ impl Keys {
 
     /// The same, also where the Secret has recovery keys.
     pub(crate) async fn match_shares_of_secret(&self, ctx: &Context) -> Result<bool> {
-        let secret = ctx.platform.secret(SecretName::Unseal).await?;
-        Ok(secret.is_none_or(|secret| self.includes_shares_of(&secret)))
+        Ok(self.includes(&Self::of_hook(ctx).await?))
     }
 
     /// True if these keys include every share of a Secret.

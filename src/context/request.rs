@@ -61,17 +61,10 @@ impl Request {
                     .map(|it| format!(" --seal-secret {}", quote(it)));
                 format!(" --seal {}{}", quote(named), secret.unwrap_or_default())
             }
-            Self::Keys(KeyRequest {
-                shares,
-                threshold,
-                out,
-                holders,
-            }) => {
-                let own = format!(
-                    " --shares {shares} --threshold {threshold} --out {}",
-                    path(out)
-                );
-                holders.iter().fold(own, |flags, it| {
+            Self::Keys(keys) => {
+                let (shares, threshold, out) = (keys.shares, keys.threshold, path(&keys.out));
+                let own = format!(" --shares {shares} --threshold {threshold} --out {out}");
+                keys.holders.iter().fold(own, |flags, it| {
                     format!("{flags} --encrypt-to {}", path(it))
                 })
             }
@@ -233,11 +226,17 @@ impl Keys {
             .all(|it| own.contains(&decode_share(it)))
     }
 
+    /// Reads the shares that the unseal Secret has for its hook; none without that Secret.
+    pub(crate) async fn of_hook(ctx: &Context) -> Result<Self> {
+        let secret = ctx.platform.secret(SecretName::Unseal).await?;
+        Ok(Self::of_shares(read_shares(&secret.unwrap_or_default())))
+    }
+
     /// Lists each set of shares that the run can find. During a rotation, any may be the valid one.
     pub(crate) async fn list_all(ctx: &Context) -> Result<Vec<Self>> {
-        let secret = ctx.platform.secret(SecretName::Unseal).await?;
+        let of_hook = Self::of_hook(ctx).await?;
         let mut all = Self::list_given(ctx)?;
-        all.push(Self::of_shares(read_shares(&secret.unwrap_or_default())));
+        all.push(of_hook);
         all.retain(|it| !it.shares.is_empty());
         all.dedup_by_key(|it| it.fingerprint(ctx.run));
         Ok(all)

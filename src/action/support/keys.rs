@@ -30,8 +30,7 @@ pub async fn has_new_key(ctx: &Context) -> Result<bool> {
 ///
 /// They are those of the new cluster, rotated since `init`.
 pub async fn has_rotated_key(ctx: &Context) -> Result<bool> {
-    let live = ctx.platform.secret(SecretName::Unseal).await?;
-    let live = live.as_ref().map(read_shares).unwrap_or_default();
+    let live = Keys::of_hook(ctx).await?.shares;
     let live: Option<Vec<_>> = live.iter().map(decode_share).collect();
     let live = live.filter(|live| !live.is_empty());
     let mut given = Keys::given_for_new_cluster(ctx).into_iter().flatten();

@@ -21,18 +21,10 @@ pub(in crate::action) async fn try_target(
         isolated: false,
         ..raft_switch(ctx, ctx.replicas)
     };
-    let meter = ctx.meter.as_ref();
-    let Some(tried) = ctx
-        .platform
-        .try_target(
-            &switch,
-            nodes,
-            ctx.has_action("operator-migrate"),
-            meter,
-            armed,
-        )
-        .await?
-    else {
+    let (meter, migrates) = (ctx.meter.as_ref(), ctx.has_action("operator-migrate"));
+    let platform = &ctx.platform;
+    let tried = platform.try_target(&switch, nodes, migrates, meter, armed);
+    let Some(tried) = tried.await? else {
         return Ok(evidence);
     };
     for warning in &tried.warnings {

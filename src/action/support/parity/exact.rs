@@ -173,6 +173,6 @@ fn find_unconverted(
 }
 
 /// Opens a list of digests that this run wrote.
-pub(super) fn open_list(path: &Path) -> Result<impl DigestSource + use<>> {
+pub(in crate::action) fn open_list(path: &Path) -> Result<impl DigestSource + use<>> {
     Ok(DigestReader::new(BufReader::new(open_run_file(path)?)))
 }

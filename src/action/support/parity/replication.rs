@@ -14,6 +14,7 @@ use crate::action::support::run_files::open_and_remove;
 use crate::action::support::voters::{advance_index, await_applied_index};
 use crate::bao::{self, Node};
 use crate::files::file_error;
+use crate::model::ParityCounts;
 use crate::storage::digests::DigestWriter;
 use crate::storage::snapshot::differing_keys;
 use crate::storage::{Digest, DigestReader, DigestSource};
@@ -77,17 +78,10 @@ impl StoreDigests {
     }
 }
 
-/// The result of a comparison of two members.
-pub struct Replication {
-    /// Entries that were the same in the first two snapshots.
-    pub identical: u64,
-    /// Entries that changed between them.
-    pub written: u64,
-}
-
 /// Refuses a follower that lacks an entry of its leader, has another value, or has one more.
 ///
 /// Each member comes with its digests; the leader's are the older ones. `next` ends the message.
+/// Counts the entries that were `identical` in these two snapshots, and those `written` between them.
 pub async fn check_replication(
     ctx: &Context,
     (leader, of_leader): (&dyn Node, &StoreDigests),
@@ -95,7 +89,7 @@ pub async fn check_replication(
     token: &SecretString,
     next: &str,
     armed: &Armed,
-) -> Result<Replication> {
+) -> Result<ParityCounts> {
     let (mut differing, identical) = compare(of_leader, of_follower).await?;
     let written = differing.len() as u64;
     for (node, before) in [(leader, of_leader), (follower, of_follower)] {
@@ -117,7 +111,11 @@ pub async fn check_replication(
         differing.len(),
         names.join(", ")
     );
-    Ok(Replication { identical, written })
+    Ok(ParityCounts {
+        identical,
+        written,
+        ..ParityCounts::default()
+    })
 }
 
 /// Returns the keys whose values differ, and the number of equal ones.
