@@ -31,13 +31,15 @@ async fn run_job(ctx: &Context, job: &str, armed: &Armed) -> Result<Option<Strin
     }
     match platform.run_job(job, ctx.run, armed).await {
         // For example by an admission policy.
-        Err(error) if error.status().is_some() && !error.is_transient() => {
-            return Ok(Some(error.to_string()));
-        }
+        Err(error) if is_refusal(&error) => return Ok(Some(error.to_string())),
         created => created?,
     }
     let what = format!("the backup Job {job} to complete");
     await_job(ctx, &what, LIMIT, || platform.job_state(job, ctx.run)).await
+}
+
+fn is_refusal(error: &crate::platform::Error) -> bool {
+    error.status().is_some() && !error.is_transient()
 }
 
 /// Shows a problem, and keeps it for the report.

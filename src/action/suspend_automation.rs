@@ -142,9 +142,9 @@ impl Action for ResumeAutomation {
     }
 
     fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {
-        Ok(
-            calls![if ctx.platform.has_automation() => "suspend automation that changes the release"],
-        )
+        Ok(calls![if ctx.platform.has_automation() =>
+            "suspend automation that changes the release"
+        ])
     }
 
     async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {

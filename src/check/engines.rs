@@ -216,25 +216,15 @@ pub(super) async fn check_upgraded_engines(
         .iter()
         .filter_map(|it| find_unregistered(it, &catalog))
         .collect();
+    let not_built_in = format!("not built into OpenBao {version}");
+    let sealed = "cannot read the mounts of sealed namespaces";
+    let unread = "cannot read the mounts of child namespaces";
+    let unlock =
+        "unlock a locked one. The token needs the lines for namespaces of `baoctl docs policy`";
     let problems = [
-        (
-            name_all(&format!("not built into OpenBao {version}"), &removed),
-            hint,
-        ),
-        (
-            name_all(
-                "cannot read the mounts of sealed namespaces",
-                &namespaces.sealed,
-            ),
-            UNSEAL_NAMESPACE,
-        ),
-        (
-            name_all(
-                "cannot read the mounts of child namespaces",
-                &namespaces.unread,
-            ),
-            "unlock a locked one. The token needs the lines for namespaces of `baoctl docs policy`",
-        ),
+        (name_all(&not_built_in, &removed), hint),
+        (name_all(sealed, &namespaces.sealed), UNSEAL_NAMESPACE),
+        (name_all(unread, &namespaces.unread), unlock),
     ];
     if problems.iter().all(|it| it.0.is_none()) {
         findings.pass(id, passed);

@@ -47,6 +47,13 @@ struct Cluster<'a> {
     children: u64,
 }
 
+impl Cluster<'_> {
+    /// Reads a path of the API; null if it has nothing.
+    async fn read(&self, path: &str) -> Result<Value> {
+        Ok(self.node.read(self.token, path).await?.unwrap_or_default())
+    }
+}
+
 /// Runs the checks.
 pub(super) async fn check(
     ctx: &Context,
@@ -108,16 +115,13 @@ pub(super) async fn check(
         _ if !status.recovery_seal => SHAMIR,
         configured => configured.unwrap_or(&status.kind),
     };
-    let (request, settings, seal) = (request.clone(), before, seal.to_owned());
-    Ok(Some((
-        source,
-        CheckedCluster {
-            request,
-            settings,
-            seal,
-            voters,
-        },
-    )))
+    let checked = CheckedCluster {
+        request: request.clone(),
+        settings: before,
+        seal: seal.to_owned(),
+        voters,
+    };
+    Ok(Some((source, checked)))
 }
 
 /// Checks the shares, and returns how many are needed. An upgrade needs no recovery keys.
@@ -206,18 +210,10 @@ fn check_new_seal(cluster: &Cluster<'_>, seal: &NewSeal, findings: &mut Findings
         let hint = "OpenBao migrates between different types only. For another key of this type, go by way of `--seal shamir`";
         findings.fail(id, format!("the seal is `{now}` already"), hint);
     } else if status.version != cluster.release.version {
-        let why = format!(
-            "OpenBao {} runs, and a restart would start {}",
-            status.version, cluster.release.version
-        );
-        findings.fail(
-            id,
-            why,
-            format!(
-                "finish that first: `baoctl upgrade --to {}`",
-                cluster.release.version
-            ),
-        );
+        let (runs, next) = (&status.version, &cluster.release.version);
+        let why = format!("OpenBao {runs} runs, and a restart would start {next}");
+        let hint = format!("finish that first: `baoctl upgrade --to {next}`");
+        findings.fail(id, why, hint);
     } else if new == SHAMIR {
         let hint = "the run adds no hook: unseal each member yourself whenever it starts";
         findings.warn(
@@ -250,12 +246,7 @@ async fn check_new_keys(
         return Ok(());
     }
     let path = rotation_path(status.recovery_seal, "init");
-    let rotation = cluster
-        .node
-        .read(cluster.token, &path)
-        .await?
-        .unwrap_or_default();
-    if rotation["data"]["started"] == Value::Bool(true) {
+    if cluster.read(&path).await?["data"]["started"] == Value::Bool(true) {
         let hint = format!("finish it, or cancel it: `bao delete {path}`");
         findings.fail(id, "another rotation is in progress", hint);
     } else if keys.out.symlink_metadata().is_ok() {
@@ -296,17 +287,13 @@ async fn check_change(ctx: &Context, before: &str, findings: &mut Findings) -> R
         .to_vec();
     changes.dedup();
     for change in changes {
-        match ctx.settings()?.preview_change(before, &change).await {
-            Ok(_) => {}
+        let previewed = match ctx.settings()?.preview_change(before, &change).await {
             Err(error) if error.is_transient() => return Err(error.into()),
-            Err(error) => {
-                findings.fail(
-                    id,
-                    error.to_string(),
-                    "correct that, then repeat the command",
-                );
-                return Ok(());
-            }
+            previewed => previewed,
+        };
+        let hint = "correct that, then repeat the command";
+        if findings.accept(id, previewed, hint).is_none() {
+            return Ok(());
         }
     }
     findings.pass(id, "the change passes as a dry run");

@@ -40,11 +40,7 @@ pub(super) async fn check(
 pub(super) async fn check_auto_seal(ctx: &Context, id: &str, kind: &str, findings: &mut Findings) {
     ctx.set_auto_seal(kind).await;
     let found = format!("`{kind}`: the server unseals itself");
-    if ctx.has_action("init") {
-        findings.fail(id, found, NEEDS_SHARES);
-    } else {
-        findings.pass(id, found);
-    }
+    findings.require(id, !ctx.has_action("init"), found, NEEDS_SHARES);
 }
 
 /// Says what is not checked where only the seal opens the data, and no server runs.

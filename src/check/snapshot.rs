@@ -58,8 +58,7 @@ pub(super) async fn check(
         let Some(cluster_id) = check_cluster(findings, &snapshot, &barrier, from) else {
             return Ok(None);
         };
-        let audited = check_audit(findings, &snapshot, &barrier, &release);
-        check_mounts(findings, &snapshot, &barrier, &release);
+        let audited = check_tables(findings, &snapshot, &barrier, &release);
         (cluster_id, audited)
     } else {
         super::seal::warn_of_closed_data("snapshot-keys", findings);
@@ -182,11 +181,7 @@ pub(super) async fn check_seal(
             super::seal::check_auto_seal(ctx, id, &seal.kind, findings).await;
         }
         (seal, of_release) => {
-            let of_data =
-                seal.as_ref().map_or(
-                    "unknown",
-                    |it| if it.is_shamir() { "shamir" } else { &it.kind },
-                );
+            let of_data = seal.as_ref().map_or("unknown", SealConfig::name);
             let of_release = of_release.unwrap_or_else(|| "shamir".to_owned());
             findings.fail(
                 id,
@@ -336,8 +331,10 @@ fn check_cluster(
     Some(id)
 }
 
-/// Returns true if the snapshot keeps its audit devices.
-fn check_audit(
+/// Checks the audit devices and the plugins of the mounts. Returns true if the devices are kept.
+///
+/// The mounts need their tables as file storage has them. HashiCorp Vault has those on each storage.
+fn check_tables(
     findings: &mut Findings,
     snapshot: &SnapshotFile,
     barrier: &Barrier,
@@ -347,7 +344,19 @@ fn check_audit(
     let hint = "baoctl cannot compare its audit devices with the release: use another snapshot";
     let devices = findings.accept("snapshot-audit", devices, hint);
     let of_vault = snapshot.statistics.origin.is_vault();
-    devices.is_some_and(|it| check_restored_audit(findings, &it, release, of_vault))
+    let audited = devices.is_some_and(|it| check_restored_audit(findings, &it, release, of_vault));
+    let mounts = read_tables(snapshot, barrier, MOUNT_TABLES);
+    let auth = read_tables(snapshot, barrier, AUTH_TABLES);
+    // The trial restore reports an entry that cannot be decrypted.
+    if let (Ok(mounts), Ok(auth)) = (mounts, auth) {
+        let found = Configuration {
+            mounts,
+            auth,
+            ..Configuration::default()
+        };
+        check_target_engines(findings, &release.version, &found);
+    }
+    audited
 }
 
 /// Returns true if the new cluster keeps the audit devices: the release declares the same ones.
@@ -406,28 +415,6 @@ fn read_tables<T: DeserializeOwned>(
         }
     }
     Ok(rows)
-}
-
-/// Checks the plugins of the mounts, if the snapshot has their tables as file storage does.
-///
-/// HashiCorp Vault has them like that on each storage.
-fn check_mounts(
-    findings: &mut Findings,
-    snapshot: &SnapshotFile,
-    barrier: &Barrier,
-    release: &Release,
-) {
-    let mounts = read_tables(snapshot, barrier, MOUNT_TABLES);
-    let auth = read_tables(snapshot, barrier, AUTH_TABLES);
-    // The trial restore reports an entry that cannot be decrypted.
-    if let (Ok(mounts), Ok(auth)) = (mounts, auth) {
-        let found = Configuration {
-            mounts,
-            auth,
-            ..Configuration::default()
-        };
-        check_target_engines(findings, &release.version, &found);
-    }
 }
 
 /// Checks that no member has data: a snapshot is never restored over any.

@@ -70,11 +70,7 @@ pub(super) async fn check_data(
     };
     let recovery_seal = !config.is_shamir();
     let mut status = SealStatus {
-        kind: if config.is_shamir() {
-            "shamir".to_owned()
-        } else {
-            config.kind
-        },
+        kind: config.name().to_owned(),
         initialized: true,
         sealed: true,
         t: config.secret_threshold,
@@ -130,14 +126,8 @@ pub(super) async fn check_data(
     status.cluster_id = Some(data.cluster_id().await?);
     findings.pass("keys-data", "the unseal shares open the data directory");
     let configuration = data.read_configuration().await?;
-    check_token(
-        &data,
-        &keys,
-        Keys::find_token_origin(ctx).await.is_some(),
-        !configuration.namespaces.is_empty() && !ctx.has_action("write-store"),
-        findings,
-    )
-    .await?;
+    let needs_root = !configuration.namespaces.is_empty() && !ctx.has_action("write-store");
+    check_token(ctx, &data, &keys, needs_root, findings).await?;
     check_audit(ctx, &status, &configuration.audit, findings).await?;
     if check_downgrade(ctx, &status.version, &configuration, findings) {
         TESTED_VERSION.clone_into(&mut status.version);
@@ -182,12 +172,13 @@ fn check_downgrade(
 }
 
 async fn check_token(
+    ctx: &Context,
     data: &SealedData<'_>,
     keys: &Keys,
-    is_of_shell: bool,
     needs_root: bool,
     findings: &mut Findings,
 ) -> Result<()> {
+    let is_of_shell = Keys::find_token_origin(ctx).await.is_some();
     let found = data.find_token(&keys.token).await?;
     let is_root = found == StoredToken::Found { is_root: true };
     match found {

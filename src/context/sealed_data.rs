@@ -14,6 +14,7 @@ use zeroize::Zeroizing;
 
 use super::configuration::NamespaceRow;
 use super::{Configuration, Context, Error, Keys, Namespace, Result};
+use crate::platform::config::SHAMIR;
 use crate::storage::barrier::{Barrier, BarrierError, KEYRING, UNSEAL_KEYS};
 use crate::storage::{AUDIT_TABLES, DigestSource, SourceState, StorageError, data_dir};
 
@@ -51,6 +52,11 @@ impl SealConfig {
     /// True if the seal has unseal shares.
     pub fn is_shamir(&self) -> bool {
         ["", "shamir"].contains(&self.kind.as_str())
+    }
+
+    /// Returns the type of the seal, also where an old server has left it out.
+    pub(crate) fn name(&self) -> &str {
+        if self.is_shamir() { SHAMIR } else { &self.kind }
     }
 
     /// Reads it from the source's data directory; `None` if no server was initialised there.

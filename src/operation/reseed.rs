@@ -24,17 +24,17 @@ pub(super) const RESEED: SourceOperation = SourceOperation {
     },
     service_before: source::service_before,
     served: "the new cluster serves the data that your Jobs have written so far; the old \
-                      data and the old keys are unchanged",
+             data and the old keys are unchanged",
     list_leftovers,
     lasting_task: |_| None,
 };
 
 fn list_leftovers(state: &State) -> Vec<String> {
     let to_do = "to do: write the new keys to the source of the unseal Secret (Git, SOPS, an \
-                     operator that syncs it) before you resume that source: it would restore the \
-                     old ones";
+                 operator that syncs it) before you resume that source: it would restore the \
+                 old ones";
     let keys = "the old keys, which alone open the old data, and a copy of the new ones, in \
-                    Secrets of the run until `baoctl cleanup` removes them";
+                Secrets of the run until `baoctl cleanup` removes them";
     vec![to_do.into(), keys.into(), source::describe_old_data(state)]
 }
 

@@ -99,15 +99,15 @@ impl Operation for SourceOperation {
         match service_before(state) {
             Service::Down => {
                 "clients are not served afterwards: the release is as before the run, and its server \
-             did not run. `baoctl docs rescue` says how it runs again"
+                 did not run. `baoctl docs rescue` says how it runs again"
             }
             Service::OtherCluster => {
                 "the cluster that the run stopped serves again, with its own data and without the old \
-             data"
+                 data"
             }
             _ if loses_writes => {
                 "clients are not served until the source runs on its old storage again, with its data \
-             from before the outage"
+                 from before the outage"
             }
             _ => "the source serves from its old storage again, with all its data",
         }

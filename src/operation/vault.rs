@@ -37,7 +37,7 @@ pub(super) const VAULT: SourceOperation = SourceOperation {
 
 fn list_leftovers(state: &State) -> Vec<String> {
     let stopped = "the old Vault, stopped, with its data: `baoctl rollback` starts it again. \
-                       Uninstall its release when you need no rollback";
+                   Uninstall its release when you need no rollback";
     let all = [stopped].into_iter().chain(lasting_task(state));
     all.map(str::to_owned).collect()
 }
@@ -46,6 +46,6 @@ fn lasting_task(state: &State) -> Option<&'static str> {
     // No lock keeps a source on Raft from starting.
     (fact::<Source>(state)?.storage == StorageKind::Raft).then_some(
         "to do: keep the old Vault at 0 replicas, in Git too, until you uninstall it: if it \
-             starts, it revokes leases that the new cluster uses",
+         starts, it revokes leases that the new cluster uses",
     )
 }

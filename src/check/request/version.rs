@@ -75,11 +75,7 @@ async fn check_others_are_upgraded(
     wanted: &str,
     findings: &mut Findings,
 ) -> Result<()> {
-    let state = cluster
-        .node
-        .read(cluster.token, "sys/storage/raft/autopilot/state")
-        .await?
-        .unwrap_or_default();
+    let state = cluster.read("sys/storage/raft/autopilot/state").await?;
     let servers = state["data"]["servers"].as_object().into_iter().flatten();
     let old = servers.filter(|(_, it)| it["status"] != "leader" && it["version"] != wanted);
     let old: Vec<&str> = old.map(|(id, _)| id.as_str()).collect();
