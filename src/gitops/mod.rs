@@ -184,37 +184,37 @@ fn prepare_move(plan: &GitPlan) -> Result<Change> {
     let has_followers = release.replicas > 1;
     let mut parts = Vec::new();
     if !network_only {
-        parts.push(obstacles::check(&found, release)?);
-        parts.push(raft::change(&checkout, &found, release)?.into_advice());
-        parts.push(scripts::retry_unseal(&checkout, release, &found)?);
-        parts.push(replicas::set_variable(&checkout, release, &found)?);
+        parts.push(obstacles::check(&found)?);
+        parts.push(raft::change(&found)?.into_advice());
+        parts.push(scripts::retry_unseal(&found)?);
+        parts.push(replicas::set_variable(&found)?);
     }
     if !network_only && has_followers {
         if found
-            .count_members(&checkout)
+            .count_members()
             .is_some_and(|it| it < release.replicas)
             || !found.is_on_raft()
         {
-            parts.push(members::check(&checkout, release, &found));
+            parts.push(members::check(&found));
         }
         parts.push(replicas::end_exemption(&checkout, release)?.into_advice());
-        parts.push(budget::keep_majority(&checkout, release, &found)?);
+        parts.push(budget::keep_majority(&found)?);
     }
     if has_followers {
-        parts.push(network::open_policies(&checkout, release, &found)?);
-        parts.push(firewall::open_firewalls(&checkout, &found)?);
+        parts.push(network::open_policies(&found)?);
+        parts.push(firewall::open_firewalls(&found)?);
     }
     if !network_only {
-        parts.push(first_member::use_first_member(&checkout, release, &found)?);
-        parts.push(clients::use_leader(&checkout, release, &found)?);
+        parts.push(first_member::use_first_member(&found)?);
+        parts.push(clients::use_leader(&found)?);
         if !found.is_on_raft() {
-            parts.push(certificate::add_names(&checkout, release, &found)?);
+            parts.push(certificate::add_names(&found)?);
         }
         parts.push(jobs::replace_changed(&checkout, &parts)?);
-        parts.push(monitoring::watch_audit_volumes(&checkout, release, &found).into_advice());
+        parts.push(monitoring::watch_audit_volumes(&found).into_advice());
     }
     let files = checkout.change(parts.iter().flat_map(|it| &it.edits))?;
-    let compared = compare::compare(&checkout, &found, release, &files, !network_only)?;
+    let compared = compare::compare(&found, &files, !network_only)?;
     let for_others = parts.iter().flat_map(|it| &it.for_others);
     let for_others = for_others.filter(|it| !checkout.clusters.is_own(&it.0));
     let for_others = for_others.filter_map(|(file, effect)| compared.note_on_others(file, effect));
@@ -240,7 +240,7 @@ fn prepare_move(plan: &GitPlan) -> Result<Change> {
     let mut doubt = None;
     if !network_only {
         let changed = checkout.with_texts(&files);
-        doubt = verify(&changed, &found, release, chart, compared.shows_raft)?;
+        doubt = verify(&changed, &found, chart, compared.shows_raft)?;
     }
     let when_empty = match doubt {
         None => "Git already has the release on Raft",
@@ -265,12 +265,11 @@ fn prepare_move(plan: &GitPlan) -> Result<Change> {
 fn verify(
     changed: &Checkout,
     before: &Values<'_>,
-    release: &Release,
     chart: Option<&str>,
     is_rendered: bool,
 ) -> Result<Option<String>> {
     let place = &before.installer.place;
-    let after = choice::find(changed, release)?;
+    let after = choice::find(changed, before.release)?;
     if !after.is_on_raft() {
         return Err(Error::Refused(format!(
             "after the change of {}, {place} would still give the release its old storage: set its values by hand",
@@ -283,7 +282,7 @@ fn verify(
             format!("it also has values that baoctl cannot read: {unread}")
         }
         _ if is_rendered && chart.is_none() => return Ok(None),
-        _ => match helm::check_chart(changed, &after, release, chart)? {
+        _ => match helm::check_chart(&after, chart)? {
             None if is_guessed => {
                 "it cannot tell what installs these values, although the chart makes Raft of them"
                     .to_owned()

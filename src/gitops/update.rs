@@ -86,10 +86,10 @@ fn change_settings(
             found.location.place()
         )));
     }
-    let part = settings::change(checkout, &found, release, wanted)?;
+    let part = settings::change(&found, wanted)?;
     let files = checkout.change(&part.edits)?;
     verify(checkout, &files, release, wanted)?;
-    let compared = compare(checkout, &found, release, &files, true)?;
+    let compared = compare(&found, &files, true)?;
     if let Some(spec) = &compared.helm_release {
         settings::check_rendered(&spec["values"]["server"], wanted)?;
     }
@@ -120,7 +120,7 @@ fn verify(
 ) -> Result<()> {
     let changed = checkout.with_texts(files);
     let found = choice::find_unchecked(&changed, release)?;
-    let again = settings::change(&changed, &found, release, wanted)?;
+    let again = settings::change(&found, wanted)?;
     if again.edits.is_empty() {
         return Ok(());
     }

@@ -1,35 +1,30 @@
 //! The repository's own `PodDisruptionBudget` of the members.
 
 use super::network::members_of;
-use crate::gitops::find::checkout::Checkout;
 use crate::gitops::find::document::Document;
 use crate::gitops::find::values::Values;
 use crate::gitops::text::yaml::{Key, Node};
-use crate::gitops::{Part, Release, Result};
+use crate::gitops::{Part, Result};
 use crate::platform::kubernetes::policy::selects;
 
 /// Finds the budget. The chart has another one on Raft, and Kubernetes evicts no pod with two.
-pub fn find<'a>(
-    checkout: &'a Checkout,
-    release: &Release,
-    found: &Values<'_>,
-) -> Option<&'a Document> {
-    let members = members_of(checkout, release, found);
+pub fn find<'a>(found: &Values<'a>) -> Option<&'a Document> {
+    let members = members_of(found);
     let is_own = |it: &&Document| {
         let selector = &it.value["spec"]["selector"];
         it.kind() == "PodDisruptionBudget"
-            && found.is_near(it, release)
+            && found.is_near(it)
             && selector.is_object()
             && selects(selector, |name| members.labels.get(name))
     };
-    checkout.documents.iter().find(is_own)
+    found.checkout.documents.iter().find(is_own)
 }
 
 /// Lets the budget keep a majority.
-pub fn keep_majority(checkout: &Checkout, release: &Release, found: &Values<'_>) -> Result<Part> {
+pub fn keep_majority(found: &Values<'_>) -> Result<Part> {
     let mut part = Part::new("keep a majority while nodes are drained", Vec::new());
-    let majority = release.replicas / 2 + 1;
-    let Some(budget) = find(checkout, release, found) else {
+    let majority = found.release.replicas / 2 + 1;
+    let Some(budget) = find(found) else {
         return Ok(part);
     };
     let least = budget.value["spec"]["minAvailable"].as_u64();

@@ -1,14 +1,13 @@
 //! The certificate of the servers: cert-manager's `Certificate` gets the names that Raft needs.
 
 use super::clients::leader;
-use crate::gitops::find::checkout::Checkout;
 use crate::gitops::find::values::Values;
 use crate::gitops::text::value::texts_of;
 use crate::gitops::text::yaml::Key;
-use crate::gitops::{Part, Release, Result};
+use crate::gitops::{Part, Result};
 
 /// Adds the names by which members reach each other, and clients the leader.
-pub fn add_names(checkout: &Checkout, release: &Release, found: &Values<'_>) -> Result<Part> {
+pub fn add_names(found: &Values<'_>) -> Result<Part> {
     let name = &found.fullname;
     let mut part = Part::new(
         format!(
@@ -27,13 +26,13 @@ pub fn add_names(checkout: &Checkout, release: &Release, found: &Values<'_>) -> 
             .or(it.strip_prefix(&**name))
             .or(it.strip_prefix('*'))?;
         let end = rest
-            .strip_prefix(&format!(".{}", release.namespace))
+            .strip_prefix(&format!(".{}", found.release.namespace))
             .unwrap_or(rest);
         (end.is_empty() || end.starts_with(".svc")).then(|| rest.to_owned())
     };
-    let certificates = checkout.objects("Certificate");
+    let certificates = found.checkout.objects("Certificate");
     let mut is_found = false;
-    for certificate in certificates.filter(|it| found.is_near(it, release)) {
+    for certificate in certificates.filter(|it| found.is_near(it)) {
         let names: Vec<&str> = texts_of(&certificate.value["spec"]["dnsNames"]).collect();
         let own: Vec<String> = names.iter().filter_map(rest_of).collect();
         let secret = certificate.value["spec"]["secretName"].to_string();
@@ -50,7 +49,7 @@ pub fn add_names(checkout: &Checkout, release: &Release, found: &Values<'_>) -> 
                     .is_some_and(|it| names.contains(&&*format!("*.{}", it.1)))
         };
         new.retain(|it| !has(it.clone()));
-        if !(0..release.replicas).all(|it| has(format!("{name}-{it}.{name}-internal"))) {
+        if !(0..found.release.replicas).all(|it| has(format!("{name}-{it}.{name}-internal"))) {
             new.push(format!("\"*.{name}-internal\""));
         }
         if !new.is_empty() {
@@ -64,7 +63,7 @@ pub fn add_names(checkout: &Checkout, release: &Release, found: &Values<'_>) -> 
             "{}: the servers' certificate needs the names {}.{} and *.{name}-internal",
             found.place_of_stanza("tls_cert_file"),
             leader(name),
-            release.namespace
+            found.release.namespace
         ));
     }
     Ok(part)

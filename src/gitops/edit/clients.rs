@@ -10,7 +10,7 @@ use crate::gitops::find::document::{Document, Edit};
 use crate::gitops::find::values::Values;
 use crate::gitops::text::shell::{compile, matches};
 use crate::gitops::text::yaml::Change;
-use crate::gitops::{Part, Release, Result};
+use crate::gitops::{Part, Result};
 use crate::platform::kubernetes::change::find_config;
 use crate::platform::kubernetes::usage::Use;
 
@@ -36,7 +36,8 @@ pub fn differ_in_service(one: &Value, other: &Value, name: &str) -> bool {
 }
 
 /// Sends clients to the leader: the other Services reach sealed members as well.
-pub fn use_leader(checkout: &Checkout, release: &Release, found: &Values<'_>) -> Result<Part> {
+pub fn use_leader(found: &Values<'_>) -> Result<Part> {
+    let checkout = found.checkout;
     let to = leader(&found.fullname);
     let mut part = Part::new(format!("send clients to {to}"), Vec::new());
     // Such servers do not label their leader, so its Service leads nowhere.
@@ -44,7 +45,7 @@ pub fn use_leader(checkout: &Checkout, release: &Release, found: &Values<'_>) ->
     if config.is_some_and(|it| !it.contains("service_registration")) {
         return Ok(part);
     }
-    let has_followers = release.replicas > 1;
+    let has_followers = found.release.replicas > 1;
     let unseals = |place: String| {
         format!(
             "{place} unseals one member, whichever the Service leads to: repeat its command for each member"
@@ -54,10 +55,10 @@ pub fn use_leader(checkout: &Checkout, release: &Release, found: &Values<'_>) ->
     let names_first = |text: &str| text.contains(&first) && !text.contains(&second);
     let unseals_first =
         |place: &str| format!("{place} unseals {first} alone: repeat its command for each member");
-    for document in clients(checkout, found) {
+    for document in clients(found) {
         let edits = [
-            change_hosts(checkout, document, release, found, leader),
-            change_routes(checkout, document, release, found, &to)?,
+            change_hosts(document, found, leader),
+            change_routes(document, found, &to)?,
         ]
         .concat();
         match use_of(checkout, document) {
@@ -71,15 +72,14 @@ pub fn use_leader(checkout: &Checkout, release: &Release, found: &Values<'_>) ->
             _ => {}
         }
     }
-    for (file, usage, edits) in change_scripts(checkout, release, found, leader) {
+    for (file, usage, edits) in change_scripts(found, leader) {
         match usage {
             Use::Reads => part.edits.extend(edits),
             Use::Unseals if has_followers => part.notes.push(unseals(file.display().to_string())),
             _ => {}
         }
     }
-    part.notes
-        .extend(describe_extra_objects(checkout, release, found));
+    part.notes.extend(describe_extra_objects(found));
     for file in checkout.other_files_with("operator unseal") {
         if has_followers && names_first(&checkout.read(file.as_ref()).unwrap_or_default()) {
             part.notes.push(unseals_first(&file));
@@ -89,13 +89,10 @@ pub fn use_leader(checkout: &Checkout, release: &Release, found: &Values<'_>) ->
 }
 
 /// Names the address for clients among the release's own objects. Helm cannot change a Job that exists.
-fn describe_extra_objects(
-    checkout: &Checkout,
-    release: &Release,
-    found: &Values<'_>,
-) -> Option<String> {
+fn describe_extra_objects(found: &Values<'_>) -> Option<String> {
+    let release = found.release;
     let text = serde_saphyr::to_string(&found.merged["extraObjects"]).ok()?;
-    find_hosts(checkout, &text, true, release, found, leader).first()?;
+    find_hosts(&text, true, found, leader).first()?;
     let name = &found.fullname;
     let advice = match Use::of(&text) {
         Use::Initialises => format!(
@@ -117,15 +114,13 @@ fn describe_extra_objects(
 
 /// Replaces the Service in files that are no YAML, such as scripts. Returns each with its use.
 pub fn change_scripts(
-    checkout: &Checkout,
-    release: &Release,
     found: &Values<'_>,
     to: fn(&str) -> String,
 ) -> Vec<(PathBuf, Use, Vec<Edit>)> {
-    let host = format!("{}.{}", found.fullname, release.namespace);
+    let host = format!("{}.{}", found.fullname, found.release.namespace);
     let change = |file: PathBuf| {
-        let text = checkout.read(&file)?;
-        let changes = find_hosts(checkout, &text, false, release, found, to);
+        let text = found.checkout.read(&file)?;
+        let changes = find_hosts(&text, false, found, to);
         let edit = |change| Edit {
             file: file.clone(),
             change,
@@ -133,7 +128,7 @@ pub fn change_scripts(
         let edits: Vec<Edit> = changes.into_iter().map(edit).collect();
         (!edits.is_empty()).then(|| (file, Use::of(&text), edits))
     };
-    let files = checkout.other_files_with(&host).into_iter();
+    let files = found.checkout.other_files_with(&host).into_iter();
     files.filter_map(|it| change(it.into())).collect()
 }
 
@@ -143,11 +138,8 @@ pub fn names(document: &Document, name: &str) -> bool {
     document.text.split(is_end).any(|it| it == name)
 }
 
-pub fn clients<'a>(
-    checkout: &'a Checkout,
-    found: &Values<'_>,
-) -> impl Iterator<Item = &'a Document> {
-    let all = checkout.documents.iter();
+pub fn clients<'a>(found: &Values<'a>) -> impl Iterator<Item = &'a Document> {
+    let all = found.checkout.documents.iter();
     all.filter(|it| !found.is_in(it) && !NO_CLIENTS.contains(&it.kind()))
 }
 
@@ -202,29 +194,24 @@ pub fn use_of_part(checkout: &Checkout, document: &Document, part: &str) -> Use 
 
 /// Replaces the Service in each address: `openbao.vault.svc:8200`, or `http://openbao:8200` in the
 /// same namespace. `to` makes the new name of the release's.
-pub fn change_hosts(
-    checkout: &Checkout,
-    document: &Document,
-    release: &Release,
-    found: &Values<'_>,
-    to: fn(&str) -> String,
-) -> Vec<Edit> {
-    let is_near = found.is_near(document, release);
-    let changes = find_hosts(checkout, &document.text, is_near, release, found, to);
+pub fn change_hosts(document: &Document, found: &Values<'_>, to: fn(&str) -> String) -> Vec<Edit> {
+    let is_near = found.is_near(document);
+    let changes = find_hosts(&document.text, is_near, found, to);
     changes.into_iter().map(|it| document.edit(it)).collect()
 }
 
 /// Returns the changes of the addresses in a text. One of the release's namespace may leave that out.
 pub fn find_hosts(
-    checkout: &Checkout,
     text: &str,
     is_near: bool,
-    release: &Release,
     found: &Values<'_>,
     to: fn(&str) -> String,
 ) -> Vec<Change> {
-    let name = checkout.variables.pattern_of(&found.fullname);
-    let namespace = checkout.variables.pattern_of(&release.namespace);
+    let name = found.checkout.variables.pattern_of(&found.fullname);
+    let namespace = found
+        .checkout
+        .variables
+        .pattern_of(&found.release.namespace);
     // A public name may begin alike: openbao.vault.example.org.
     let host = format!(
         r#"(?:^|[\s"'/=@\[,])(?<long>{name})(?:-ui)?\.{namespace}(?:\.svc\b|[:/\s"'}}\],]|$)"#

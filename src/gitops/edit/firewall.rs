@@ -37,7 +37,8 @@ impl Firewall<'_> {
 }
 
 /// Opens Raft's port between the nodes where their firewall blocks by default.
-pub fn open_firewalls(checkout: &Checkout, found: &Values<'_>) -> Result<Part> {
+pub fn open_firewalls(found: &Values<'_>) -> Result<Part> {
+    let checkout = found.checkout;
     let raft = found.config.port + 1;
     let mut part = Part::new(format!("open port {raft} between the nodes"), Vec::new());
     let firewalls = find(checkout);

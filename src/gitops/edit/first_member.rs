@@ -13,7 +13,7 @@ use crate::gitops::text::dollar;
 use crate::gitops::text::shell::matches;
 use crate::gitops::text::value::{items_of, list_paths, texts_of};
 use crate::gitops::text::yaml::{Change, Key, apply, get, indent};
-use crate::gitops::{Part, Release, Result};
+use crate::gitops::{Part, Result};
 use crate::platform::kubernetes::usage::Use;
 
 /// Returns the host of the first member.
@@ -30,13 +30,10 @@ struct SharedAddress<'a> {
 }
 
 /// Sends Jobs that initialise to the first member. At any other, they would create a second cluster.
-pub fn use_first_member(
-    checkout: &Checkout,
-    release: &Release,
-    found: &Values<'_>,
-) -> Result<Part> {
+pub fn use_first_member(found: &Values<'_>) -> Result<Part> {
+    let checkout = found.checkout;
     let name = &found.fullname;
-    let jobs = clients(checkout, found).filter(|it| use_of(checkout, it) == Use::Initialises);
+    let jobs = clients(found).filter(|it| use_of(checkout, it) == Use::Initialises);
     let change = |job: &Document| {
         let readers = find_readers(checkout, job);
         let is_read = |edit: &Edit| {
@@ -44,12 +41,12 @@ pub fn use_first_member(
                 .iter()
                 .any(|it| it.contains(&edit.change.range.start))
         };
-        let mut edits = change_hosts(checkout, job, release, found, first_member);
+        let mut edits = change_hosts(job, found, first_member);
         // A variable is for other clients too.
         for variable in dollar::find(&job.text) {
             let value = checkout.variables.resolve(variable.written);
-            let is_near = found.is_near(job, release);
-            let changes = find_hosts(checkout, &value, is_near, release, found, first_member);
+            let is_near = found.is_near(job);
+            let changes = find_hosts(&value, is_near, found, first_member);
             let has_value = checkout.variables.has_value(&variable);
             if changes.is_empty() {
                 continue;
@@ -67,7 +64,7 @@ pub fn use_first_member(
             }
         }
         edits.retain(|it| !is_read(it));
-        let to_leader = change_hosts(checkout, job, release, found, leader);
+        let to_leader = change_hosts(job, found, leader);
         edits.extend(to_leader.into_iter().filter(is_read));
         edits
     };
@@ -88,7 +85,7 @@ pub fn use_first_member(
         .filter(|_| !found.is_on_raft())
         .map(|it| warn(it))
         .collect();
-    let scripts = change_scripts(checkout, release, found, first_member).into_iter();
+    let scripts = change_scripts(found, first_member).into_iter();
     let scripts = scripts.filter(|it| it.1 == Use::Initialises);
     let edits = jobs
         .into_iter()
@@ -97,7 +94,7 @@ pub fn use_first_member(
     let title = format!("let Jobs initialise {name}-0 alone");
     let mut part = Part::new(title, edits.collect());
     part.notes = notes;
-    set_addresses(checkout, release, found, &mut part)?;
+    set_addresses(found, &mut part)?;
     Ok(part)
 }
 
@@ -144,22 +141,21 @@ fn find_readers(checkout: &Checkout, job: &Document) -> Vec<Range<usize>> {
 }
 
 /// Gives Jobs that initialise an address of their own, if theirs is in a `ConfigMap` for others too.
-fn set_addresses(
-    checkout: &Checkout,
-    release: &Release,
-    found: &Values<'_>,
-    part: &mut Part,
-) -> Result<()> {
+fn set_addresses(found: &Values<'_>, part: &mut Part) -> Result<()> {
     let address = |value: &str| {
-        let changes = find_hosts(checkout, value, true, release, found, first_member);
+        let changes = find_hosts(value, true, found, first_member);
         (!changes.is_empty()).then(|| apply(value, changes))
     };
-    let mut shared: Vec<SharedAddress<'_>> =
-        checkout.documents.iter().flat_map(addresses_in).collect();
+    let mut shared: Vec<SharedAddress<'_>> = found
+        .checkout
+        .documents
+        .iter()
+        .flat_map(addresses_in)
+        .collect();
     shared.retain(|it| address(it.value).is_some());
-    let jobs = clients(checkout, found).filter(|it| matches!(it.kind(), "Job" | "CronJob"));
-    for job in jobs.filter(|it| use_of(checkout, it) == Use::Initialises) {
-        let has_own = !change_hosts(checkout, job, release, found, first_member).is_empty();
+    let jobs = clients(found).filter(|it| matches!(it.kind(), "Job" | "CronJob"));
+    for job in jobs.filter(|it| use_of(found.checkout, it) == Use::Initialises) {
+        let has_own = !change_hosts(job, found, first_member).is_empty();
         let Some(by) = shared.iter().find(|it| !has_own && names(job, it.map)) else {
             continue;
         };

@@ -2,22 +2,21 @@
 
 use serde_json::Value;
 
-use crate::gitops::find::checkout::Checkout;
+use crate::gitops::Part;
 use crate::gitops::find::document::Document;
 use crate::gitops::find::values::Values;
 use crate::gitops::text::shell::matches;
 use crate::gitops::text::value::items_of;
-use crate::gitops::{Part, Release};
 use crate::platform::kubernetes::change::is_on;
 use crate::platform::kubernetes::usage::{SECOND_CLUSTER, Use, join_texts};
 
 /// Names what keeps several members from forming a cluster.
-pub fn check(checkout: &Checkout, release: &Release, found: &Values<'_>) -> Part {
+pub fn check(found: &Values<'_>) -> Part {
     let pod = ["postStart", "extraContainers", "extraInitContainers"];
-    let mut notes = pod.map(|it| check_pod(checkout, found, it)).concat();
-    let volumes = ["data", "audit"].map(|it| check_volumes(checkout, release, found, it));
+    let mut notes = pod.map(|it| check_pod(found, it)).concat();
+    let volumes = ["data", "audit"].map(|it| check_volumes(found, it));
     notes.extend(volumes.into_iter().flatten().chain(check_trust(found)));
-    notes.extend(check_claims(checkout, found));
+    notes.extend(check_claims(found));
     if found.config.needs_client_certificate && !found.config_text.contains("leader_client_cert") {
         let place = found.place_of_stanza("tls_require_and_verify_client_cert");
         notes.push(format!(
@@ -31,7 +30,8 @@ pub fn check(checkout: &Checkout, release: &Release, found: &Values<'_>) -> Part
 }
 
 /// Names a part of the pod that initialises, or that unseals with keys from its own volume.
-fn check_pod(checkout: &Checkout, found: &Values<'_>, key: &'static str) -> Vec<String> {
+fn check_pod(found: &Values<'_>, key: &'static str) -> Vec<String> {
+    let checkout = found.checkout;
     let (own, volumes) = (join_texts(&found.server()[key]), found.server().to_string());
     let is_run = |map: &str, file: &str| volumes.contains(map) && own.contains(file);
     let maps = checkout.objects("ConfigMap").map(|it| &it.value);
@@ -61,12 +61,8 @@ fn check_pod(checkout: &Checkout, found: &Values<'_>, key: &'static str) -> Vec<
 }
 
 /// Names volumes that are made by hand, if there are fewer than members.
-fn check_volumes(
-    checkout: &Checkout,
-    release: &Release,
-    found: &Values<'_>,
-    name: &str,
-) -> Option<String> {
+fn check_volumes(found: &Values<'_>, name: &str) -> Option<String> {
+    let checkout = found.checkout;
     let storage = &found.server()[format!("{name}Storage")];
     (is_on(&storage["enabled"]) || name == "data" && storage["enabled"].is_null()).then_some(())?;
     let named = storage["storageClass"]
@@ -91,7 +87,7 @@ fn check_volumes(
     };
     let volumes: Vec<&Document> = checkout.objects("PersistentVolume").filter(fits).collect();
     let first = class.or(volumes.first().copied())?;
-    let (count, members) = (volumes.len(), release.replicas);
+    let (count, members) = (volumes.len(), found.release.replicas);
     (count < members as usize).then(|| format!(
         "{}: with {} {} the {name} volumes are made by hand, and the repository has {count} for {members} members. Add one for each, on different nodes, or keep one member with --voters 1",
         first.place_of(&["kind".into()]), first.kind(), first.name()
@@ -99,8 +95,8 @@ fn check_volumes(
 }
 
 /// Names the PVCs of the repository that serve a single member.
-fn check_claims(checkout: &Checkout, found: &Values<'_>) -> Vec<String> {
-    let claims = || checkout.objects("PersistentVolumeClaim");
+fn check_claims(found: &Values<'_>) -> Vec<String> {
+    let claims = || found.checkout.objects("PersistentVolumeClaim");
     let [first, second] = [0, 1].map(|it| format!("data-{}-{it}", found.fullname));
     let is_single = |it: &&Document| {
         let mut volumes = items_of(&found.server()["volumes"]);

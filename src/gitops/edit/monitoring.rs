@@ -1,10 +1,9 @@
 //! An alert on the audit volumes: a member refuses requests that it cannot log.
 
-use crate::gitops::find::checkout::Checkout;
+use crate::gitops::Part;
 use crate::gitops::find::document::Document;
 use crate::gitops::find::values::Values;
 use crate::gitops::text::yaml::indent;
-use crate::gitops::{Part, Release};
 
 /// The API group of the Prometheus Operator.
 const API: &str = "monitoring.coreos.com/";
@@ -13,10 +12,10 @@ const METRIC: &str = "kubelet_volume_stats_available_bytes";
 const SELECTED_BY: [&str; 3] = ["release", "prometheus", "role"];
 
 /// Adds an alert beside the release, if the repository has others and none on these volumes.
-pub fn watch_audit_volumes(checkout: &Checkout, release: &Release, found: &Values<'_>) -> Part {
+pub fn watch_audit_volumes(found: &Values<'_>) -> Part {
     let mut part = Part::new("warn before the audit volumes are full", Vec::new());
     let has_volume = found.server()["auditStorage"]["enabled"] == true;
-    let documents = &checkout.documents;
+    let documents = &found.checkout.documents;
     let is_watched = |it: &Document| it.text.contains(METRIC) && it.text.contains("audit");
     if !has_volume || documents.iter().any(is_watched) {
         return part;
@@ -27,7 +26,7 @@ pub fn watch_audit_volumes(checkout: &Checkout, release: &Release, found: &Value
     let Some(model) = rule.or_else(|| used.next()) else {
         return part;
     };
-    let Some(beside) = documents.iter().find(|it| it.installs(release)) else {
+    let Some(beside) = documents.iter().find(|it| it.installs(found.release)) else {
         part.notes.push(format!(
             "add a PrometheusRule on {METRIC} of the volumes audit-{}-*: a member refuses requests that it cannot log",
             found.fullname
@@ -44,8 +43,8 @@ pub fn watch_audit_volumes(checkout: &Checkout, release: &Release, found: &Value
     } else {
         format!("  labels:\n{}", indent(&labels, 4))
     };
-    let rule = format_rule(&found.fullname, &release.namespace, &labels);
-    part.edits.push(checkout.append(&beside.file, &rule));
+    let rule = format_rule(&found.fullname, &found.release.namespace, &labels);
+    part.edits.push(found.checkout.append(&beside.file, &rule));
     part
 }
 

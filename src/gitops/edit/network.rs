@@ -4,13 +4,12 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use crate::gitops::find::checkout::Checkout;
 use crate::gitops::find::document::{Document, Edit};
 use crate::gitops::find::values::Values;
 use crate::gitops::text::shell::matches;
 use crate::gitops::text::value::list_paths;
 use crate::gitops::text::yaml::{Key, get, indent};
-use crate::gitops::{Part, Release, Result};
+use crate::gitops::{Part, Result};
 use crate::platform::kubernetes::policy::{
     CILIUM, CLUSTERWIDE, DIRECTIONS, Direction, Effect, Members, PLAIN,
 };
@@ -83,7 +82,8 @@ fn selector_of(kind: &str) -> &'static str {
 /// Allows the members to reach each other on both ports, in each direction that a policy restricts.
 ///
 /// Where none does, a first rule would forbid everything else.
-pub fn open_policies(checkout: &Checkout, release: &Release, found: &Values<'_>) -> Result<Part> {
+pub fn open_policies(found: &Values<'_>) -> Result<Part> {
+    let (checkout, release) = (found.checkout, found.release);
     let ports = [found.config.port, found.config.port + 1];
     let title = format!(
         "allow the members to reach each other on ports {} and {}",
@@ -99,11 +99,11 @@ pub fn open_policies(checkout: &Checkout, release: &Release, found: &Values<'_>)
     let account = account["name"].as_str().filter(|it| !it.is_empty());
     let members = Members {
         service_account: Some(account.unwrap_or(unnamed).to_owned()),
-        ..members_of(checkout, release, found)
+        ..members_of(found)
     };
     let is_near = |it: &&Document| match it.kind() {
         CLUSTERWIDE => true,
-        CILIUM | PLAIN => found.is_near(it, release),
+        CILIUM | PLAIN => found.is_near(it),
         _ => false,
     };
     let documents = checkout.documents.iter().filter(is_near);
@@ -169,7 +169,7 @@ pub fn open_policies(checkout: &Checkout, release: &Release, found: &Values<'_>)
         let maker = || checkout.documents.iter().find(|it| it.installs(release));
         let beside = beside.or_else(|| Some((*others.first()?, maker()?)));
         if let Some((policy, document)) = beside {
-            let text = format_policy(policy, direction, &rule(policy), found, release);
+            let text = format_policy(policy, direction, &rule(policy), found);
             part.edits.push(checkout.append(&document.file, &text));
             continue;
         }
@@ -202,14 +202,15 @@ fn note_on_api_server(policies: &[&Policy<'_>]) -> Option<String> {
 }
 
 /// Returns the members as policies see them, with the labels and port names of the chart.
-pub fn members_of(checkout: &Checkout, release: &Release, found: &Values<'_>) -> Members {
+pub fn members_of(found: &Values<'_>) -> Members {
+    let release = found.release;
     let [api, raft] = [found.config.port, found.config.port + 1];
     let own = |all: &[(&str, &str)]| {
         let own = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
         all.iter().map(own).collect::<BTreeMap<_, _>>()
     };
     let mut namespace_labels = own(&[("kubernetes.io/metadata.name", &release.namespace)]);
-    let mut all = checkout.documents.iter();
+    let mut all = found.checkout.documents.iter();
     let namespace = all.find(|it| it.kind() == "Namespace" && it.name() == release.namespace);
     let labels = namespace.and_then(|it| it.value["metadata"]["labels"].as_object());
     for (name, value) in labels.into_iter().flatten() {
@@ -280,7 +281,6 @@ fn format_policy(
     direction: &Direction,
     rule: &str,
     found: &Values<'_>,
-    release: &Release,
 ) -> String {
     let api = beside.document.api_version();
     let kind = match beside.document.kind() {
@@ -298,7 +298,7 @@ fn format_policy(
          matchLabels:\n{}{types}  {}:\n{}",
         found.fullname,
         direction.field,
-        release.namespace,
+        found.release.namespace,
         format_labels(beside, found, 6),
         direction.field,
         indent(rule, 4)

@@ -8,7 +8,7 @@ use crate::gitops::credentials;
 use crate::gitops::find::values::Values;
 use crate::gitops::text::shell::matches;
 use crate::gitops::text::value::items_of;
-use crate::gitops::{Error, Part, Release, Result};
+use crate::gitops::{Error, Part, Result};
 use crate::model::StorageKind;
 use crate::platform::kubernetes::change::is_on;
 
@@ -17,7 +17,8 @@ const OWN_VOLUMES: [&str; 2] = ["emptyDir", "ephemeral"];
 const HOSTNAME: &str = "kubernetes.io/hostname";
 
 /// Refuses a release that cannot be switched, and names what the operator has to change.
-pub fn check(found: &Values<'_>, release: &Release) -> Result<Part> {
+pub fn check(found: &Values<'_>) -> Result<Part> {
+    let release = found.release;
     let (installer, image) = (&found.installer, &found.server()["image"]["repository"]);
     let is_vault = image
         .as_str()
@@ -58,8 +59,8 @@ pub fn check(found: &Values<'_>, release: &Release) -> Result<Part> {
     }
     let mut part = Part::default();
     if release.replicas > 1 {
-        check_volume(found, release)?;
-        part.notes.extend(note_on_node(found, release));
+        check_volume(found)?;
+        part.notes.extend(note_on_node(found));
     }
     if !found.is_on_raft() {
         part.notes.extend(note_on_service(found, release.replicas));
@@ -70,7 +71,7 @@ pub fn check(found: &Values<'_>, release: &Release) -> Result<Part> {
 }
 
 /// Refuses several members on one data volume.
-fn check_volume(found: &Values<'_>, release: &Release) -> Result<()> {
+fn check_volume(found: &Values<'_>) -> Result<()> {
     let server = found.server();
     let items = |name: &str| items_of(&server[name]);
     let path_of = |mount: &Value| mount["mountPath"].as_str().unwrap_or("-").to_owned();
@@ -92,12 +93,12 @@ fn check_volume(found: &Values<'_>, release: &Release) -> Result<()> {
          with --voters 1, or restore a copy of the data into a release with server.dataStorage, by `baoctl restore \
          --from-directory COPY`",
         found.place_of(&["server".into(), "volumes".into(), index.into()]),
-        release.replicas
+        found.release.replicas
     )))
 }
 
 /// Names a selector of one node, unless the members may share it.
-fn note_on_node(found: &Values<'_>, release: &Release) -> Option<String> {
+fn note_on_node(found: &Values<'_>) -> Option<String> {
     let text = |key: &str| found.server()[key].to_string();
     let affinity = &found.server()["affinity"];
     let are_apart =
@@ -107,7 +108,7 @@ fn note_on_node(found: &Values<'_>, release: &Release) -> Option<String> {
             "{}: server.nodeSelector binds all {} members to one node, and they must be on different ones: the others would never \
              start. Remove `{HOSTNAME}` there, or keep one member with --voters 1",
             found.place_of(&["server".into(), "nodeSelector".into()]),
-            release.replicas
+            found.release.replicas
         ));
     }
     // The chart takes a text or an object.
@@ -115,7 +116,7 @@ fn note_on_node(found: &Values<'_>, release: &Release) -> Option<String> {
         format!(
             "{}: server.affinity chooses nodes by their names: check that it leaves one for each of the {} members",
             found.place_of(&["server".into(), "affinity".into()]),
-            release.replicas
+            found.release.replicas
         )
     })
 }

@@ -5,11 +5,10 @@ use serde_json::Value;
 use super::budget;
 use super::outdated;
 use super::scripts::retry_hook;
-use crate::gitops::find::checkout::Checkout;
 use crate::gitops::find::values::Values;
 use crate::gitops::find::variables::without_variables;
 use crate::gitops::text::yaml::{Change, Key, Node, Yaml};
-use crate::gitops::{Error, Part, Release, Result};
+use crate::gitops::{Error, Part, Result};
 use crate::platform::kubernetes::change::{
     BUDGET, Budget, CONFIG, CurrentRelease, IMAGE_TAG, ON_DELETE, REPLICAS, ReleaseEdit, STRATEGY,
     WantedRelease, change_release, is_on,
@@ -21,14 +20,15 @@ use crate::platform::{self, RaftSwitch};
 const LIVENESS: &str = "/v1/sys/health?standbyok=true";
 
 /// Switches the release to Raft, or gives one on Raft its members.
-pub fn change(checkout: &Checkout, found: &Values<'_>, release: &Release) -> Result<Part> {
+pub fn change(found: &Values<'_>) -> Result<Part> {
+    let release = found.release;
     let (document, server) = found.location.server();
     let (is_raft, yaml) = (found.is_on_raft(), document.yaml()?);
-    let edit = compute_change(checkout, found, release);
+    let edit = compute_change(found);
     let edit = edit.map_err(|why| Error::Refused(format!("{}: {why}", found.location.place())))?;
     let config = [&server[..], &["standalone", "config"].map(Key::from)].concat();
     let is_fewer = found
-        .count_members(checkout)
+        .count_members()
         .is_some_and(|it| it < release.replicas);
     let version = release.version.as_ref();
     let version = version.filter(|it| found.server()["image"]["tag"] != **it);
@@ -115,11 +115,8 @@ pub fn change(checkout: &Checkout, found: &Values<'_>, release: &Release) -> Res
 }
 
 /// Computes the change of the release as the repository has it.
-fn compute_change(
-    checkout: &Checkout,
-    found: &Values<'_>,
-    release: &Release,
-) -> platform::Result<ReleaseEdit> {
+fn compute_change(found: &Values<'_>) -> platform::Result<ReleaseEdit> {
+    let release = found.release;
     let (server, config) = (found.server(), &found.config);
     let variable = |names: [&str; 2]| {
         names
@@ -128,7 +125,7 @@ fn compute_change(
     };
     // As the run does it: a certificate for one name is not valid for the members' own.
     let host = variable(["BAO_ADDR", "VAULT_ADDR"]).and_then(named_host);
-    let was_single = found.is_on_raft() && found.count_members(checkout) == Some(1);
+    let was_single = found.is_on_raft() && found.count_members() == Some(1);
     let probe = &server["livenessProbe"];
     let now = CurrentRelease {
         config: "",
@@ -144,7 +141,7 @@ fn compute_change(
         has_leader_service: true,
         is_rolling: server[STRATEGY] == "RollingUpdate",
         liveness_path: is_on(&probe["enabled"]).then(|| probe["path"].as_str().unwrap_or(LIVENESS)),
-        budget: match budget::find(checkout, release, found) {
+        budget: match budget::find(found) {
             Some(_) => Budget::Own,
             None if was_single && server["ha"]["disruptionBudget"]["enabled"] == false => {
                 Budget::OffForSingle

@@ -19,12 +19,13 @@ const KYVERNO: &str = "kyverno.io/";
 const NEGATIONS: [&str; 3] = ["NotIn", "AnyNotIn", "AllNotIn"];
 
 /// Sets the variable that the values take the number of replicas from.
-pub fn set_variable(checkout: &Checkout, release: &Release, found: &Values<'_>) -> Result<Part> {
+pub fn set_variable(found: &Values<'_>) -> Result<Part> {
+    let checkout = found.checkout;
     let written = dollar::find(found.replicas_variable().unwrap_or_default());
     let Some(name) = written.first().map(|it| it.name) else {
         return Ok(Part::default());
     };
-    let number = release.replicas;
+    let number = found.release.replicas;
     let title = format!("set {name} to {number}");
     let mut places: Vec<(&Document, Vec<Key<'_>>)> = Vec::new();
     for document in &checkout.documents {

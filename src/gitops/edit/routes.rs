@@ -3,12 +3,11 @@
 use serde_json::Value;
 
 use super::network::members_of;
-use crate::gitops::find::checkout::Checkout;
+use crate::gitops::Result;
 use crate::gitops::find::document::{Document, Edit};
 use crate::gitops::find::values::Values;
 use crate::gitops::text::value::walk;
 use crate::gitops::text::yaml::{Key, Node};
-use crate::gitops::{Release, Result};
 
 /// The label by which the chart's Service selects the leader.
 const ACTIVE: &str = "openbao-active";
@@ -17,15 +16,10 @@ const ACTIVE: &str = "openbao-active";
 /// of Traefik's `IngressRoute`. Cilium's `toServices` stays: it allows the Service's pods, so each member.
 ///
 /// A Service of the repository's own selects the leader, as that of the chart does.
-pub fn change_routes(
-    checkout: &Checkout,
-    document: &Document,
-    release: &Release,
-    found: &Values<'_>,
-    to: &str,
-) -> Result<Vec<Edit>> {
+pub fn change_routes(document: &Document, found: &Values<'_>, to: &str) -> Result<Vec<Edit>> {
+    let release = found.release;
     let mut paths = Vec::new();
-    let is_near = found.is_near(document, release);
+    let is_near = found.is_near(document);
     walk(&document.value, &mut Vec::new(), &mut |path, backend| {
         let name = backend["name"].as_str().unwrap_or_default();
         let namespace = backend["namespace"].as_str();
@@ -42,7 +36,7 @@ pub fn change_routes(
         }
     });
     let mut edits = Vec::new();
-    if is_near && selects_members(checkout, document, release, found) {
+    if is_near && selects_members(document, found) {
         let selector = ["spec", "selector"].map(Key::from);
         edits.push(document.append(&selector, &format!("{ACTIVE}: \"true\""))?);
     }
@@ -54,14 +48,9 @@ pub fn change_routes(
 
 /// True for a Service that leads clients to any member. One without an address of its own, and one for
 /// metrics, is for each of them.
-fn selects_members(
-    checkout: &Checkout,
-    document: &Document,
-    release: &Release,
-    found: &Values<'_>,
-) -> bool {
+fn selects_members(document: &Document, found: &Values<'_>) -> bool {
     let spec = &document.value["spec"];
-    let members = members_of(checkout, release, found);
+    let members = members_of(found);
     let selector = spec["selector"].as_object().filter(|it| !it.is_empty());
     let is_for_each = spec["clusterIP"] == "None"
         || spec["publishNotReadyAddresses"] == true

@@ -3,16 +3,16 @@
 use std::collections::BTreeSet;
 
 use super::hook::{self, Hook};
-use crate::gitops::find::checkout::Checkout;
 use crate::gitops::find::document::Edit;
 use crate::gitops::find::location::Location;
 use crate::gitops::find::values::Values;
 use crate::gitops::text::value::texts_of;
 use crate::gitops::text::yaml::{Change, Node};
-use crate::gitops::{Part, Release, Result};
+use crate::gitops::{Part, Result};
 
 /// Lets the hooks retry that `values` does not change.
-pub fn retry_unseal(checkout: &Checkout, release: &Release, found: &Values<'_>) -> Result<Part> {
+pub fn retry_unseal(found: &Values<'_>) -> Result<Part> {
+    let checkout = found.checkout;
     let title = "let the scripts of the unseal hook retry";
     let mut part = Part::new(title, Vec::new());
     let mut unclear = Vec::new();
@@ -28,7 +28,7 @@ pub fn retry_unseal(checkout: &Checkout, release: &Release, found: &Values<'_>) 
     }
     let mut missing = names.clone();
     let maps = checkout.objects("ConfigMap");
-    for map in maps.filter(|it| found.is_near(it, release)) {
+    for map in maps.filter(|it| found.is_near(it)) {
         for name in &names {
             let Some(script) = map.value["data"][name].as_str() else {
                 continue;
@@ -46,7 +46,7 @@ pub fn retry_unseal(checkout: &Checkout, release: &Release, found: &Values<'_>) 
         let Some(script) = checkout.read(&generated.file) else {
             continue;
         };
-        if !names.contains(&generated.key) || !found.is_near(generated.by, release) {
+        if !names.contains(&generated.key) || !found.is_near(generated.by) {
             continue;
         }
         missing.remove(&generated.key);

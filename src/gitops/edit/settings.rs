@@ -4,7 +4,6 @@ use std::fmt::Write;
 
 use serde_json::{Value, json};
 
-use crate::gitops::find::checkout::Checkout;
 use crate::gitops::find::location::Location;
 use crate::gitops::find::values::Values;
 use crate::gitops::find::variables::{with_defaults, without_variables};
@@ -20,12 +19,8 @@ const HOOK: &str = "postStart";
 const VARIABLES: &str = "extraSecretEnvironmentVars";
 
 /// Gives the values the version or the seal of a change.
-pub(in crate::gitops) fn change(
-    checkout: &Checkout,
-    found: &Values<'_>,
-    release: &Release,
-    wanted: &ServerChange,
-) -> Result<Part> {
+pub(in crate::gitops) fn change(found: &Values<'_>, wanted: &ServerChange) -> Result<Part> {
+    let checkout = found.checkout;
     let installer = &found.installer;
     let server = &installer.merge(installer.overlays.iter())["server"];
     let by_hand = |why: String| {
@@ -34,7 +29,7 @@ pub(in crate::gitops) fn change(
     };
     let missing = list_missing(server, wanted, &|it| checkout.variables.resolve(it));
     let missing = missing.map_err(|why| by_hand(format!("{}: {why}", found.location.place())))?;
-    let mut part = Part::new(write_title(release, wanted), Vec::new());
+    let mut part = Part::new(write_title(found.release, wanted), Vec::new());
     let mut changes: Vec<(&Location<'_>, Vec<Change>)> = Vec::new();
     // One by one, each part of an image would add the key `image`.
     let is_new = |path: &str| {

@@ -35,15 +35,12 @@ const PARTS: [&str; 10] = [
 type Candidate<'a> = (Installer<'a>, Location<'a>);
 
 /// Finds the values that configure the release. It refuses none, and several.
-pub fn find<'a>(checkout: &'a Checkout, release: &Release) -> Result<Values<'a>> {
-    find_unchecked(checkout, release)?.check(checkout, release)
+pub fn find<'a>(checkout: &'a Checkout, release: &'a Release) -> Result<Values<'a>> {
+    find_unchecked(checkout, release)?.check()
 }
 
 /// Finds those values, also if they could not be changed to Raft.
-pub(in crate::gitops) fn find_unchecked<'a>(
-    checkout: &'a Checkout,
-    release: &Release,
-) -> Result<Values<'a>> {
+pub fn find_unchecked<'a>(checkout: &'a Checkout, release: &'a Release) -> Result<Values<'a>> {
     let found = find_candidates(checkout, release)?;
     let applied = checkout.clusters.own.as_ref();
     let applied = applied.map(|it| find_applied(checkout, it));
@@ -135,7 +132,7 @@ fn find_candidates<'a>(checkout: &'a Checkout, release: &Release) -> Result<Vec<
 pub fn find_in<'a>(
     checkout: &'a Checkout,
     document: &'a Document,
-    release: &Release,
+    release: &'a Release,
 ) -> Result<Vec<Values<'a>>> {
     let found = search(checkout, document, release, has_config).into_iter();
     found

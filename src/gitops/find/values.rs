@@ -26,6 +26,10 @@ const OWN_NAME: &str = "(?i)bao|vault";
 
 /// The values that configure the release.
 pub struct Values<'a> {
+    /// The checkout that has them.
+    pub checkout: &'a Checkout,
+    /// The release that they configure.
+    pub release: &'a Release,
     /// The place that the change is written to.
     pub location: Location<'a>,
     /// What installs the release, with all places that it takes values from.
@@ -63,8 +67,8 @@ fn written_config(server: &Value) -> Option<String> {
 impl<'a> Values<'a> {
     /// Merges the values of an installer that is changed at this place.
     pub(super) fn new(
-        checkout: &Checkout,
-        release: &Release,
+        checkout: &'a Checkout,
+        release: &'a Release,
         (mut installer, location): (Installer<'a>, Location<'a>),
         applied: Option<BTreeSet<PathBuf>>,
     ) -> Result<Self> {
@@ -110,6 +114,8 @@ impl<'a> Values<'a> {
             .variables
             .resolve(&chart.name_objects(&release.name, &merged));
         Ok(Self {
+            checkout,
+            release,
             location,
             installer,
             merged,
@@ -123,10 +129,10 @@ impl<'a> Values<'a> {
     }
 
     /// Refuses values that cannot be changed to Raft.
-    pub(super) fn check(mut self, checkout: &Checkout, release: &Release) -> Result<Self> {
-        self.replicas = find_variable(checkout, &self);
-        self.check_mode(release)?;
-        self.check_patches(checkout)?;
+    pub(super) fn check(mut self) -> Result<Self> {
+        self.replicas = find_variable(&self);
+        self.check_mode()?;
+        self.check_patches()?;
         Ok(self)
     }
 
@@ -168,8 +174,8 @@ impl<'a> Values<'a> {
     }
 
     /// Refuses a release that is no standalone server on old storage, and no cluster on Raft.
-    fn check_mode(&self, release: &Release) -> Result<()> {
-        let (server, name) = (self.server(), &release.name);
+    fn check_mode(&self) -> Result<()> {
+        let (server, name) = (self.server(), &self.release.name);
         let (key, why) = if is_on(&server["dev"]["enabled"]) {
             (
                 "dev",
@@ -218,7 +224,7 @@ impl<'a> Values<'a> {
 
     /// True for an object in the release's namespace. If the repository does not say its namespace, it
     /// counts if it is in the directory of the values or of what installs the release, or below.
-    pub fn is_near(&self, document: &Document, release: &Release) -> bool {
+    pub fn is_near(&self, document: &Document) -> bool {
         let directories = [
             self.location.document.file.parent(),
             self.installer
@@ -229,7 +235,7 @@ impl<'a> Values<'a> {
         let mut directories = directories.into_iter().flatten();
         let is_below = || directories.any(|it| document.file.starts_with(it));
         let namespace = document.namespace.as_ref();
-        namespace.map_or_else(is_below, |it| *it == release.namespace)
+        namespace.map_or_else(is_below, |it| *it == self.release.namespace)
     }
 
     /// Returns how the number of replicas is written, if it is a variable of Flux. In place of one that
@@ -239,9 +245,11 @@ impl<'a> Values<'a> {
     }
 
     /// Returns the number of members on Raft, if the repository says it.
-    pub fn count_members(&self, checkout: &Checkout) -> Option<u32> {
+    pub fn count_members(&self) -> Option<u32> {
         let written = &self.server()["ha"]["replicas"];
-        let resolved = written.as_str().map(|it| checkout.variables.resolve(it));
+        let resolved = written
+            .as_str()
+            .map(|it| self.checkout.variables.resolve(it));
         let text = resolved.unwrap_or_else(|| written.to_string());
         text.trim().parse().ok()
     }
@@ -264,7 +272,7 @@ impl<'a> Values<'a> {
     }
 
     /// Refuses a second place that sets the values which change.
-    fn check_patches(&self, checkout: &Checkout) -> Result<()> {
+    fn check_patches(&self) -> Result<()> {
         let refuse = |key: &str, place: String| {
             Err(Error::Refused(format!(
                 "server.{key} is set in two places: {} and {place}. Move it to one of them",
@@ -286,11 +294,8 @@ impl<'a> Values<'a> {
             }
         }
         // Patches within a kustomization are texts.
-        for document in checkout
-            .documents
-            .iter()
-            .filter(|it| self.may_apply(&it.file))
-        {
+        let documents = self.checkout.documents.iter();
+        for document in documents.filter(|it| self.may_apply(&it.file)) {
             let patches = items_of(&document.value["patches"]);
             for (index, patch) in patches.enumerate() {
                 let text = patch["patch"].as_str().unwrap_or_default();
@@ -315,7 +320,8 @@ impl<'a> Values<'a> {
 
 /// Finds the variable of Flux with the number of replicas. In place of one for other software too, it
 /// returns a new one.
-fn find_variable(checkout: &Checkout, found: &Values<'_>) -> Option<String> {
+fn find_variable(found: &Values<'_>) -> Option<String> {
+    let checkout = found.checkout;
     let server = found.server();
     let written = [
         &server["ha"]["replicas"],

@@ -73,12 +73,11 @@ type Id = (String, Option<String>, String);
 /// Refuses a change after which Flux makes something else than is meant. With `on_raft` it has to put
 /// the release on Raft.
 pub fn compare(
-    checkout: &Checkout,
     found: &Values<'_>,
-    release: &Release,
     files: &BTreeMap<PathBuf, String>,
     on_raft: bool,
 ) -> Result<Comparison> {
+    let (checkout, release) = (found.checkout, found.release);
     let source = checkout.documents.iter().find(|it| found.is_in(it));
     let mut maker = source.filter(|it| it.kind() == "Application").cloned();
     let others = checkout.clusters.others.iter();
@@ -99,7 +98,7 @@ pub fn compare(
             others: others.map(|it| (it.display().to_string(), None)).collect(),
         });
     };
-    let concerned = find_concerned(checkout, found, files);
+    let concerned = find_concerned(found, files);
     let old = files
         .keys()
         .map(|it| (it.clone(), checkout.read_as_is(it).unwrap_or_default()));
@@ -141,7 +140,7 @@ pub fn compare(
             let declared = declared.next();
             let place = declared.map_or(directory.clone(), |it| it.place(0));
             let takes_number = declared.is_some_and(|it| takes_replicas(found, it));
-            let note = judge(&old, &new, takes_number, found, release);
+            let note = judge(&old, &new, takes_number, found);
             let note = note.map_err(|why| Error::Refused(format!("{place}: {why}")))?;
             notes.extend(note.map(|it| format!("{place}: {it}")));
         }
@@ -186,15 +185,11 @@ fn takes_replicas(found: &Values<'_>, document: &Document) -> bool {
 }
 
 /// Returns the files whose objects the change may alter.
-fn find_concerned(
-    checkout: &Checkout,
-    found: &Values<'_>,
-    files: &BTreeMap<PathBuf, String>,
-) -> BTreeSet<PathBuf> {
+fn find_concerned(found: &Values<'_>, files: &BTreeMap<PathBuf, String>) -> BTreeSet<PathBuf> {
     let is_concerned = |it: &&Document| {
         found.is_in(it) || takes_replicas(found, it) || it.kind() == "Job" && it.text.contains("${")
     };
-    let concerned = checkout.documents.iter().filter(is_concerned);
+    let concerned = found.checkout.documents.iter().filter(is_concerned);
     concerned
         .map(|it| it.file.clone())
         .chain(files.keys().cloned())
@@ -209,9 +204,8 @@ fn judge(
     new: &Value,
     takes_number: bool,
     found: &Values<'_>,
-    release: &Release,
 ) -> std::result::Result<Option<String>, String> {
-    let (release, fields) = (&release.name, name_differences(old, new));
+    let (release, fields) = (&found.release.name, name_differences(old, new));
     let text = |it: &Value| it.as_str().unwrap_or_default().to_owned();
     let object = format!("{} {}", text(&new["kind"]), text(&new["metadata"]["name"]));
     if differ_in_service(old, new, &found.fullname) {

@@ -5,12 +5,11 @@ use std::path::Path;
 use serde_json::Value;
 
 use crate::files;
-use crate::gitops::find::checkout::Checkout;
 use crate::gitops::find::document::{Document, split};
 use crate::gitops::find::values::Values;
 use crate::gitops::program::run;
 use crate::gitops::text::shell::matches;
-use crate::gitops::{Error, Release, Result};
+use crate::gitops::{Error, Result};
 
 /// A configuration with Raft storage, in HCL or JSON.
 const RAFT: &str = r#"storage"?\s*:?\s*\{?\s*"raft""#;
@@ -18,12 +17,8 @@ const RAFT: &str = r#"storage"?\s*:?\s*\{?\s*"raft""#;
 /// Refuses values with which the chart makes no servers on Raft. Returns why it cannot tell.
 ///
 /// `given` is the server's chart as the operator names it. Nothing is downloaded unasked.
-pub fn check_chart(
-    checkout: &Checkout,
-    changed: &Values<'_>,
-    release: &Release,
-    given: Option<&str>,
-) -> Result<Option<String>> {
+pub fn check_chart(changed: &Values<'_>, given: Option<&str>) -> Result<Option<String>> {
+    let (checkout, release) = (changed.checkout, changed.release);
     let (own, mut values) = (&changed.installer.chart, changed.merged.clone());
     checkout.variables.resolve_all(&mut values);
     let directory = own.directory.as_ref().map(|it| checkout.root().join(it));
