@@ -103,6 +103,10 @@ impl Part {
         self
     }
 
+    fn with_notes(self, notes: Vec<String>) -> Self {
+        Self { notes, ..self }
+    }
+
     fn new(title: impl Into<String>, edits: Vec<Edit>) -> Self {
         let title = title.into();
         Self {
@@ -190,11 +194,7 @@ fn prepare_move(plan: &GitPlan) -> Result<Change> {
         parts.push(replicas::set_variable(&found)?);
     }
     if !network_only && has_followers {
-        if found
-            .count_members()
-            .is_some_and(|it| it < release.replicas)
-            || !found.is_on_raft()
-        {
+        if found.lacks_members() || !found.is_on_raft() {
             parts.push(members::check(&found));
         }
         parts.push(replicas::end_exemption(&checkout, release)?.into_advice());
@@ -215,28 +215,21 @@ fn prepare_move(plan: &GitPlan) -> Result<Change> {
     }
     let files = checkout.change(parts.iter().flat_map(|it| &it.edits))?;
     let compared = compare::compare(&found, &files, !network_only)?;
-    let for_others = parts.iter().flat_map(|it| &it.for_others);
-    let for_others = for_others.filter(|it| !checkout.clusters.is_own(&it.0));
-    let for_others = for_others.filter_map(|(file, effect)| compared.note_on_others(file, effect));
-    let mut notes: Vec<String> = for_others.collect();
+    let effects = |part| compared.name_effects(&checkout, part);
+    let mut notes: Vec<String> = parts.iter().flat_map(effects).collect();
     for note in parts.iter().flat_map(|it| &it.notes) {
         if !notes.contains(note) {
             notes.push(note.clone());
         }
     }
-    let is_advice = |note: &String| {
-        parts
-            .iter()
-            .any(|it| it.is_advice && it.notes.contains(note))
-    };
+    let advice = || parts.iter().filter(|it| it.is_advice);
+    let is_advice = |note: &String| advice().any(|it| it.notes.contains(note));
     let hazards = notes.iter().filter(|it| !is_advice(it)).cloned().collect();
     notes.extend(compared.notes);
-    let unread = checkout.unread.iter().map(|it| it.display());
-    notes.extend(
-        unread.map(|it| {
-            format!("check {it}: it is larger than the limit of 16 MiB, and was not read")
-        }),
-    );
+    for file in &checkout.unread {
+        let why = "it is larger than the limit of 16 MiB, and was not read";
+        notes.push(format!("check {}: {why}", file.display()));
+    }
     let mut doubt = None;
     if !network_only {
         let changed = checkout.with_texts(&files);

@@ -1,7 +1,6 @@
 //! Prepares the change of a release on Raft that got another version, another seal or other keys.
 
-use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use secrecy::SecretString;
 
@@ -35,11 +34,10 @@ pub(crate) fn prepare_update(root: &Path, release: &Release, update: &Update) ->
     let checkout = Checkout::open(root, release)?;
     let mut change = match change_settings(&checkout, release, &update.servers) {
         // New keys change no values, so those may be anywhere.
-        Err(Error::Refused(_)) if update.servers == ServerChange::default() => {
-            Change::without_values()
-        }
+        Err(Error::Refused(_)) if update.servers == ServerChange::default() => Change::default(),
         change => change?,
     };
+    change.when_empty = "Git needs no change for this run";
     if let Some(key) = &update.key
         && let Some(copy) = EncryptedField::find(&checkout, release, (&key.secret, &key.field))?
         && !copy.has(&key.value)?
@@ -54,16 +52,6 @@ pub(crate) fn prepare_update(root: &Path, release: &Release, update: &Update) ->
     }
     change.diff = checkout.diff(&change.files);
     Ok(change)
-}
-
-impl Change {
-    /// Returns the empty change of a repository whose values do not matter.
-    fn without_values() -> Self {
-        Self {
-            when_empty: "Git needs no change for this run",
-            ..Self::default()
-        }
-    }
 }
 
 /// Changes the values of the release, and verifies them as far as they can be rendered.
@@ -88,7 +76,7 @@ fn change_settings(
     }
     let part = settings::change(&found, wanted)?;
     let files = checkout.change(&part.edits)?;
-    verify(checkout, &files, release, wanted)?;
+    verify(&checkout.with_texts(&files), release, wanted)?;
     let compared = compare(&found, &files, true)?;
     if let Some(spec) = &compared.helm_release {
         settings::check_rendered(&spec["values"]["server"], wanted)?;
@@ -96,30 +84,21 @@ fn change_settings(
     let mut change = Change {
         maker: compared.maker.clone(),
         needs_maker: true,
-        ..Change::without_values()
+        ..Change::default()
     };
     if files.is_empty() {
         return Ok(change);
     }
-    let for_others = part.for_others.iter();
-    let for_others = for_others.filter(|it| !checkout.clusters.is_own(&it.0));
-    let for_others = for_others.filter_map(|(file, effect)| compared.note_on_others(file, effect));
-    change.notes = for_others.chain(part.notes).collect();
+    change.notes = [compared.name_effects(checkout, &part), part.notes].concat();
     change.hazards.clone_from(&change.notes);
     change.notes.extend(compared.notes);
     (change.files, change.titles) = (files, vec![part.title]);
     Ok(change)
 }
 
-/// Refuses new texts after which the values would need another change.
-fn verify(
-    checkout: &Checkout,
-    files: &BTreeMap<PathBuf, String>,
-    release: &Release,
-    wanted: &ServerChange,
-) -> Result<()> {
-    let changed = checkout.with_texts(files);
-    let found = choice::find_unchecked(&changed, release)?;
+/// Refuses a changed checkout whose values would need another change.
+fn verify(changed: &Checkout, release: &Release, wanted: &ServerChange) -> Result<()> {
+    let found = choice::find_unchecked(changed, release)?;
     let again = settings::change(&found, wanted)?;
     if again.edits.is_empty() {
         return Ok(());

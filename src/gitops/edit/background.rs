@@ -2,9 +2,7 @@
 
 use std::ops::Range;
 
-use regex::Regex;
-
-use crate::gitops::text::shell::{Script, format_group, matches};
+use crate::gitops::text::shell::{Script, compile, find_match, format_group, matches};
 
 /// The end of a command in the background, with its redirections.
 const BACKGROUND: &str = r"^[ \t]*(?:\d?>+&?[ \t]*[^\s&]+[ \t]*)*&(?:[^&>]|$)";
@@ -25,35 +23,24 @@ pub fn run_in_background(script: &str, at: usize) -> Option<String> {
     let Some(range) = parsed.loops_around(at).into_iter().next() else {
         return Some(script.to_owned());
     };
-    let background = Regex::new(BACKGROUND).ok()?;
-    let insert = |at: usize, text: &str| format!("{}{text}{}", &script[..at], &script[at..]);
-    for scope in [range.clone()]
-        .into_iter()
-        .chain(parsed.groups_around(range.start).into_iter().rev())
-    {
-        let end = background.find(&script[scope.end..]);
-        if let Some(end) = end {
-            let is_silent = end.as_str().contains('>') || matches(r"(?m)^\s*exec\b.*>", script);
-            return Some(if is_silent {
-                script.to_owned()
-            } else {
-                insert(scope.end, SILENT)
-            });
+    let mut scopes = parsed.groups_around(range.start);
+    scopes.push(range.clone());
+    for scope in scopes.iter().rev() {
+        let (before, after) = script.split_at(scope.end);
+        if let Some(end) = find_match(BACKGROUND, after) {
+            let is_silent = end.contains('>') || matches(r"(?m)^\s*exec\b.*>", script);
+            return Some([before, if is_silent { "" } else { SILENT }, after].concat());
         }
     }
-    let or_else = Regex::new(OR_ELSE).ok()?;
-    let rest = |at: usize| at + or_else.find(&script[at..]).map_or(0, |it| it.end());
+    let rest = |at: usize| at + find_match(OR_ELSE, &script[at..]).map_or(0, str::len);
     let command = parsed.command_at(range.start);
     let block = command.start..parsed.end_of_block(command.end);
-    let code = Regex::new(r"(?m)^[ \t]*[^#\s]").ok()?.find(script)?;
+    let code = compile(r"(?m)^[ \t]*[^#\s]")?.find(script)?;
     let whole = code.end() - 1..script.trim_end().len();
     let is_enough = |it: &&Range<usize>| {
         let is_last = !script[rest(it.end)..].trim_start().starts_with(['&', '|']);
-        is_last
-            && parsed
-                .commands_from(rest(it.end))
-                .iter()
-                .all(|it| matches(NO_RESULT, it))
+        let later = parsed.commands_from(rest(it.end));
+        is_last && later.iter().all(|it| matches(NO_RESULT, it))
     };
     let part = [&command, &block].into_iter().find(is_enough);
     let part = part.unwrap_or(&whole);

@@ -12,12 +12,11 @@ pub fn find<'a>(found: &Values<'a>) -> Option<&'a Document> {
     let members = members_of(found);
     let is_own = |it: &&Document| {
         let selector = &it.value["spec"]["selector"];
-        it.kind() == "PodDisruptionBudget"
-            && found.is_near(it)
+        found.is_near(it)
             && selector.is_object()
             && selects(selector, |name| members.labels.get(name))
     };
-    found.checkout.documents.iter().find(is_own)
+    found.checkout.objects("PodDisruptionBudget").find(is_own)
 }
 
 /// Lets the budget keep a majority.

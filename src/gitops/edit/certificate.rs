@@ -8,26 +8,18 @@ use crate::gitops::{Part, Result};
 
 /// Adds the names by which members reach each other, and clients the leader.
 pub fn add_names(found: &Values<'_>) -> Result<Part> {
-    let name = &found.fullname;
-    let mut part = Part::new(
-        format!(
-            "issue the certificate for the members and {} too",
-            leader(name)
-        ),
-        Vec::new(),
-    );
+    let (name, namespace) = (&found.fullname, &found.release.namespace);
+    let active = leader(name);
+    let title = format!("issue the certificate for the members and {active} too");
+    let mut part = Part::new(title, Vec::new());
     if !found.config.tls {
         return Ok(part);
     }
     // As in openbao.vault.svc. A public CA would refuse a certificate with names of the cluster.
     let rest_of = |it: &&str| {
-        let rest = it
-            .strip_prefix(&leader(name))
-            .or(it.strip_prefix(&**name))
-            .or(it.strip_prefix('*'))?;
-        let end = rest
-            .strip_prefix(&format!(".{}", found.release.namespace))
-            .unwrap_or(rest);
+        let hosts = [&active, name, "*"];
+        let rest = hosts.iter().find_map(|host| it.strip_prefix(host))?;
+        let end = rest.strip_prefix(&format!(".{namespace}")).unwrap_or(rest);
         (end.is_empty() || end.starts_with(".svc")).then(|| rest.to_owned())
     };
     let certificates = found.checkout.objects("Certificate");
@@ -43,10 +35,8 @@ pub fn add_names(found: &Values<'_>) -> Result<Part> {
         is_found = true;
         let mut new: Vec<String> = own.iter().map(|it| leader(name) + it).collect();
         let has = |host: String| {
-            names.contains(&&*host)
-                || host
-                    .split_once('.')
-                    .is_some_and(|it| names.contains(&&*format!("*.{}", it.1)))
+            let wildcard = host.split_once('.').map(|it| format!("*.{}", it.1));
+            names.contains(&&*host) || wildcard.is_some_and(|it| names.contains(&&*it))
         };
         new.retain(|it| !has(it.clone()));
         if !(0..found.release.replicas).all(|it| has(format!("{name}-{it}.{name}-internal"))) {
@@ -60,10 +50,8 @@ pub fn add_names(found: &Values<'_>) -> Result<Part> {
     }
     if !is_found {
         part.notes.push(format!(
-            "{}: the servers' certificate needs the names {}.{} and *.{name}-internal",
-            found.place_of_stanza("tls_cert_file"),
-            leader(name),
-            found.release.namespace
+            "{}: the servers' certificate needs the names {active}.{namespace} and *.{name}-internal",
+            found.place_of_stanza("tls_cert_file")
         ));
     }
     Ok(part)

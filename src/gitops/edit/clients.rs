@@ -7,8 +7,10 @@ use serde_json::Value;
 use super::routes::change_routes;
 use crate::gitops::find::checkout::Checkout;
 use crate::gitops::find::document::{Document, Edit};
+use crate::gitops::find::prefer;
 use crate::gitops::find::values::Values;
 use crate::gitops::text::shell::{compile, matches};
+use crate::gitops::text::value::fields_of;
 use crate::gitops::text::yaml::Change;
 use crate::gitops::{Part, Result};
 use crate::platform::kubernetes::change::find_config;
@@ -18,6 +20,9 @@ use crate::platform::kubernetes::usage::Use;
 const UNSEALER: &str = r#"(?m)^[\s-]*(?:(?:chart|image|repository): *\S*(?:unseal|(?:vault|bao)-init\b)|(?:args: *\[)?"?unseal"?(?:$|[,\]]))"#;
 /// What follows the user in a URL, as in `postgres://openbao:1234@db`.
 const PASSWORD: &str = r#"^:[^/\s"',]*@"#;
+/// The note on an unsealer that addresses a Service.
+const UNSEALS_ONE: &str =
+    "unseals one member, whichever the Service leads to: repeat its command for each member";
 /// Kinds that name a Service for another reason than to reach it.
 const NO_CLIENTS: [&str; 3] = ["Certificate", "NetworkPolicy", "ServiceMonitor"];
 
@@ -46,11 +51,7 @@ pub fn use_leader(found: &Values<'_>) -> Result<Part> {
         return Ok(part);
     }
     let has_followers = found.release.replicas > 1;
-    let unseals = |place: String| {
-        format!(
-            "{place} unseals one member, whichever the Service leads to: repeat its command for each member"
-        )
-    };
+    let unseals = |place: String| format!("{place} {UNSEALS_ONE}");
     let [first, second] = [0, 1].map(|it| format!("{}-{it}", found.fullname));
     let names_first = |text: &str| text.contains(&first) && !text.contains(&second);
     let unseals_first =
@@ -99,10 +100,7 @@ fn describe_extra_objects(found: &Values<'_>) -> Option<String> {
             "initialises a server that is empty. At a new member that makes a second cluster: remove this step after the migration, \
              or address {name}-0.{name}-internal"
         ),
-        Use::Unseals => {
-            "unseals one member, whichever the Service leads to: repeat its command for each member"
-                .to_owned()
-        }
+        Use::Unseals => UNSEALS_ONE.to_owned(),
         Use::Reads => format!(
             "addresses a Service that reaches sealed members too: use {}",
             leader(name)
@@ -121,10 +119,7 @@ pub fn change_scripts(
     let change = |file: PathBuf| {
         let text = found.checkout.read(&file)?;
         let changes = find_hosts(&text, false, found, to);
-        let edit = |change| Edit {
-            file: file.clone(),
-            change,
-        };
+        let edit = |change| Edit::new(&file, change);
         let edits: Vec<Edit> = changes.into_iter().map(edit).collect();
         (!edits.is_empty()).then(|| (file, Use::of(&text), edits))
     };
@@ -172,19 +167,11 @@ pub fn use_of_part(checkout: &Checkout, document: &Document, part: &str) -> Use 
     let has_files = part.len() == document.text.len() || part.contains("volumeMounts");
     if has_files && matches!(document.kind(), "Job" | "CronJob") {
         let mounts = |name: &str| names(document, name);
-        for other in &checkout.documents {
-            if other.kind() == "ConfigMap" && mounts(other.name()) {
-                // The scripts that the command names, or else all.
-                let data = other.value["data"].as_object().into_iter().flatten();
-                let named = data.clone().filter(|(name, _)| part.contains(&**name));
-                let named: Vec<&Value> = named.map(|it| it.1).collect();
-                let all = if named.is_empty() {
-                    data.map(|it| it.1).collect()
-                } else {
-                    named
-                };
-                text.extend(all.into_iter().filter_map(Value::as_str));
-            }
+        for map in checkout.objects("ConfigMap").filter(|it| mounts(it.name())) {
+            // The scripts that the command names, or else all.
+            let mut scripts: Vec<_> = fields_of(&map.value["data"]).collect();
+            prefer(&mut scripts, |(name, _)| part.contains(*name));
+            text.extend(scripts.iter().filter_map(|it| it.1.as_str()));
         }
         let generated = checkout.generated_files().filter(|it| mounts(it.map));
         text.extend(generated.filter_map(|it| checkout.read(&it.file)));
@@ -196,8 +183,7 @@ pub fn use_of_part(checkout: &Checkout, document: &Document, part: &str) -> Use 
 /// same namespace. `to` makes the new name of the release's.
 pub fn change_hosts(document: &Document, found: &Values<'_>, to: fn(&str) -> String) -> Vec<Edit> {
     let is_near = found.is_near(document);
-    let changes = find_hosts(&document.text, is_near, found, to);
-    changes.into_iter().map(|it| document.edit(it)).collect()
+    document.edit_all(find_hosts(&document.text, is_near, found, to))
 }
 
 /// Returns the changes of the addresses in a text. One of the release's namespace may leave that out.
@@ -207,11 +193,9 @@ pub fn find_hosts(
     found: &Values<'_>,
     to: fn(&str) -> String,
 ) -> Vec<Change> {
-    let name = found.checkout.variables.pattern_of(&found.fullname);
-    let namespace = found
-        .checkout
-        .variables
-        .pattern_of(&found.release.namespace);
+    let variables = &found.checkout.variables;
+    let name = variables.pattern_of(&found.fullname);
+    let namespace = variables.pattern_of(&found.release.namespace);
     // A public name may begin alike: openbao.vault.example.org.
     let host = format!(
         r#"(?:^|[\s"'/=@\[,])(?<long>{name})(?:-ui)?\.{namespace}(?:\.svc\b|[:/\s"'}}\],]|$)"#
@@ -229,10 +213,8 @@ pub fn find_hosts(
     let hosts = hosts.filter(|it| !matches(PASSWORD, &text[it.end()..]));
     let change = |it: regex::Match<'_>| {
         let is_ui = text[it.end()..].starts_with("-ui");
-        Change {
-            range: it.start()..it.end() + if is_ui { 3 } else { 0 },
-            text: to(it.as_str()),
-        }
+        let end = it.end() + if is_ui { 3 } else { 0 };
+        Change::new(it.start()..end, to(it.as_str()))
     };
     hosts.map(change).collect()
 }

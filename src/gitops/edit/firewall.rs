@@ -9,7 +9,7 @@ use crate::gitops::find::checkout::Checkout;
 use crate::gitops::find::document::{Document, split};
 use crate::gitops::find::values::Values;
 use crate::gitops::text::value::{items_of, texts_of, walk};
-use crate::gitops::text::yaml::{Key, indent};
+use crate::gitops::text::yaml::{Key, get, indent};
 use crate::gitops::{Part, Result};
 use crate::platform::kubernetes::policy::{CLUSTERWIDE, DIRECTIONS};
 
@@ -70,7 +70,7 @@ pub fn open_firewalls(found: &Values<'_>) -> Result<Part> {
             continue;
         };
         // A patch is a text, and a rule of `talhelper` an object.
-        let is_text = crate::gitops::text::yaml::get(&document.value, list)[0].is_string();
+        let is_text = get(&document.value, list)[0].is_string();
         let item = if is_text {
             format!("- |-\n{}", indent(&manifest, 2))
         } else {
@@ -100,11 +100,9 @@ fn find(checkout: &Checkout) -> Vec<Firewall<'_>> {
     let mut found: Vec<Firewall<'_>> = Vec::new();
     for document in checkout.objects(RULE) {
         let top = |file: &Path| file.iter().next().map(ToOwned::to_owned);
-        let is_blocked = checkout.documents.iter().any(|it| {
-            it.kind() == DEFAULT
-                && it.value["ingress"] == "block"
-                && top(&it.file) == top(&document.file)
-        });
+        let is_blocked = checkout
+            .objects(DEFAULT)
+            .any(|it| it.value["ingress"] == "block" && top(&it.file) == top(&document.file));
         if !is_blocked {
             continue;
         }

@@ -11,8 +11,8 @@ use crate::gitops::find::document::{Document, Edit};
 use crate::gitops::find::values::Values;
 use crate::gitops::text::dollar;
 use crate::gitops::text::shell::matches;
-use crate::gitops::text::value::{items_of, list_paths, texts_of};
-use crate::gitops::text::yaml::{Change, Key, apply, get, indent};
+use crate::gitops::text::value::{fields_of, items_of, list_paths, texts_of};
+use crate::gitops::text::yaml::{Change, Key, apply, below, get, indent, keys};
 use crate::gitops::{Part, Result};
 use crate::platform::kubernetes::usage::Use;
 
@@ -36,11 +36,7 @@ pub fn use_first_member(found: &Values<'_>) -> Result<Part> {
     let jobs = clients(found).filter(|it| use_of(checkout, it) == Use::Initialises);
     let change = |job: &Document| {
         let readers = find_readers(checkout, job);
-        let is_read = |edit: &Edit| {
-            readers
-                .iter()
-                .any(|it| it.contains(&edit.change.range.start))
-        };
+        let is_read = |edit: &Edit| readers.iter().any(|it| edit.starts_in(it));
         let mut edits = change_hosts(job, found, first_member);
         // A variable is for other clients too.
         for variable in dollar::find(&job.text) {
@@ -51,13 +47,9 @@ pub fn use_first_member(found: &Values<'_>) -> Result<Part> {
             if changes.is_empty() {
                 continue;
             }
-            let text = apply(&value, changes);
-            let edit = job.edit(Change {
-                range: variable.range,
-                text,
-            });
+            let edit = job.edit(Change::new(variable.range, apply(&value, changes)));
             // Its default may be changed already, which is enough if nothing overrides it.
-            let is_within = |it: &Edit| edit.change.range.contains(&it.change.range.start);
+            let is_within = |it: &Edit| it.starts_in(&edit.change.range);
             if has_value || !edits.iter().any(is_within) {
                 edits.retain(|it| !is_within(it));
                 edits.push(edit);
@@ -87,39 +79,29 @@ pub fn use_first_member(found: &Values<'_>) -> Result<Part> {
         .collect();
     let scripts = change_scripts(found, first_member).into_iter();
     let scripts = scripts.filter(|it| it.1 == Use::Initialises);
-    let edits = jobs
-        .into_iter()
-        .flat_map(change)
-        .chain(scripts.flat_map(|it| it.2));
+    let mut edits: Vec<Edit> = jobs.iter().copied().flat_map(change).collect();
+    edits.extend(scripts.flat_map(|it| it.2));
     let title = format!("let Jobs initialise {name}-0 alone");
-    let mut part = Part::new(title, edits.collect());
-    part.notes = notes;
-    set_addresses(found, &mut part)?;
+    let mut part = Part::new(title, edits).with_notes(notes);
+    set_addresses(found, jobs, &mut part)?;
     Ok(part)
 }
 
 /// Iterates over the paths of the containers of a Job or a `CronJob`.
 fn containers(job: &Document) -> impl Iterator<Item = Vec<Key<'static>>> {
-    let pod = match job.kind() {
-        "CronJob" => &["spec", "jobTemplate", "spec", "template", "spec"][..],
-        _ => &["spec", "template", "spec"],
-    };
-    ["initContainers", "containers"]
-        .into_iter()
-        .flat_map(move |list| {
-            let list: Vec<Key<'_>> = pod.iter().chain([&list]).map(|it| Key::from(*it)).collect();
-            list_paths(&job.value, &list)
-        })
+    let pod = keys(match job.kind() {
+        "CronJob" => "spec.jobTemplate.spec.template.spec",
+        _ => "spec.template.spec",
+    });
+    let lists = ["initContainers", "containers"].into_iter();
+    lists.flat_map(move |list| list_paths(&job.value, &below(&pod, list)))
 }
 
 /// Returns the bytes of the file with containers that only use the server, beside one that initialises it.
 fn find_readers(checkout: &Checkout, job: &Document) -> Vec<Range<usize>> {
     // With an alias, containers share their lines.
-    let Some(yaml) = job
-        .yaml()
-        .ok()
-        .filter(|_| !matches(r"[:-] +\*\w", &job.text))
-    else {
+    let has_alias = matches(r"[:-] +\*\w", &job.text);
+    let Some(yaml) = job.yaml().ok().filter(|_| !has_alias) else {
         return Vec::new();
     };
     let texts = containers(job).filter_map(|it| yaml.text_of(&it));
@@ -128,33 +110,20 @@ fn find_readers(checkout: &Checkout, job: &Document) -> Vec<Range<usize>> {
         .collect();
     let is_known = uses.iter().any(|it| it.1 == Use::Initialises);
     let readers = uses.into_iter().filter(|it| is_known && it.1 == Use::Reads);
-    readers
-        .map(|(range, _)| {
-            job.edit(Change {
-                range,
-                text: String::new(),
-            })
-            .change
-            .range
-        })
-        .collect()
+    readers.map(|(range, _)| job.locate(&range)).collect()
 }
 
 /// Gives Jobs that initialise an address of their own, if theirs is in a `ConfigMap` for others too.
-fn set_addresses(found: &Values<'_>, part: &mut Part) -> Result<()> {
+fn set_addresses(found: &Values<'_>, mut jobs: Vec<&Document>, part: &mut Part) -> Result<()> {
     let address = |value: &str| {
         let changes = find_hosts(value, true, found, first_member);
         (!changes.is_empty()).then(|| apply(value, changes))
     };
-    let mut shared: Vec<SharedAddress<'_>> = found
-        .checkout
-        .documents
-        .iter()
-        .flat_map(addresses_in)
-        .collect();
+    let documents = found.checkout.documents.iter();
+    let mut shared: Vec<SharedAddress<'_>> = documents.flat_map(addresses_in).collect();
     shared.retain(|it| address(it.value).is_some());
-    let jobs = clients(found).filter(|it| matches!(it.kind(), "Job" | "CronJob"));
-    for job in jobs.filter(|it| use_of(found.checkout, it) == Use::Initialises) {
+    jobs.retain(|it| matches!(it.kind(), "Job" | "CronJob"));
+    for job in jobs {
         let has_own = !change_hosts(job, found, first_member).is_empty();
         let Some(by) = shared.iter().find(|it| !has_own && names(job, it.map)) else {
             continue;
@@ -183,8 +152,7 @@ fn addresses_in(document: &Document) -> Vec<SharedAddress<'_>> {
         document,
     };
     let is_map = document.kind() == "ConfigMap";
-    let data = document.value["data"].as_object().filter(|_| is_map);
-    let data = data.into_iter().flatten();
+    let data = fields_of(&document.value["data"]).filter(|_| is_map);
     let data = data
         .filter_map(|(key, value)| Some(address(document.name(), key.as_str(), value.as_str()?)));
     let literals = items_of(&document.value["configMapGenerator"]).flat_map(|it| {

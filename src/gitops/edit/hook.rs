@@ -3,10 +3,10 @@
 use std::ops::Range;
 use std::process::Command;
 
-use regex::Regex;
-
 use super::background::run_in_background;
-use crate::gitops::text::shell::{Script, matches, nest, pad_of};
+use crate::gitops::text::shell::{
+    Script, compile, find_match, matches, nest, pad_of, replace_matches,
+};
 use crate::platform::kubernetes::usage::code_of;
 use crate::program;
 
@@ -103,13 +103,8 @@ fn repeat_unseal(script: &str) -> Hook {
     if !parsed.is_whole() {
         return Hook::Unclear;
     }
-    let is_repeated = |at: &usize| {
-        parsed
-            .loops_around(*at)
-            .iter()
-            .any(|it| !gives_up(&script[it.clone()]))
-    };
-    if commands.iter().any(is_repeated) {
+    let mut loops = commands.iter().flat_map(|at| parsed.loops_around(*at));
+    if loops.any(|it| !gives_up(&script[it])) {
         return accept_refusals(script, &parsed, &commands);
     }
     // A loop counts as a whole, with a pipe before it and a redirection behind it.
@@ -119,9 +114,12 @@ fn repeat_unseal(script: &str) -> Hook {
     let is_loop = !parsed.loops_around(*first).is_empty();
     // A member is not initialised before it has found the leader: a hook that asks has to ask again.
     let asks = find_question(script, STATE, &range);
-    if let Some(endless) = status_of(&script[parsed.command_at(*first)])
-        .filter(|_| is_loop && asks.is_none())
-        .and_then(|status| remove_limit(script, &range, &status))
+    let Some(status) = status_of(&script[parsed.command_at(*first)]) else {
+        return Hook::Unclear;
+    };
+    if is_loop
+        && asks.is_none()
+        && let Some(endless) = remove_limit(script, &range, &status)
     {
         return match repeat_unseal(&endless) {
             Hook::Fine => Hook::Repeats(endless),
@@ -146,26 +144,20 @@ fn repeat_unseal(script: &str) -> Hook {
     {
         return Hook::Unclear;
     }
-    let Some(status) = status_of(&script[parsed.command_at(*first)]) else {
-        return Hook::Unclear;
-    };
     if part.contains("<<") || !Script::parse(part).is_whole() {
         return Hook::Unclear;
     }
     // The loop ends with success.
     let after = &script[range.end..];
     let after = after.strip_prefix(" || true").unwrap_or(after);
-    Hook::Repeats(format!(
-        "{}{}{after}",
-        &script[..range.start],
-        format_loop(script, &range, &status),
-    ))
+    let repeated = format_loop(script, &range, &status);
+    Hook::Repeats([&script[..range.start], &repeated, after].concat())
 }
 
 /// Returns what follows a question, if that has the commands of a range: from its line or loop to the
 /// end of its block.
 fn find_question(script: &str, question: &str, range: &Range<usize>) -> Option<Range<usize>> {
-    let (question, parsed) = (Regex::new(question).ok()?, Script::parse(script));
+    let (question, parsed) = (compile(question)?, Script::parse(script));
     let mut start = 0;
     for line in script.split_inclusive('\n') {
         if start >= range.end {
@@ -195,9 +187,7 @@ fn remove_limit(script: &str, range: &Range<usize>, status: &str) -> Option<Stri
     let (first, statements) = Script::parse(part).body()?;
     let (condition, body) = part.split_at(first);
     let (counter, new) = if matches(r"^for\s", condition) || matches(LIMIT, condition) {
-        let name = Regex::new(r"^for\s+(\w+)|\$\{?(\w+)")
-            .ok()?
-            .captures(condition)?;
+        let name = compile(r"^for\s+(\w+)|\$\{?(\w+)")?.captures(condition)?;
         (
             name.get(1).or_else(|| name.get(2))?,
             format!("until {status} >/dev/null 2>&1; {body}"),
@@ -214,20 +204,17 @@ fn remove_limit(script: &str, range: &Range<usize>, status: &str) -> Option<Stri
         let before = part[..found.start]
             .trim_end_matches([' ', '\t'])
             .strip_suffix('\n')?;
-        let name = Regex::new(COUNTS).ok()?.captures(&part[found.clone()])?;
+        let name = compile(COUNTS)?.captures(&part[found.clone()])?;
         (name.get(1)?, format!("{before}{}", &part[found.end..]))
     };
     let counter = counter.as_str();
     // The counter has no use any more, or else it is more than that.
     let count = format!(r"(?m)^[ \t]*{counter}=[^;\n]*(?:\n|$)");
-    let count = Regex::new(&count).ok()?;
+    let count = compile(&count)?;
     let before = count.replace_all(&script[..range.start], "");
     let new = count.replace_all(&new, "");
     let after = &script[range.end..];
-    let after = &after[Regex::new(FAILURE)
-        .ok()?
-        .find(after)
-        .map_or(0, |it| it.end())..];
+    let after = &after[find_match(FAILURE, after).map_or(0, str::len)..];
     let script = format!("{before}{new}{after}");
     let is_limited = matches(LIMIT, &new) || Script::parse(&script).fails_after(before.len());
     let has_all = find_commands(&new).len() == find_commands(part).len();
@@ -262,8 +249,7 @@ fn accept_refusals(script: &str, parsed: &Script<'_>, commands: &[usize]) -> Hoo
 /// Writes a part of a script as a loop, on one line if the script has one.
 fn format_loop(script: &str, range: &Range<usize>, status: &str) -> String {
     let part = script[range.clone()].trim_end();
-    let refused = Regex::new(REFUSED);
-    let without_end = refused.map_or_else(|_| part.into(), |it| it.replace_all(part, "$1"));
+    let without_end = replace_matches(REFUSED, part, "$1");
     let part = if has_exit(&without_end) {
         part
     } else {
@@ -340,12 +326,8 @@ fn status_of(command: &str) -> Option<String> {
     let Some((before, after)) = command.split_once(UNSEAL) else {
         return health_of(command);
     };
-    let mut words = before
-        .rsplit('|')
-        .next()
-        .unwrap_or_default()
-        .split_whitespace()
-        .rev();
+    let behind_pipe = before.rsplit('|').next().unwrap_or_default();
+    let mut words = behind_pipe.split_whitespace().rev();
     let program = words.next().unwrap_or("bao");
     let mut variables: Vec<&str> = words.take_while(|it| it.contains('=')).collect();
     variables.reverse();
@@ -360,11 +342,8 @@ fn status_of(command: &str) -> Option<String> {
             }
         }
     }
-    let all = variables
-        .into_iter()
-        .chain([program, "status"])
-        .chain(flags);
-    Some(all.collect::<Vec<_>>().join(" "))
+    let words = [variables, vec![program, "status"], flags];
+    Some(words.concat().join(" "))
 }
 
 /// Returns the request of a server's health, which fails while it is sealed.

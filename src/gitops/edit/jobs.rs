@@ -32,13 +32,10 @@ pub fn is_fixed(object: &Value) -> bool {
 pub fn replace_changed(checkout: &Checkout, parts: &[Part]) -> Result<Part> {
     let title = "replace the Jobs that change: Kubernetes refuses another pod in an existing Job";
     let mut part = Part::new(title, Vec::new());
-    let is_changed = |it: &&Document| {
-        parts
-            .iter()
-            .flat_map(|part| &part.edits)
-            .any(|edit| it.has(edit))
-    };
-    part.notes.extend(checkout.objects("Job").filter(is_changed).map(|it| format!(
+    let edits = || parts.iter().flat_map(|part| &part.edits);
+    let is_changed = |it: &&Document| edits().any(|edit| it.has(edit));
+    let changed: Vec<&Document> = checkout.objects("Job").filter(is_changed).collect();
+    part.notes.extend(changed.iter().map(|it| format!(
         "{}: Job {} gets another address, so it runs again after the merge. If a second run would do harm, such as new secrets in place of the present ones, take its change out of the commit",
         it.place_of(&["kind".into()]), it.name()
     )));
@@ -59,12 +56,7 @@ pub fn replace_changed(checkout: &Checkout, parts: &[Part]) -> Result<Part> {
         .flat_map(|it| find_applied(checkout, &it))
         .collect();
     let needs_force = |it: &&Document| is_fixed(&it.value) && !forced.contains(&it.file);
-    for job in checkout
-        .documents
-        .iter()
-        .filter(needs_force)
-        .filter(is_changed)
-    {
+    for job in changed.into_iter().filter(needs_force) {
         let now = job.value["metadata"]["annotations"][key]
             .as_str()
             .filter(|_| key == ARGO_CD.0);

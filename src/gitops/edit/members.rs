@@ -6,7 +6,7 @@ use crate::gitops::Part;
 use crate::gitops::find::document::Document;
 use crate::gitops::find::values::Values;
 use crate::gitops::text::shell::matches;
-use crate::gitops::text::value::items_of;
+use crate::gitops::text::value::{fields_of, items_of};
 use crate::platform::kubernetes::change::is_on;
 use crate::platform::kubernetes::usage::{SECOND_CLUSTER, Use, join_texts};
 
@@ -23,10 +23,7 @@ pub fn check(found: &Values<'_>) -> Part {
             "{place}: each `retry_join` needs a leader_client_cert_file and its key"
         ));
     }
-    Part {
-        notes,
-        ..Part::default()
-    }
+    Part::default().with_notes(notes)
 }
 
 /// Names a part of the pod that initialises, or that unseals with keys from its own volume.
@@ -38,8 +35,7 @@ fn check_pod(found: &Values<'_>, key: &'static str) -> Vec<String> {
     let mut script = own.clone();
     for map in maps.chain(items_of(&found.merged["extraObjects"])) {
         let name = map["metadata"]["name"].as_str().unwrap_or_default();
-        let files = map["data"].as_object().into_iter().flatten();
-        let files = files.filter(|it| is_run(name, it.0));
+        let files = fields_of(&map["data"]).filter(|it| is_run(name, it.0));
         script.extend(files.map(|it| join_texts(it.1)));
     }
     let generated = checkout.generated_files();
@@ -71,10 +67,9 @@ fn check_volumes(found: &Values<'_>, name: &str) -> Option<String> {
     let is_default = |it: &Value| {
         is_on(&it["metadata"]["annotations"]["storageclass.kubernetes.io/is-default-class"])
     };
-    let class = checkout.objects("StorageClass").find(|it| {
-        named
-            .as_ref()
-            .map_or(is_default(&it.value), |name| it.name() == name)
+    let class = checkout.objects("StorageClass").find(|it| match &named {
+        Some(name) => it.name() == name,
+        None => is_default(&it.value),
     });
     class
         .is_none_or(|it| it.value["provisioner"] == "kubernetes.io/no-provisioner")

@@ -37,12 +37,10 @@ pub fn watch_audit_volumes(found: &Values<'_>) -> Part {
         let value = model.written["metadata"]["labels"][key].as_str()?;
         Some(format!("{key}: {value}\n"))
     });
-    let labels: String = labels.collect();
-    let labels = if labels.is_empty() {
-        labels
-    } else {
-        format!("  labels:\n{}", indent(&labels, 4))
-    };
+    let mut labels: String = labels.collect();
+    if !labels.is_empty() {
+        labels = format!("  labels:\n{}", indent(&labels, 4));
+    }
     let rule = format_rule(&found.fullname, &found.release.namespace, &labels);
     part.edits.push(found.checkout.append(&beside.file, &rule));
     part

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::gitops::find::document::{Document, Edit};
 use crate::gitops::find::values::Values;
 use crate::gitops::text::shell::matches;
-use crate::gitops::text::value::list_paths;
+use crate::gitops::text::value::{filled_text, list_paths};
 use crate::gitops::text::yaml::{Key, get, indent};
 use crate::gitops::{Part, Result};
 use crate::platform::kubernetes::policy::{
@@ -53,6 +53,10 @@ impl<'a> Policy<'a> {
         labels.filter(|it| !it.is_empty() && selector["matchExpressions"].is_null())
     }
 
+    fn place(&self) -> String {
+        self.document.place_of(&self.path)
+    }
+
     /// True if this is another document about the same object.
     fn is_patch_of(&self, other: &Self) -> bool {
         let (own, other) = (self.document, other.document);
@@ -84,11 +88,8 @@ fn selector_of(kind: &str) -> &'static str {
 /// Where none does, a first rule would forbid everything else.
 pub fn open_policies(found: &Values<'_>) -> Result<Part> {
     let (checkout, release) = (found.checkout, found.release);
-    let ports = [found.config.port, found.config.port + 1];
-    let title = format!(
-        "allow the members to reach each other on ports {} and {}",
-        ports[0], ports[1]
-    );
+    let ports @ [api, raft] = [found.config.port, found.config.port + 1];
+    let title = format!("allow the members to reach each other on ports {api} and {raft}");
     let mut part = Part::new(title, Vec::new());
     let account = &found.server()["serviceAccount"];
     let unnamed = if account["create"] == false {
@@ -96,9 +97,8 @@ pub fn open_policies(found: &Values<'_>) -> Result<Part> {
     } else {
         &found.fullname
     };
-    let account = account["name"].as_str().filter(|it| !it.is_empty());
     let members = Members {
-        service_account: Some(account.unwrap_or(unnamed).to_owned()),
+        service_account: Some(filled_text(&account["name"]).unwrap_or(unnamed).to_owned()),
         ..members_of(found)
     };
     let is_near = |it: &&Document| match it.kind() {
@@ -133,16 +133,13 @@ pub fn open_policies(found: &Values<'_>) -> Result<Part> {
         let effects: Vec<[Effect; 2]> = policies.iter().map(|it| judge(&it)).collect();
         let strongest = [0, 1].map(|port| effects.iter().map(|it| it[port]).max());
         if strongest.contains(&Some(Effect::Denies)) {
-            let denying = policies
-                .iter()
-                .filter(|it| judge(it).contains(&Effect::Denies));
-            let note = |it: &Policy<'_>| {
-                let place = it.document.place_of(&it.path);
-                format!(
-                    "{place} denies the members a port: remove that rule, no other can allow it"
-                )
-            };
-            part.notes.extend(denying.map(note));
+            for policy in &policies {
+                if judge(&policy).contains(&Effect::Denies) {
+                    let advice =
+                        "denies the members a port: remove that rule, no other can allow it";
+                    part.notes.push(format!("{} {advice}", policy.place()));
+                }
+            }
             continue;
         }
         if !strongest.contains(&Some(Effect::Closes)) {
@@ -174,15 +171,14 @@ pub fn open_policies(found: &Values<'_>) -> Result<Part> {
             continue;
         }
         part.notes.extend(others.iter().map(|it| {
-            let ([api, raft], place) = (ports, it.document.place_of(&it.path));
+            let place = it.place();
             format!("{place} restricts the members: allow ports {api} and {raft} between them")
         }));
     }
     if found.has_own_policy() {
         let place = found.location.place();
         part.notes.push(format!(
-            "{place} has server.networkPolicy: allow ports {} and {} between the members",
-            ports[0], ports[1]
+            "{place} has server.networkPolicy: allow ports {api} and {raft} between the members"
         ));
     }
     Ok(part)
@@ -197,7 +193,7 @@ fn note_on_api_server(policies: &[&Policy<'_>]) -> Option<String> {
     Some(format!(
         "{} restricts egress: let the members reach the Kubernetes API. Otherwise the leader cannot label its pod, and \
          its Service has no endpoint",
-        first.document.place_of(&first.path)
+        first.place()
     ))
 }
 
@@ -210,8 +206,7 @@ pub fn members_of(found: &Values<'_>) -> Members {
         all.iter().map(own).collect::<BTreeMap<_, _>>()
     };
     let mut namespace_labels = own(&[("kubernetes.io/metadata.name", &release.namespace)]);
-    let mut all = found.checkout.documents.iter();
-    let namespace = all.find(|it| it.kind() == "Namespace" && it.name() == release.namespace);
+    let namespace = found.checkout.named("Namespace", &release.namespace).next();
     let labels = namespace.and_then(|it| it.value["metadata"]["labels"].as_object());
     for (name, value) in labels.into_iter().flatten() {
         namespace_labels.insert(name.clone(), value.as_str().unwrap_or_default().to_owned());
@@ -234,13 +229,9 @@ pub fn members_of(found: &Values<'_>) -> Members {
 /// Returns the labels of the members, as the policy names them.
 fn format_labels(policy: &Policy<'_>, found: &Values<'_>, column: usize) -> String {
     let Some(labels) = policy.labels() else {
-        return indent(
-            &format!(
-                "app.kubernetes.io/name: {}\ncomponent: server\n",
-                found.label()
-            ),
-            column,
-        );
+        let name = found.label();
+        let lines = format!("app.kubernetes.io/name: {name}\ncomponent: server\n");
+        return indent(&lines, column);
     };
     let mut lines = String::new();
     for (name, value) in labels {

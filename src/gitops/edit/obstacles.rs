@@ -8,6 +8,7 @@ use crate::gitops::credentials;
 use crate::gitops::find::values::Values;
 use crate::gitops::text::shell::matches;
 use crate::gitops::text::value::items_of;
+use crate::gitops::text::yaml::Key;
 use crate::gitops::{Error, Part, Result};
 use crate::model::StorageKind;
 use crate::platform::kubernetes::change::is_on;
@@ -124,8 +125,7 @@ fn note_on_node(found: &Values<'_>) -> Option<String> {
 /// Names an address outside the cluster: with Raft the chart makes three Services of its type.
 fn note_on_service(found: &Values<'_>, members: u32) -> Option<String> {
     let (service, name) = (&found.server()["service"], &found.fullname);
-    let place =
-        |key: &'static str| found.place_of(&["server".into(), "service".into(), key.into()]);
+    let place = |key| found.place_of(&["server", "service", key].map(Key::from));
     match service["type"].as_str()? {
         "LoadBalancer" => Some(format!(
             "{}: the chart now makes three load balancers, {name}, {name}-active and {name}-standby, each with \

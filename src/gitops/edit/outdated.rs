@@ -6,7 +6,8 @@ use std::ops::Range;
 use crate::gitops::find::document::Document;
 use crate::gitops::find::location::Location;
 use crate::gitops::text::shell::matches;
-use crate::gitops::text::yaml::{Change, Key, Yaml};
+use crate::gitops::text::value::fields_of;
+use crate::gitops::text::yaml::{Change, Key, Yaml, below};
 use crate::platform::kubernetes::usage::code_of;
 
 /// Words on a server that is alone, or on its storage.
@@ -27,7 +28,7 @@ pub fn name_beside_values(document: &Document, changes: &[Change]) -> Vec<String
 /// Names such comments above the old `storage` stanza. They move with the configuration.
 pub fn name_above_storage(location: &Location<'_>) -> Option<Vec<String>> {
     let (document, server) = location.server();
-    let path = [&server[..], &["standalone", "config"].map(Key::from)].concat();
+    let path = below(&server, "standalone.config");
     let (config, _) = document.yaml().ok()?.text_of(&path)?;
     let stanzas = document.text.match_indices("storage \"").map(|it| it.0);
     let stanzas = stanzas.filter(|at| config.contains(at));
@@ -52,8 +53,7 @@ pub fn name_exemptions(
     for at in removed.iter().map(|it| it.range.start) {
         found.extend(find_beside(&policy.text, &(at..at)));
     }
-    let annotations = policy.value["metadata"]["annotations"].as_object();
-    for (key, text) in annotations.into_iter().flatten() {
+    for (key, text) in fields_of(&policy.value["metadata"]["annotations"]) {
         if text.as_str().is_some_and(|it| matches(&name, it)) {
             found.push(yaml.position(&["metadata", "annotations", key].map(Key::from)));
         }

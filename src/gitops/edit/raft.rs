@@ -7,7 +7,8 @@ use super::outdated;
 use super::scripts::retry_hook;
 use crate::gitops::find::values::Values;
 use crate::gitops::find::variables::without_variables;
-use crate::gitops::text::yaml::{Change, Key, Node, Yaml};
+use crate::gitops::text::value::fields_of;
+use crate::gitops::text::yaml::{Change, Key, Node, Yaml, below};
 use crate::gitops::{Error, Part, Result};
 use crate::platform::kubernetes::change::{
     BUDGET, Budget, CONFIG, CurrentRelease, IMAGE_TAG, ON_DELETE, REPLICAS, ReleaseEdit, STRATEGY,
@@ -26,10 +27,8 @@ pub fn change(found: &Values<'_>) -> Result<Part> {
     let (is_raft, yaml) = (found.is_on_raft(), document.yaml()?);
     let edit = compute_change(found);
     let edit = edit.map_err(|why| Error::Refused(format!("{}: {why}", found.location.place())))?;
-    let config = [&server[..], &["standalone", "config"].map(Key::from)].concat();
-    let is_fewer = found
-        .count_members()
-        .is_some_and(|it| it < release.replicas);
+    let config = below(&server, "standalone.config");
+    let is_fewer = found.lacks_members();
     let version = release.version.as_ref();
     let version = version.filter(|it| found.server()["image"]["tag"] != **it);
     let (mut own, mut image) = (Vec::new(), Vec::new());
@@ -58,15 +57,10 @@ pub fn change(found: &Values<'_>) -> Result<Part> {
     }
     let merge = |values: Vec<(&'static str, Node)>| match values[..] {
         [] => Ok(Vec::new()),
-        _ => yaml
-            .merge(&server, &Node::nest(values))
-            .map_err(document.obstacle()),
+        _ => document.merge(&server, &Node::nest(values)),
     };
     // Both would add the key `server`.
-    if found.location.content["server"]
-        .as_object()
-        .is_none_or(serde_json::Map::is_empty)
-    {
+    if fields_of(&found.location.content["server"]).count() == 0 {
         own.append(&mut image);
     }
     let mut changes = merge(own)?;
@@ -118,13 +112,11 @@ pub fn change(found: &Values<'_>) -> Result<Part> {
 fn compute_change(found: &Values<'_>) -> platform::Result<ReleaseEdit> {
     let release = found.release;
     let (server, config) = (found.server(), &found.config);
-    let variable = |names: [&str; 2]| {
-        names
-            .iter()
-            .find_map(|it| server["extraEnvironmentVars"][it].as_str())
-    };
+    let variables = &server["extraEnvironmentVars"];
+    let variable = |names: [&str; 2]| names.iter().find_map(|it| variables[it].as_str());
     // As the run does it: a certificate for one name is not valid for the members' own.
     let host = variable(["BAO_ADDR", "VAULT_ADDR"]).and_then(named_host);
+    let host = host.filter(|it| config.tls && it != "localhost");
     let was_single = found.is_on_raft() && found.count_members() == Some(1);
     let probe = &server["livenessProbe"];
     let now = CurrentRelease {
@@ -134,10 +126,7 @@ fn compute_change(found: &Values<'_>) -> platform::Result<ReleaseEdit> {
         port: config.port,
         tls: config.tls,
         ca_file: variable(["BAO_CACERT", "VAULT_CACERT"]),
-        server_name: found
-            .server_name
-            .clone()
-            .or(host.filter(|it| config.tls && it != "localhost")),
+        server_name: found.server_name.clone().or(host),
         has_leader_service: true,
         is_rolling: server[STRATEGY] == "RollingUpdate",
         liveness_path: is_on(&probe["enabled"]).then(|| probe["path"].as_str().unwrap_or(LIVENESS)),

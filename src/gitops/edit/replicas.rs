@@ -9,8 +9,8 @@ use crate::gitops::find::checkout::Checkout;
 use crate::gitops::find::document::Document;
 use crate::gitops::find::values::Values;
 use crate::gitops::text::dollar;
-use crate::gitops::text::value::{items_of, list_paths, walk};
-use crate::gitops::text::yaml::{Change, Key, Node, get};
+use crate::gitops::text::value::{items_of, list_paths, to_text, walk};
+use crate::gitops::text::yaml::{Change, Key, Node, get, keys};
 use crate::gitops::{Error, Part, Release, Result};
 
 /// The API groups of Kyverno's policies.
@@ -28,22 +28,18 @@ pub fn set_variable(found: &Values<'_>) -> Result<Part> {
     let number = found.release.replicas;
     let title = format!("set {name} to {number}");
     let mut places: Vec<(&Document, Vec<Key<'_>>)> = Vec::new();
-    for document in &checkout.documents {
-        for path in [&["data"][..], &["spec", "postBuild", "substitute"]] {
-            let map = path.iter().fold(&document.value, |value, key| &value[*key]);
-            if map.get(name).is_some() {
-                let path = path.iter().chain([&name]).map(|it| Key::from(*it));
-                places.push((document, path.collect()));
+    let is_own =
+        |it: &&Document| checkout.clusters.own.is_none() || checkout.clusters.is_own(&it.file);
+    for document in checkout.documents.iter().filter(is_own) {
+        for mut path in ["data", "spec.postBuild.substitute"].map(keys) {
+            if get(&document.value, &path).get(name).is_some() {
+                path.push(name.into());
+                places.push((document, path));
             }
         }
     }
-    if checkout.clusters.own.is_some() {
-        places.retain(|it| checkout.clusters.is_own(&it.0.file));
-    }
     if places.is_empty() {
         // Its default is used so far.
-        let is_own =
-            |it: &&Document| checkout.clusters.own.is_none() || checkout.clusters.is_own(&it.file);
         let maps = checkout.objects("ConfigMap").filter(is_own);
         let maps: Vec<&Document> = maps
             .filter(|it| is_substituted(checkout, it.name()))
@@ -52,10 +48,7 @@ pub fn set_variable(found: &Values<'_>) -> Result<Part> {
             let note = format!(
                 "set the variable {name} to {number} for this cluster: baoctl does not find where Flux takes it from"
             );
-            return Ok(Part {
-                notes: vec![note],
-                ..Part::default()
-            });
+            return Ok(Part::default().with_notes(vec![note]));
         };
         let line = format!("{name}: \"{number}\"");
         return Ok(Part::new(title, vec![map.append(&["data".into()], &line)?]));
@@ -68,15 +61,11 @@ pub fn set_variable(found: &Values<'_>) -> Result<Part> {
             places.join(", ")
         )));
     };
-    let now = get(&document.value, path);
-    let now = now.as_str().map_or_else(|| now.to_string(), str::to_owned);
+    let now = to_text(get(&document.value, path));
     if now.trim().parse().unwrap_or(0) >= number {
         return Ok(Part::default());
     }
-    let changes = document
-        .yaml()?
-        .merge(path, &Node::Plain(number.to_string()));
-    let changes = changes.map_err(document.obstacle())?;
+    let changes = document.merge(path, &Node::Plain(number.to_string()))?;
     let mut notes = outdated::name_beside_values(document, &changes);
     if checkout.clusters.own.is_none() && has_several_clusters(checkout) {
         notes.push(format!(
@@ -84,11 +73,7 @@ pub fn set_variable(found: &Values<'_>) -> Result<Part> {
             document.place_of(path)
         ));
     }
-    let edits = changes.into_iter().map(|it| document.edit(it)).collect();
-    Ok(Part {
-        notes,
-        ..Part::new(title, edits)
-    })
+    Ok(Part::new(title, document.edit_all(changes)).with_notes(notes))
 }
 
 /// True if a `ConfigMap` with variables of Flux exists more than once.
@@ -108,10 +93,8 @@ fn is_substituted(checkout: &Checkout, name: &str) -> bool {
 /// Removes the namespace from the exemptions of policies that demand replicas.
 pub fn end_exemption(checkout: &Checkout, release: &Release) -> Result<Part> {
     let namespace = &release.namespace;
-    let mut part = Part::new(
-        format!("apply the policy on replicas to namespace {namespace} too"),
-        Vec::new(),
-    );
+    let title = format!("apply the policy on replicas to namespace {namespace} too");
+    let mut part = Part::new(title, Vec::new());
     for document in &checkout.documents {
         if !document.api_version().contains(KYVERNO) || !document.text.contains(&**namespace) {
             continue;
@@ -174,12 +157,8 @@ fn demands_replicas(rule: &Value) -> bool {
 /// Removes what only people read.
 fn remove_texts(value: &mut Value) {
     if let Value::Object(fields) = value {
-        fields.retain(|name, _| {
-            !matches!(
-                &**name,
-                "message" | "messageExpression" | "name" | "exclude"
-            )
-        });
+        let texts = ["message", "messageExpression", "name", "exclude"];
+        fields.retain(|name, _| !texts.contains(&name.as_str()));
         fields.values_mut().for_each(remove_texts);
     } else if let Value::Array(items) = value {
         items.iter_mut().for_each(remove_texts);

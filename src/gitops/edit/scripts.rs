@@ -52,13 +52,10 @@ pub fn retry_unseal(found: &Values<'_>) -> Result<Part> {
         missing.remove(&generated.key);
         match hook::retry(&script) {
             Hook::Fine => {}
-            Hook::Repeats(text) => part.edits.push(Edit {
-                file: generated.file,
-                change: Change {
-                    range: 0..script.len(),
-                    text,
-                },
-            }),
+            Hook::Repeats(text) => {
+                let change = Change::new(0..script.len(), text);
+                part.edits.push(Edit::new(&generated.file, change));
+            }
             Hook::Unclear => unclear.push(generated.file.display().to_string()),
         }
     }
@@ -70,8 +67,7 @@ pub fn retry_unseal(found: &Values<'_>) -> Result<Part> {
              refuses the key at first, and is not reached before its hook has ended"
         )
     };
-    part.notes = unclear.into_iter().map(note).collect();
-    Ok(part)
+    Ok(part.with_notes(unclear.into_iter().map(note).collect()))
 }
 
 /// Returns the names of the files that a hook runs.
@@ -94,8 +90,7 @@ pub fn retry_hook(location: &Location<'_>) -> Result<(Vec<Change>, bool)> {
             Hook::Fine => {}
             Hook::Repeats(script) => {
                 let path = [&server[..], &["postStart".into(), index.into()]].concat();
-                let change = document.yaml()?.merge(&path, &Node::Text(script));
-                changes.extend(change.map_err(document.obstacle())?);
+                changes.extend(document.merge(&path, &Node::Text(script))?);
             }
             Hook::Unclear => is_unclear = true,
         }

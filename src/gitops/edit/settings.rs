@@ -8,7 +8,8 @@ use crate::gitops::find::location::Location;
 use crate::gitops::find::values::Values;
 use crate::gitops::find::variables::{with_defaults, without_variables};
 use crate::gitops::text::style;
-use crate::gitops::text::yaml::{Change, Key, Node, Yaml, get, indent, is_plain};
+use crate::gitops::text::value::fields_of;
+use crate::gitops::text::yaml::{Change, Key, Node, Yaml, get, indent, is_plain, keys};
 use crate::gitops::{Error, Part, Release, Result};
 use crate::platform::config::have_same_seals;
 use crate::platform::kubernetes::change::{IMAGE_TAG, find_config};
@@ -35,26 +36,16 @@ pub(in crate::gitops) fn change(found: &Values<'_>, wanted: &ServerChange) -> Re
     let is_new = |path: &str| {
         path.starts_with("image.")
             && find_location(found, path).content["server"]["image"].is_null()
+            && !installer.has_parameter("server.image.")
     };
-    let (image, missing): (Vec<_>, Vec<_>) = missing.into_iter().partition(|it| {
-        is_new(it.0)
-            && installer
-                .parameters
-                .iter()
-                .all(|it| !it.0.starts_with("server.image."))
-    });
+    let (image, missing): (Vec<_>, Vec<_>) = missing.into_iter().partition(|it| is_new(it.0));
     if !image.is_empty() {
         let (document, server) = found.location.server();
-        let image = image
-            .iter()
-            .map(|(path, it)| (*path, Node::Plain(write_scalar(it))));
-        let added = document
-            .yaml()?
-            .merge(&server, &Node::nest(image.collect()));
-        changes.push((
-            &found.location,
-            added.map_err(|it| by_hand(document.obstacle()(it).to_string()))?,
-        ));
+        let node = |(path, value)| (path, Node::Plain(write_scalar(&value)));
+        let image = Node::nest(image.into_iter().map(node).collect());
+        let added = document.yaml()?.merge(&server, &image);
+        let added = added.map_err(|it| by_hand(document.obstacle()(it).to_string()))?;
+        changes.push((&found.location, added));
     }
     for (path, value) in missing {
         let location = find_location(found, path);
@@ -104,11 +95,8 @@ pub(in crate::gitops) fn describe(wanted: &ServerChange) -> String {
     if let Some(secret) = &seal.secret {
         let entry = |it| format!("{{envName: {it}, secretName: {secret}, secretKey: {it}}}");
         let entries: Vec<String> = seal.variables.iter().map(entry).collect();
-        let _ = write!(
-            text,
-            "append {} to server.{VARIABLES}; ",
-            entries.join(", ")
-        );
+        let entries = entries.join(", ");
+        let _ = write!(text, "append {entries} to server.{VARIABLES}; ");
     }
     text += "remove each `seal` stanza from the server's configuration";
     if !seal.stanza.is_empty() {
@@ -123,10 +111,6 @@ fn write_title(release: &Release, wanted: &ServerChange) -> String {
         Some((seal, _)) => format!("give {name} the seal {}, without an unseal hook", seal.kind),
         None => format!("run {name} with OpenBao {}", version.unwrap_or_default()),
     }
-}
-
-fn keys(path: &str) -> Vec<Key<'_>> {
-    path.split('.').map(Key::from).collect()
 }
 
 /// Lists the values of a change that `server` lacks. `resolve` fills in the variables of Flux.
@@ -163,14 +147,9 @@ fn list_missing(
     Ok(paths.into_iter().zip(values).filter(is_missing).collect())
 }
 
-fn list_places<'a>(found: &'a Values<'a>) -> impl DoubleEndedIterator<Item = &'a Location<'a>> {
-    let installer = &found.installer;
-    installer.layers.iter().chain(&installer.overlays)
-}
-
 /// Returns the place of the release's mode, or the last one that overrides this value of it.
 fn find_location<'a>(found: &'a Values<'a>, path: &str) -> &'a Location<'a> {
-    let later = list_places(found).rev();
+    let later = found.installer.locations().rev();
     let mut later = later.take_while(|it| !it.is(&found.location));
     let last = later.find(|it| !get(&it.content["server"], &keys(path)).is_null());
     last.unwrap_or(&found.location)
@@ -184,12 +163,9 @@ fn set_value(
     value: &Value,
 ) -> std::result::Result<Vec<Change>, String> {
     let name = format!("server.{path}");
-    let mut parameters = found.installer.parameters.iter();
-    if parameters.any(|it| it.0.starts_with(&name)) {
-        return Err(format!(
-            "{} sets {name} as a parameter",
-            found.installer.place
-        ));
+    if found.installer.has_parameter(&name) {
+        let place = &found.installer.place;
+        return Err(format!("{place} sets {name} as a parameter"));
     }
     let (own, (document, server)) = (&location.content["server"], location.server());
     let (old, member) = (get(own, &keys(path)), [server.clone(), keys(path)].concat());
@@ -225,7 +201,7 @@ fn set_value(
 
 /// False if another hook would count without this one, or if nothing would be left of `server`.
 fn can_remove_hook(found: &Values<'_>, location: &Location<'_>) -> bool {
-    let mut others = list_places(found).filter(|it| !it.is(location));
+    let mut others = found.installer.locations().filter(|it| !it.is(location));
     let own = location.content["server"].as_object();
     let has_none = |hook: &Value| hook.is_null() || *hook == json!([]);
     found.installer.unread.is_empty()
@@ -239,26 +215,20 @@ fn remove(yaml: &Yaml, member: &[Key<'_>], text: &str) -> Change {
     if text[..start].ends_with("\n\n") && text[end..].lines().next().is_none_or(str::is_empty) {
         start -= 1;
     }
-    Change {
-        range: start..end,
-        text: String::new(),
-    }
+    Change::new(start..end, "")
 }
 
 /// Replaces a member by these lines, with lists as the text `like` has them.
 fn rewrite(yaml: &Yaml, member: &[Key<'_>], like: &str, lines: &str) -> Change {
     let text = yaml.line(member, &style::like(like, lines));
     let column = text.len() - text.trim_start().len();
-    Change {
-        range: yaml.position(member) - column..yaml.end_of(member),
-        text,
-    }
+    Change::new(yaml.position(member) - column..yaml.end_of(member), text)
 }
 
 /// Writes maps of scalars as the items of a list.
 fn write_items(items: &[Value]) -> String {
     let item = |item: &Value| {
-        let mut fields: Vec<_> = item.as_object().into_iter().flatten().collect();
+        let mut fields: Vec<_> = fields_of(item).collect();
         fields.sort_by_key(|it| (it.0 != "envName", it.0 != "secretName"));
         let fields = fields.into_iter();
         let fields = fields.map(|(name, value)| format!("{name}: {}", write_scalar(value)));

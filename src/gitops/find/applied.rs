@@ -28,11 +28,9 @@ pub fn find_applied(checkout: &Checkout, start: &Path) -> BTreeSet<PathBuf> {
         if !seen.insert(path.clone()) {
             continue;
         }
-        let names = ["kustomization.yaml", "kustomization.yml"];
         let own = |directory: &Path| {
-            names
-                .iter()
-                .find_map(|it| checkout.document(&directory.join(it)))
+            let read = |name| checkout.document(&directory.join(name));
+            read("kustomization.yaml").or_else(|| read("kustomization.yml"))
         };
         if let Some(kustomization) = own(&path) {
             let items = LISTS
@@ -43,23 +41,13 @@ pub fn find_applied(checkout: &Checkout, start: &Path) -> BTreeSet<PathBuf> {
             let generated = checkout
                 .generated_files()
                 .filter(|it| std::ptr::eq(it.by, kustomization));
-            files.extend(
-                generated
-                    .map(|it| it.file)
-                    .chain([kustomization.file.clone()]),
-            );
+            files.extend(generated.map(|it| it.file));
+            files.insert(kustomization.file.clone());
             continue;
         }
-        for document in checkout
-            .documents
-            .iter()
-            .filter(|it| it.file.starts_with(&path))
-        {
-            let between = document
-                .file
-                .ancestors()
-                .skip(1)
-                .take_while(|it| it.starts_with(&path));
+        for document in checkout.documents_in(&path) {
+            let above = document.file.ancestors().skip(1);
+            let between = above.take_while(|it| it.starts_with(&path));
             if let Some(directory) = between.filter(|it| own(it).is_some()).last() {
                 pending.push(directory.to_owned());
             } else {
@@ -81,20 +69,9 @@ pub fn find_directories(checkout: &Checkout, document: &Document) -> Vec<PathBuf
     let find = |path: &str| {
         let path = normalize(Path::new(path.trim_start_matches('/')));
         // The top may be that of any repository. Flux may see a part of this one alone.
-        let above = document
-            .file
-            .ancestors()
-            .skip(1)
-            .filter(|_| path != Path::new(""));
-        let found = above.map(|it| it.join(&path));
-        found
-            .filter(|it| {
-                checkout
-                    .documents
-                    .iter()
-                    .any(|own| own.file.starts_with(it))
-            })
-            .last()
+        let above = document.file.ancestors().skip(1).map(|it| it.join(&path));
+        let found = above.filter(|it| checkout.documents_in(it).next().is_some());
+        found.last().filter(|_| path != Path::new(""))
     };
     if document.kind() == "Kustomization"
         && let Some(path) = checkout.rendered_paths.get(document.name())

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::checkout::Checkout;
 use super::document::normalize;
-use crate::gitops::text::value::items_of;
+use crate::gitops::text::value::{filled_text, items_of};
 
 /// Charts with the values that baoctl writes. People run OpenBao's image in Vault's chart too.
 const NAMES: [&str; 2] = ["openbao", "vault"];
@@ -25,7 +25,7 @@ storage "file" {
 "#;
 
 /// A chart that makes a server.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct Chart {
     /// The name of the server's own chart.
     pub name: String,
@@ -40,8 +40,7 @@ impl Chart {
     pub fn upstream() -> Self {
         Self {
             name: NAMES[0].to_owned(),
-            key: None,
-            directory: None,
+            ..Self::default()
         }
     }
 
@@ -85,28 +84,20 @@ impl Chart {
                     checkout.document(&it.join("Chart.yaml")).is_some() && !is_copy(&it)
                 })
         };
-        let depends = dependencies.filter(|it| !is_home_made(it)).find_map(|it| {
-            let key = it["alias"]
-                .as_str()
-                .or(it["name"].as_str())
-                .map(str::to_owned);
-            Some(Self { key, ..of(it)? })
-        });
+        let depends = dependencies
+            .filter(|it| !is_home_made(it))
+            .find_map(|it| Some((of(it)?, it["alias"].as_str().or(it["name"].as_str()))));
         // Helm installs a subchart without an entry too.
-        let unlisted = NAMES
-            .into_iter()
-            .find(|it| is_copy(&directory.join("charts").join(it)));
-        let unlisted = unlisted.and_then(|it| {
-            Some(Self {
-                key: Some(it.to_owned()),
-                ..Self::named(it)?
-            })
-        });
-        let chart = depends
-            .or(unlisted)
-            .or_else(|| of(own).filter(|_| is_copy(directory)))?;
-        let directory = Some(directory.to_owned());
-        Some(Self { directory, ..chart })
+        let is_subchart = |name: &&str| is_copy(&directory.join("charts").join(name));
+        let unlisted = NAMES.into_iter().find(is_subchart);
+        let (chart, key) = depends
+            .or_else(|| Some((Self::named(unlisted?)?, unlisted)))
+            .or_else(|| Some((of(own).filter(|_| is_copy(directory))?, None)))?;
+        Some(Self {
+            name: chart.name,
+            key: key.map(str::to_owned),
+            directory: Some(directory.to_owned()),
+        })
     }
 
     /// Finds the chart of a reference that may be a path, relative to `from` or to the checkout.
@@ -119,9 +110,8 @@ impl Chart {
 
     /// Returns the name of the objects of a release with these values.
     pub fn name_objects(&self, release: &str, values: &Value) -> String {
-        let text = |key: &str| values[key].as_str().filter(|it| !it.is_empty());
-        let label = text("nameOverride").unwrap_or(self.label());
-        match text("fullnameOverride") {
+        let label = filled_text(&values["nameOverride"]).unwrap_or(self.label());
+        match filled_text(&values["fullnameOverride"]) {
             Some(given) => given.to_owned(),
             None if release.contains(label) => release.to_owned(),
             None => format!("{release}-{label}"),

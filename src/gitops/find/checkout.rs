@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::Metadata;
 use std::path::{Path, PathBuf};
 
-use regex::Regex;
 use similar::TextDiff;
 
 use super::cluster::Clusters;
@@ -14,6 +13,7 @@ use super::variables::Variables;
 use crate::files::{self, file_error};
 use crate::gitops::credentials;
 use crate::gitops::program::git;
+use crate::gitops::text::shell::{matches, replace_matches};
 use crate::gitops::text::style;
 use crate::gitops::text::value::{items_of, texts_of};
 use crate::gitops::text::yaml::{Change, apply};
@@ -25,7 +25,7 @@ const TEMPLATE: &str = r"\{\{.*?\}\}|\$\{.*?\}";
 const MAX_FILE_BYTES: u64 = 16 << 20;
 
 /// The tracked YAML files of a checkout, without those of other clusters.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub struct Checkout {
     root: PathBuf,
     files: BTreeMap<PathBuf, String>,
@@ -94,12 +94,8 @@ impl Checkout {
             files,
             names: names.into_iter().map(Path::to_owned).collect(),
             unread,
-            documents: Vec::new(),
-            templates: Vec::new(),
-            encrypted: Vec::new(),
             clusters,
-            rendered_paths: BTreeMap::new(),
-            variables: Variables::default(),
+            ..Self::default()
         };
         checkout.set_documents(documents);
         Ok(checkout)
@@ -144,6 +140,18 @@ impl Checkout {
         self.documents.iter().filter(move |it| it.kind() == kind)
     }
 
+    /// Iterates over the objects of a kind that have a name.
+    pub fn named(&self, kind: &str, name: &str) -> impl Iterator<Item = &Document> {
+        let all = self.documents.iter();
+        all.filter(move |it| it.kind() == kind && it.name() == name)
+    }
+
+    /// Iterates over the documents in a file, or in a directory and below.
+    pub fn documents_in(&self, path: &Path) -> impl Iterator<Item = &Document> {
+        let all = self.documents.iter();
+        all.filter(move |it| it.file.starts_with(path))
+    }
+
     /// Returns the first document of a file.
     pub fn document(&self, file: &Path) -> Option<&Document> {
         let mut documents = self.documents.iter();
@@ -176,19 +184,17 @@ impl Checkout {
 
     /// Finds the files that a name with templates or variables may stand for.
     pub fn find_templated(&self, name: &str, from: &Path) -> Vec<&Document> {
-        let Some(template) = Regex::new(TEMPLATE).ok().filter(|it| it.is_match(name)) else {
+        if !matches(TEMPLATE, name) {
             return Vec::new();
-        };
+        }
         let patterns = [from, Path::new("")].map(|it| {
-            let name = normalize(&it.join(&*template.replace_all(name, "\0")));
+            let name = normalize(&it.join(replace_matches(TEMPLATE, name, "\0")));
             regex::escape(&name.to_string_lossy()).replace('\0', ".+")
         });
-        let pattern = Regex::new(&format!("^(?:{})$", patterns.join("|")));
+        let pattern = format!("^(?:{})$", patterns.join("|"));
         let is_named = |it: &&Document| {
             // A template may stand for any file: only those of a server count.
-            pattern
-                .as_ref()
-                .is_ok_and(|pattern| pattern.is_match(&it.file.to_string_lossy()))
+            matches(&pattern, &it.file.to_string_lossy())
                 && it.kind().is_empty()
                 && it.text.contains("server:")
         };
@@ -206,12 +212,9 @@ impl Checkout {
     /// Returns the tracked files with this text that are neither YAML nor documentation.
     pub fn other_files_with(&self, text: &str) -> Vec<String> {
         let others = ["--", ":!*.yaml", ":!*.yml", ":!*.md"];
-        let arguments = [
-            &["grep", "--files-with-matches", "--fixed-strings", text][..],
-            &others,
-        ];
+        let search = ["grep", "--files-with-matches", "--fixed-strings", text];
         // It fails if there is none.
-        let found = git(&self.root, &arguments.concat()).unwrap_or_default();
+        let found = git(&self.root, &[search, others].concat()).unwrap_or_default();
         found.lines().map(str::to_owned).collect()
     }
 
@@ -303,13 +306,7 @@ impl Checkout {
         let gap = if text.ends_with('\n') { "" } else { "\n" };
         let text = format!("{gap}{}", style::like(text, document));
         let end = self.files[file].len();
-        Edit {
-            file: file.to_owned(),
-            change: Change {
-                range: end..end,
-                text,
-            },
-        }
+        Edit::new(file, Change::new(end..end, text))
     }
 
     /// Returns its directory.

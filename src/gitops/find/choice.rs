@@ -12,8 +12,9 @@ use super::document::Document;
 use super::installer::{Installer, Rank};
 use super::location::{Location, is_of};
 use super::values::Values;
-use super::{declared, foreign, scripted};
+use super::{declared, foreign, prefer, scripted};
 use crate::gitops::text::shell::matches;
+use crate::gitops::text::value::fields_of;
 use crate::gitops::{Error, Release, Result};
 use crate::platform::kubernetes::change::{find_config, is_on};
 
@@ -51,11 +52,8 @@ pub fn find_unchecked<'a>(checkout: &'a Checkout, release: &'a Release) -> Resul
             "{} has the release's values in a template of a chart, which baoctl does not change",
             location.place()
         );
-        return Err(Error::Refused(foreign::ask_for_values(
-            &why,
-            release,
-            Some(&installer),
-        )));
+        let why = foreign::ask_for_values(&why, release, Some(&installer));
+        return Err(Error::Refused(why));
     }
     Values::new(checkout, release, (installer, location), applied)
 }
@@ -63,22 +61,16 @@ pub fn find_unchecked<'a>(checkout: &'a Checkout, release: &'a Release) -> Resul
 /// Returns the places of the surest installers of the release, or else guesses. It refuses none.
 fn find_candidates<'a>(checkout: &'a Checkout, release: &Release) -> Result<Vec<Candidate<'a>>> {
     let mut all = declared::find_all(checkout);
-    if !all
-        .iter()
-        .any(|it| it.rank == Rank::Declared && it.installs(release))
-    {
+    let is_declared = |it: &Installer<'_>| it.rank == Rank::Declared && it.installs(release);
+    if !all.iter().any(is_declared) {
         all.extend(scripted::find_all(checkout));
     }
     all.retain(|it| !is_of_tests(&it.file));
     all.retain(|it| !it.is_of_other && makes_server(&it.merge(it.overlays.iter())));
     // What installs a chart or a file under another name says that it is not this release's.
     let is_other = |it: &&Installer<'_>| it.rank <= Rank::Templated && !it.installs(release);
-    let others: Vec<&Installer<'_>> = all.iter().filter(is_other).collect();
-    let is_taken = |location: &Location<'_>| {
-        others
-            .iter()
-            .any(|it| it.layers.iter().any(|it| it.is(location)))
-    };
+    let taken = || all.iter().filter(is_other).flat_map(|it| &it.layers);
+    let is_taken = |location: &Location<'_>| taken().any(|it| it.is(location));
     let is_own = |it: &&Installer<'_>| {
         it.installs(release) && !(it.rank == Rank::Chart && it.layers.iter().any(is_taken))
     };
@@ -164,11 +156,8 @@ fn makes_server(values: &Value) -> bool {
 
 /// Returns the places of an installer that the change may belong to.
 fn list_candidates<'a>(installer: &Installer<'a>) -> Vec<Candidate<'a>> {
-    let mut found: Vec<&Location<'a>> = installer
-        .overlays
-        .iter()
-        .filter(|it| has_config(it))
-        .collect();
+    let mut found: Vec<&Location<'a>> = installer.overlays.iter().collect();
+    found.retain(|it| has_config(it));
     // A copy of the chart has its defaults first.
     let is_copy = installer.chart.directory.is_some() && installer.chart.key.is_none();
     let layers = &installer.layers[usize::from(is_copy && installer.layers.len() > 1)..];
@@ -177,11 +166,8 @@ fn list_candidates<'a>(installer: &Installer<'a>) -> Vec<Candidate<'a>> {
     let writable = || layers.iter().filter(|it| !it.document.is_masked);
     let last = last.or_else(|| writable().rfind(|it| it.content["server"].is_object()));
     if found.is_empty() || layers.iter().any(has_config) {
-        found.extend(
-            last.or(writable().next_back())
-                .or(layers.last())
-                .or(installer.empty.as_ref()),
-        );
+        let last = last.or(writable().next_back()).or(layers.last());
+        found.extend(last.or(installer.empty.as_ref()));
     }
     found
         .into_iter()
@@ -196,7 +182,7 @@ fn has_config(location: &Location<'_>) -> bool {
 /// True for values of a server in a file that has the chart's name in its path.
 fn is_named_after_chart(location: &Location<'_>) -> bool {
     let (document, server) = (location.document, &location.content["server"]);
-    let mut keys = location.content.as_object().into_iter().flatten();
+    let mut keys = fields_of(&location.content);
     let has_storage = ["standalone", "dataStorage"]
         .iter()
         .any(|it| server[it].is_object());
@@ -216,12 +202,8 @@ fn search<'a>(
     let found = Location::all(document).filter(|_| is_of(document, release));
     let found = found.filter(is_it);
     let candidate = |location: Location<'a>| {
-        let mut installer = Installer::new(
-            checkout,
-            Chart::upstream(),
-            &document.file,
-            location.place(),
-        );
+        let (chart, place) = (Chart::upstream(), location.place());
+        let mut installer = Installer::new(checkout, chart, &document.file, place);
         installer.rank = Rank::Guessed;
         installer.layers.push(location.clone());
         (installer, location)
@@ -246,9 +228,7 @@ fn choose<'a>(
         &|it| it.0.name.is_some() || it.0.chart.name == Chart::upstream().name,
     ];
     for is_preferred in preferences {
-        if found.iter().any(is_preferred) {
-            found.retain(is_preferred);
-        }
+        prefer(&mut found, is_preferred);
     }
     let places: BTreeSet<String> = found
         .iter()

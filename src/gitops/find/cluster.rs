@@ -52,13 +52,8 @@ impl Clusters {
             Some(parent.join(first))
         });
         let beside: BTreeSet<PathBuf> = beside.filter(|it| *it != own).collect();
-        let is_cluster = |it: &PathBuf| {
-            let name = it
-                .file_name()
-                .and_then(|it| it.to_str())
-                .unwrap_or_default();
-            !SHARED.contains(&name) && !below(it).is_disjoint(&files_of_own)
-        };
+        let is_cluster =
+            |it: &PathBuf| !has_name(it, &SHARED) && !below(it).is_disjoint(&files_of_own);
         let others = beside.into_iter().filter(is_cluster).collect();
         Ok(Self {
             own: Some(own),
@@ -77,6 +72,11 @@ impl Clusters {
     pub fn is_own(&self, file: &Path) -> bool {
         self.own.as_ref().is_some_and(|it| file.starts_with(it))
     }
+}
+
+fn has_name(path: &Path, names: &[&str]) -> bool {
+    let name = path.file_name().and_then(|it| it.to_str());
+    name.is_some_and(|name| names.contains(&name))
 }
 
 /// Returns a directory of the checkout as its files are named.
@@ -104,11 +104,7 @@ fn named_after(files: &[&Path], context: &str) -> Option<PathBuf> {
     let is_word = |it: char| it.is_ascii_alphanumeric() || it == '-';
     let words: Vec<&str> = context.split(|it| !is_word(it)).collect();
     let directories = files.iter().flat_map(|it| it.ancestors().skip(1));
-    let is_named = |it: &&Path| {
-        let name = it.file_name().and_then(|it| it.to_str());
-        name.is_some_and(|name| words.contains(&name))
-    };
-    let found: BTreeSet<&Path> = directories.filter(is_named).collect();
+    let found: BTreeSet<&Path> = directories.filter(|it| has_name(it, &words)).collect();
     match Vec::from_iter(found)[..] {
         [only] => Some(only.to_owned()),
         _ => None,

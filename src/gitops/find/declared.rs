@@ -9,8 +9,8 @@ use super::checkout::Checkout;
 use super::document::Document;
 use super::installer::{Installer, Rank};
 use super::location::{Location, application, list_sources};
-use crate::gitops::text::value::{items_of, list_paths, texts_of};
-use crate::gitops::text::yaml::{Key, get};
+use crate::gitops::text::value::{fields_of, items_of, list_paths, texts_of, to_text};
+use crate::gitops::text::yaml::{Key, below, get, keys};
 use crate::platform::kubernetes::change::find_config;
 
 /// Finds the installers of servers in all documents.
@@ -24,8 +24,8 @@ pub fn find_all(checkout: &Checkout) -> Vec<Installer<'_>> {
             "HelmChart" => found.extend(of.helm_chart()),
             "" if document.file.ends_with("Chart.yaml") => found.extend(of.chart()),
             _ => {
-                found.extend(of.items("helmCharts").filter_map(|it| of.kustomize(it)));
-                found.extend(of.items("releases").filter_map(|it| of.helmfile(it)));
+                found.extend(of.items("helmCharts").filter_map(|it| of.kustomize(&it)));
+                found.extend(of.items("releases").filter_map(|it| of.helmfile(&it)));
             }
         }
     }
@@ -39,13 +39,6 @@ struct Declaration<'a> {
 }
 
 type Route = Vec<Key<'static>>;
-
-fn below(path: &[Key<'static>], keys: &[&'static str]) -> Route {
-    path.iter()
-        .cloned()
-        .chain(keys.iter().map(|it| Key::from(*it)))
-        .collect()
-}
 
 impl<'a> Declaration<'a> {
     fn directory(self) -> &'a Path {
@@ -73,14 +66,9 @@ impl<'a> Declaration<'a> {
             Some(name) => {
                 let is_source =
                     |it: &&Document| spec["chartRef"]["kind"] == it.kind() && it.name() == name;
-                let source = checkout
-                    .documents
-                    .iter()
-                    .find(is_source)
-                    .map(|it| &it.value["spec"]);
-                source
-                    .and_then(|it| it["url"].as_str().or(it["chart"].as_str()))
-                    .unwrap_or(name)
+                let source = checkout.documents.iter().find(is_source);
+                let field = |key| source?.value["spec"][key].as_str();
+                field("url").or(field("chart")).unwrap_or(name)
             }
             None => spec["chart"]["spec"]["chart"].as_str()?,
         };
@@ -99,15 +87,15 @@ impl<'a> Declaration<'a> {
         for from in items_of(&spec["valuesFrom"]) {
             self.add_reference(&mut found, from);
         }
-        let values = below(&[], &["spec", "values"]);
+        let values = keys("spec.values");
         found.add(document, values.clone());
         let is_patch = |it: &&Document| {
             let spec = &it.value["spec"];
-            let has_chart =
-                spec["chart"]["spec"]["chart"].is_string() || spec["chartRef"].is_object();
-            it.kind() == "HelmRelease" && it.name() == document.name() && !has_chart
+            !spec["chart"]["spec"]["chart"].is_string() && !spec["chartRef"].is_object()
         };
-        let patches = checkout.documents.iter().filter(is_patch);
+        let patches = checkout
+            .named("HelmRelease", document.name())
+            .filter(is_patch);
         let patches = patches.filter_map(|it| found.locate(it, values.clone()));
         let patches: Vec<Location<'a>> = patches.filter(Location::exists).collect();
         found.overlays.extend(patches);
@@ -120,23 +108,20 @@ impl<'a> Declaration<'a> {
         if let Some(path) = from["targetPath"].as_str() {
             return found.set(path, "");
         }
+        let kind = from["kind"].as_str().unwrap_or_default();
         let key = from["valuesKey"].as_str().unwrap_or("values.yaml");
-        let is_map = |it: &&Document| it.kind() == "ConfigMap" && it.name() == name;
-        let maps = checkout.documents.iter().filter(is_map);
+        let maps = checkout.named("ConfigMap", name);
         let maps = maps.map(|it| (it, vec![Key::from("data"), Key::from(key)]));
         let files = checkout
             .generated_files()
             .filter(|it| it.map == name && it.key == key);
         let files = files.filter_map(|it| Some((checkout.document(&it.file)?, Vec::new())));
-        let all = maps.chain(files).filter(|_| from["kind"] == "ConfigMap");
+        let all = maps.chain(files).filter(|_| kind == "ConfigMap");
         let all = all.filter_map(|(document, path)| found.locate(document, path));
         let mut all: Vec<Location<'a>> = all.filter(Location::exists).collect();
         match all.len() {
             0 if from["optional"] == true => {}
-            0 => found.unread.push(format!(
-                "{} {name}",
-                from["kind"].as_str().unwrap_or_default()
-            )),
+            0 => found.unread.push(format!("{kind} {name}")),
             1 => found.layers.append(&mut all),
             _ => found.overlays.append(&mut all),
         }
@@ -189,21 +174,15 @@ impl<'a> Declaration<'a> {
             .as_str()
             .is_some_and(|it| !it.trim().is_empty());
         let is_text = has_text && helm["valuesObject"].is_null();
-        found.add(
-            document,
-            below(
-                path,
-                &["helm", if is_text { "values" } else { "valuesObject" }],
-            ),
-        );
+        let field = if is_text { "values" } else { "valuesObject" };
+        found.add(document, below(&below(path, "helm"), field));
         found.add_parameters(&helm["parameters"]);
         Some(found)
     }
 
     /// Reads an item of `helmCharts`.
-    #[expect(clippy::needless_pass_by_value, reason = "it maps paths")]
-    fn kustomize(self, path: Route) -> Option<Installer<'a>> {
-        let (item, checkout) = (get(&self.document.value, &path), self.checkout);
+    fn kustomize(self, path: &Route) -> Option<Installer<'a>> {
+        let (item, checkout) = (get(&self.document.value, path), self.checkout);
         let name = item["name"].as_str()?;
         let home = self.document.value["helmGlobals"]["chartHome"]
             .as_str()
@@ -217,13 +196,13 @@ impl<'a> Declaration<'a> {
             .as_str()
             .or(self.document.namespace.as_deref());
         let mut found = self
-            .install(chart, &path)
+            .install(chart, path)
             .named(item["releaseName"].as_str(), namespace);
         if let Some(file) = item["valuesFile"].as_str() {
             found.add_file(checkout, file, self.directory());
         }
         let files = found.layers.len();
-        found.add(self.document, below(&path, &["valuesInline"]));
+        found.add(self.document, below(path, "valuesInline"));
         if found.layers.len() > files && item["valuesMerge"] == "merge" {
             found.layers.rotate_right(1);
         } else if found.layers.len() > files && item["valuesMerge"] == "replace" {
@@ -236,13 +215,12 @@ impl<'a> Declaration<'a> {
     }
 
     /// Reads an item of the `releases` of helmfile.
-    #[expect(clippy::needless_pass_by_value, reason = "it maps paths")]
-    fn helmfile(self, path: Route) -> Option<Installer<'a>> {
-        let (item, checkout) = (get(&self.document.value, &path), self.checkout);
+    fn helmfile(self, path: &Route) -> Option<Installer<'a>> {
+        let (item, checkout) = (get(&self.document.value, path), self.checkout);
         let chart = Chart::find(checkout, item["chart"].as_str()?, self.directory())?;
-        let found = self.install(chart, &path);
+        let found = self.install(chart, path);
         let mut found = found.named(item["name"].as_str(), item["namespace"].as_str());
-        for values in list_paths(&self.document.value, &below(&path, &["values"])) {
+        for values in list_paths(&self.document.value, &below(path, "values")) {
             match get(&self.document.value, &values).as_str() {
                 Some(file) => found.add_file(checkout, file, self.directory()),
                 None => found.add(self.document, values),
@@ -266,11 +244,11 @@ impl<'a> Declaration<'a> {
         let mut found = self
             .install(chart, &["kind".into()])
             .named(Some(document.name()), namespace);
-        found.add(document, below(&[], &["spec", "valuesContent"]));
+        found.add(document, keys("spec.valuesContent"));
         // Only a text can stand there.
         found.empty = None;
-        for (name, value) in spec["set"].as_object().into_iter().flatten() {
-            found.set(name, value.as_str().unwrap_or(&value.to_string()));
+        for (name, value) in fields_of(&spec["set"]) {
+            found.set(name, &to_text(value));
         }
         Some(found)
     }
@@ -290,10 +268,7 @@ impl<'a> Declaration<'a> {
                 it.contains("values") && it != "values.yaml" && !it.starts_with("charts/")
             })
         };
-        let beside = checkout.documents.iter().filter(is_beside);
-        found.overlays = beside
-            .filter_map(|it| found.locate(it, Vec::new()))
-            .collect();
+        found.add_overlays(checkout.documents.iter().filter(is_beside));
         Some(found)
     }
 }
@@ -304,8 +279,7 @@ fn guess_chart(values: &Value) -> Option<Chart> {
     if find_config(&values["server"]).is_some() {
         return Some(chart);
     }
-    let key = values[&chart.name]["server"]
-        .is_object()
-        .then(|| chart.name.clone());
-    key.is_some().then_some(Chart { key, ..chart })
+    let is_dependency = values[&chart.name]["server"].is_object();
+    let key = Some(chart.name.clone());
+    is_dependency.then_some(Chart { key, ..chart })
 }

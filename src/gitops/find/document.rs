@@ -1,11 +1,12 @@
 //! One YAML document of a checkout, and its edits.
 
+use std::ops::Range;
 use std::path::{Component, Path, PathBuf};
 
 use regex::Captures;
 use serde_json::Value;
 
-use crate::gitops::text::shell::{compile, matches};
+use crate::gitops::text::shell::{matches, replace_matches};
 use crate::gitops::text::yaml::{Change, Key, Node, Obstacle, Yaml};
 use crate::gitops::{Error, Release, Result, credentials};
 use crate::platform::kubernetes::makes_release;
@@ -43,6 +44,19 @@ pub struct Edit {
     pub file: PathBuf,
     /// What changes, in bytes of the file.
     pub change: Change,
+}
+
+impl Edit {
+    /// Makes a change one of this file.
+    pub fn new(file: &Path, change: Change) -> Self {
+        let file = file.to_owned();
+        Self { file, change }
+    }
+
+    /// True if it begins in these bytes.
+    pub fn starts_in(&self, bytes: &Range<usize>) -> bool {
+        bytes.contains(&self.change.range.start)
+    }
 }
 
 /// Splits a file into its documents.
@@ -125,14 +139,10 @@ impl Document {
                 format!("${{_}}{lines}")
             }
         };
-        let text = compile(r"(?s)\{\{.*?\}\}")?
-            .replace_all(&self.text, mask)
-            .into_owned();
-        let masked = parse(&self.file, &text, self.start, self.first_line)?;
-        Some(Self {
-            is_masked: true,
-            ..masked
-        })
+        let text = replace_matches(r"(?s)\{\{.*?\}\}", &self.text, mask);
+        let mut masked = parse(&self.file, &text, self.start, self.first_line)?;
+        masked.is_masked = true;
+        Some(masked)
     }
 
     /// Returns the document for edits.
@@ -143,24 +153,33 @@ impl Document {
 
     /// True if an edit is about this document.
     pub fn has(&self, edit: &Edit) -> bool {
-        let own = self.start..self.start + self.text.len();
-        edit.file == self.file && own.contains(&edit.change.range.start)
+        edit.file == self.file && edit.starts_in(&self.locate(&(0..self.text.len())))
+    }
+
+    /// Turns bytes of the document into those of its file.
+    pub fn locate(&self, bytes: &Range<usize>) -> Range<usize> {
+        bytes.start + self.start..bytes.end + self.start
     }
 
     /// Turns a change of the document into one of its file.
     pub fn edit(&self, change: Change) -> Edit {
-        let range = change.range.start + self.start..change.range.end + self.start;
-        let change = Change { range, ..change };
-        Edit {
-            file: self.file.clone(),
-            change,
-        }
+        let range = self.locate(&change.range);
+        Edit::new(&self.file, Change { range, ..change })
+    }
+
+    /// Turns changes of the document into those of its file.
+    pub fn edit_all(&self, changes: Vec<Change>) -> Vec<Edit> {
+        changes.into_iter().map(|it| self.edit(it)).collect()
+    }
+
+    /// Returns the changes of [`Self::set`], in bytes of the document.
+    pub fn merge(&self, path: &[Key<'_>], node: &Node) -> Result<Vec<Change>> {
+        self.yaml()?.merge(path, node).map_err(self.obstacle())
     }
 
     /// Sets the values of `node` at a path, and keeps all others.
     pub fn set(&self, path: &[Key<'_>], node: &Node) -> Result<Vec<Edit>> {
-        let changes = self.yaml()?.merge(path, node).map_err(self.obstacle())?;
-        Ok(changes.into_iter().map(|it| self.edit(it)).collect())
+        Ok(self.edit_all(self.merge(path, node)?))
     }
 
     /// Adds lines to the list or mapping at a path.

@@ -122,11 +122,8 @@ fn find_line(
     is_it: impl Fn(&Path, &str) -> bool,
 ) -> Option<(PathBuf, String)> {
     checkout.files_matching(rough).into_iter().find_map(|file| {
-        let line = checkout
-            .read(&file)?
-            .lines()
-            .position(|it| is_it(&file, it))?
-            + 1;
+        let text = checkout.read(&file)?;
+        let line = text.lines().position(|it| is_it(&file, it))? + 1;
         let place = format!("{}:{line}", file.display());
         Some((file, place))
     })
@@ -155,14 +152,8 @@ fn find_values_of(checkout: &Checkout, program: &Path) -> Option<String> {
     let paths = compile(r"[\w./-]+\.ya?ml\b")?;
     let named = paths.find_iter(&text).find_map(|it| {
         // Its first directory may be a variable.
-        let names = [
-            Some(it.as_str()),
-            it.as_str().split_once('/').map(|it| it.1),
-        ];
-        let file = names
-            .into_iter()
-            .flatten()
-            .find_map(|it| checkout.find_file(it, program))?;
+        let find = |name| checkout.find_file(name, program);
+        let file = find(it.as_str()).or_else(|| find(it.as_str().split_once('/')?.1))?;
         checkout
             .document(&file)
             .filter(|it| it.value["server"].is_object())
@@ -176,10 +167,8 @@ fn find_values_of(checkout: &Checkout, program: &Path) -> Option<String> {
 
 /// Adds the values that put the release on Raft to the reason why baoctl does not write them.
 pub fn ask_for_values(why: &str, release: &Release, installer: Option<&Installer<'_>>) -> String {
-    let (name, chart) = (
-        &release.name,
-        installer.map_or_else(Chart::upstream, |it| it.chart.clone()),
-    );
+    let name = &release.name;
+    let chart = installer.map_or_else(Chart::upstream, |it| it.chart.clone());
     let values = installer
         .map(|it| it.merge(it.overlays.iter()))
         .unwrap_or_default();
@@ -223,46 +212,37 @@ fn find_template(
     let (file, place) = find_line(checkout, pattern, is_it)?;
     let why =
         format!("{place} has the server in a template of a chart, which baoctl does not change");
-    Some(
-        if matches(
-            r"(?m)^kind: *(HelmRelease|Application)\b",
-            &checkout.read(&file)?,
-        ) {
-            ask_for_values(&why, release, None)
-        } else {
-            format!(
-                "{why}. {BY_COPY}. While it serves, `baoctl migrate-vault --vault NAME --release NEW` does that with a shorter outage"
-            )
-        },
-    )
+    let text = checkout.read(&file)?;
+    if matches(r"(?m)^kind: *(HelmRelease|Application)\b", &text) {
+        return Some(ask_for_values(&why, release, None));
+    }
+    Some(format!(
+        "{why}. {BY_COPY}. While it serves, `baoctl migrate-vault --vault NAME --release NEW` does that with a shorter outage"
+    ))
 }
 
 /// Describes an object that runs a server on file storage without the chart.
 fn describe_object(document: &Document) -> Option<String> {
     let (kind, name) = (document.kind(), document.name());
-    let place = || document.place_of(&["kind".into()]);
     let runs_server = matches(IMAGE, &document.text) && document.text.contains("server");
     let api = document.api_version();
-    match kind {
-        "Deployment" if runs_server => Some(format!(
-            "{}: the Deployment {name} runs the server, and baoctl changes only releases of the chart. {BY_COPY}. While it serves, `baoctl migrate-vault --vault {name} --release NEW` does that with a shorter outage",
-            place()
-        )),
-        "StatefulSet" if runs_server => Some(format!(
-            "{}: the StatefulSet {name} runs the server, and baoctl changes only values of the chart in Git. \
-             {BY_HAND}, and then copy the changed StatefulSet and ConfigMap from the cluster to the repository",
-            place()
-        )),
-        "HelmRelease" | "Application" if runs_server => Some(format!(
-            "{}: the {kind} {name} runs the server with another chart than OpenBao's. {BY_COPY}",
-            place()
-        )),
-        "Vault" | "OpenBao" | "OpenBaoCluster" | "VaultServer" | "Bao" => Some(format!(
-            "{}: an operator makes the server from the {kind} {name} ({api}), and would undo a change of its objects. \
+    let why = match kind {
+        "Deployment" if runs_server => format!(
+            "the Deployment {name} runs the server, and baoctl changes only releases of the chart. {BY_COPY}. While it serves, `baoctl migrate-vault --vault {name} --release NEW` does that with a shorter outage"
+        ),
+        "StatefulSet" if runs_server => format!(
+            "the StatefulSet {name} runs the server, and baoctl changes only values of the chart in Git. \
+             {BY_HAND}, and then copy the changed StatefulSet and ConfigMap from the cluster to the repository"
+        ),
+        "HelmRelease" | "Application" if runs_server => format!(
+            "the {kind} {name} runs the server with another chart than OpenBao's. {BY_COPY}"
+        ),
+        "Vault" | "OpenBao" | "OpenBaoCluster" | "VaultServer" | "Bao" => format!(
+            "an operator makes the server from the {kind} {name} ({api}), and would undo a change of its objects. \
              {BY_COPY}. To keep the operator, restore into a second {kind} that has `storage: {{raft: {{path: …}}}}` in its \
-             configuration, and a volume for each member",
-            place()
-        )),
-        _ => None,
-    }
+             configuration, and a volume for each member"
+        ),
+        _ => return None,
+    };
+    Some(format!("{}: {why}", document.place_of(&["kind".into()])))
 }

@@ -9,13 +9,14 @@ use super::checkout::Checkout;
 use super::document::Document;
 use super::location::Location;
 use crate::gitops::Release;
-use crate::gitops::text::value::items_of;
+use crate::gitops::text::value::{items_of, to_text};
 use crate::gitops::text::yaml::Key;
 
 /// How surely an installer is what runs. The first that the repository has counts.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Rank {
     /// An object of Flux, Argo CD, kustomize or helmfile.
+    #[default]
     Declared,
     /// Such an object in a template of one of the repository's charts.
     Templated,
@@ -30,7 +31,7 @@ pub enum Rank {
 }
 
 /// Installs a chart that makes a server.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub struct Installer<'a> {
     pub rank: Rank,
     /// Its file, and that with the line.
@@ -59,18 +60,10 @@ impl<'a> Installer<'a> {
     pub fn new(checkout: &'a Checkout, chart: Chart, file: &Path, place: String) -> Self {
         let own = chart.directory.as_ref().map(|it| it.join("values.yaml"));
         let mut installer = Self {
-            rank: Rank::Declared,
             file: file.to_owned(),
             place,
-            name: None,
-            namespace: None,
             chart,
-            layers: Vec::new(),
-            overlays: Vec::new(),
-            empty: None,
-            parameters: Vec::new(),
-            unread: Vec::new(),
-            is_of_other: false,
+            ..Self::default()
         };
         if let Some(document) = own.and_then(|it| checkout.document(&it)) {
             installer.add(document, Vec::new());
@@ -93,11 +86,18 @@ impl<'a> Installer<'a> {
 
     /// True unless it names another release or namespace.
     pub fn installs(&self, release: &Release) -> bool {
-        self.name.as_ref().is_none_or(|it| *it == release.name)
-            && self
-                .namespace
-                .as_ref()
-                .is_none_or(|it| *it == release.namespace)
+        let fits = |own: &Option<String>, name| own.as_ref().is_none_or(|it| it == name);
+        fits(&self.name, &release.name) && fits(&self.namespace, &release.namespace)
+    }
+
+    /// Iterates over all places with its values. Each overrides those before it.
+    pub fn locations(&self) -> impl DoubleEndedIterator<Item = &Location<'a>> {
+        self.layers.iter().chain(&self.overlays)
+    }
+
+    /// True if the name of a parameter begins like this.
+    pub fn has_parameter(&self, start: &str) -> bool {
+        self.parameters.iter().any(|it| it.0.starts_with(start))
     }
 
     /// Returns the values at a path of a document, which may have none there.
@@ -121,11 +121,7 @@ impl<'a> Installer<'a> {
             if found.is_empty() {
                 self.unread.push(name.to_owned());
             }
-            let found = found
-                .into_iter()
-                .filter_map(|it| self.locate(it, Vec::new()));
-            let found: Vec<Location<'a>> = found.collect();
-            return self.overlays.extend(found);
+            return self.add_overlays(found);
         };
         self.is_of_other |= checkout.clusters.is_of_other(&file);
         let is_encrypted = checkout.encrypted.iter().any(|it| it.file == file);
@@ -137,13 +133,17 @@ impl<'a> Installer<'a> {
         }
     }
 
+    /// Adds files of values that only some clusters get.
+    pub fn add_overlays(&mut self, files: impl IntoIterator<Item = &'a Document>) {
+        for file in files {
+            self.overlays.extend(self.locate(file, Vec::new()));
+        }
+    }
+
     /// Adds a list of `name` and `value`.
     pub fn add_parameters(&mut self, list: &Value) {
         for parameter in items_of(list) {
-            let value = &parameter["value"];
-            let value = value
-                .as_str()
-                .map_or_else(|| value.to_string(), str::to_owned);
+            let value = to_text(&parameter["value"]);
             self.set(parameter["name"].as_str().unwrap_or_default(), &value);
         }
     }

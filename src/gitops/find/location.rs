@@ -3,8 +3,8 @@
 use serde_json::Value;
 
 use super::document::{Document, Edit};
-use crate::gitops::text::value::list_paths;
-use crate::gitops::text::yaml::{Change, Key, Node, apply, get};
+use crate::gitops::text::value::{fields_of, list_paths};
+use crate::gitops::text::yaml::{Change, Key, Node, apply, below, get, keys};
 use crate::gitops::{Release, Result};
 
 /// The values below `server` that the change sets.
@@ -26,15 +26,12 @@ pub struct Location<'a> {
 
 /// Returns the specification of an Application, or of those that an `ApplicationSet` makes.
 pub fn application(document: &Document) -> Option<(&Value, Vec<Key<'static>>)> {
-    let spec = &document.value["spec"];
-    match document.kind() {
-        "Application" => Some((spec, vec!["spec".into()])),
-        "ApplicationSet" => {
-            let path = ["spec", "template", "spec"].map(Key::from);
-            Some((&spec["template"]["spec"], path.to_vec()))
-        }
-        _ => None,
-    }
+    let path = match document.kind() {
+        "Application" => keys("spec"),
+        "ApplicationSet" => keys("spec.template.spec"),
+        _ => return None,
+    };
+    Some((get(&document.value, &path), path))
 }
 
 /// Returns the paths at which an Application, or an `ApplicationSet`, may have sources.
@@ -49,18 +46,15 @@ pub fn list_sources(document: &Document) -> Vec<Vec<Key<'static>>> {
 impl<'a> Location<'a> {
     /// Returns the places of a document that may have values.
     pub fn all(document: &'a Document) -> impl Iterator<Item = Self> {
-        let key = |name: &'static str| Key::from(name);
         let paths: Vec<Vec<Key<'a>>> = match document.kind() {
-            "HelmRelease" => vec![vec![key("spec"), key("values")]],
-            "ConfigMap" => {
-                let data = document.value["data"].as_object().into_iter().flatten();
-                let data = data.map(|(name, _)| vec![key("data"), Key::from(name.as_str())]);
-                data.collect()
-            }
+            "HelmRelease" => vec![keys("spec.values")],
+            "ConfigMap" => fields_of(&document.value["data"])
+                .map(|(name, _)| vec!["data".into(), name.as_str().into()])
+                .collect(),
             "" => vec![Vec::new()],
             _ => {
-                let field = |it: &[Key<'a>], name| [it, &[key("helm"), key(name)]].concat();
-                let both = |it: Vec<Key<'a>>| [field(&it, "valuesObject"), field(&it, "values")];
+                let both =
+                    |it: Vec<_>| [below(&it, "helm.valuesObject"), below(&it, "helm.values")];
                 list_sources(document).into_iter().flat_map(both).collect()
             }
         };
@@ -133,9 +127,8 @@ impl<'a> Location<'a> {
 
     /// Makes changes of the document that has the values.
     pub fn edit(&self, changes: Vec<Change>) -> Result<Vec<Edit>> {
-        let edit = |it: Vec<Change>| it.into_iter().map(|it| self.document.edit(it)).collect();
         let Some(inner) = self.inner.as_ref().filter(|_| !changes.is_empty()) else {
-            return Ok(edit(changes));
+            return Ok(self.document.edit_all(changes));
         };
         let text = Node::Text(apply(&inner.text, changes));
         self.document.set(&self.path, &text)

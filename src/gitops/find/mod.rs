@@ -14,3 +14,10 @@ pub mod namespaces;
 pub mod scripted;
 pub mod values;
 pub mod variables;
+
+/// Keeps only the preferred candidates, if there are any.
+pub fn prefer<T>(candidates: &mut Vec<T>, is_preferred: impl Fn(&T) -> bool) {
+    if candidates.iter().any(&is_preferred) {
+        candidates.retain(is_preferred);
+    }
+}

@@ -1,14 +1,12 @@
 //! Calls of `helm install` and `helm upgrade` in scripts, pipelines and documentation.
 
 use std::path::{Path, PathBuf};
-use std::sync::LazyLock;
-
-use regex::Regex;
 
 use super::chart::Chart;
 use super::checkout::Checkout;
 use super::installer::{Installer, Rank};
 use crate::gitops::text::dollar;
+use crate::gitops::text::shell::{matches, replace_matches};
 
 /// Flags of `helm` with a value that says nothing about the release.
 const OTHER_FLAGS: [&str; 13] = [
@@ -54,21 +52,14 @@ fn read_assignment(line: &str) -> Option<(String, String)> {
     let (name, value) = line.trim().trim_start_matches("export ").split_once('=')?;
     let name = name.trim_end_matches([' ', ':', '?']);
     let value = value.trim().trim_matches(['"', '\'']);
-    let is_name = name
-        .chars()
-        .all(|it| it.is_ascii_alphanumeric() || it == '_');
-    (is_name && !name.is_empty() && !value.contains([' ', '(']))
+    (matches("^[A-Za-z0-9_]+$", name) && !value.contains([' ', '(']))
         .then(|| (name.to_owned(), value.to_owned()))
 }
 
 /// Replaces the variables that are known, or have a default.
 fn expand(line: &str, variables: &[(String, String)]) -> String {
-    static BARE: LazyLock<Option<Regex>> =
-        LazyLock::new(|| Regex::new(r"\$(?:\((\w+)\)|(\w+))").ok());
-    let Some(bare) = BARE.as_ref().filter(|_| line.contains('$')) else {
-        return line.to_owned();
-    };
-    dollar::replace(&bare.replace_all(line, "$${$1$2}"), "$$", |it| {
+    let braced = replace_matches(r"\$(?:\((\w+)\)|(\w+))", line, "$${$1$2}");
+    dollar::replace(&braced, "$$", |it| {
         let known = variables.iter().rfind(|known| known.0 == it.name);
         let value = known.map(|it| it.1.as_str()).or(it.default);
         value.unwrap_or(it.written).to_owned()
@@ -85,12 +76,8 @@ fn read_call<'a>(
         .split_whitespace()
         .map(|it| it.replace(['"', '\''], ""));
     let is_helm = |it: &String| {
-        let name = it
-            .trim_start_matches('@')
-            .rsplit(['/', '.'])
-            .next()
-            .unwrap_or_default();
-        ["helm", "helm3", "${HELM}"].contains(&name)
+        let name = it.trim_start_matches('@').rsplit(['/', '.']).next();
+        matches!(name, Some("helm" | "helm3" | "${HELM}"))
     };
     let mut words = words.skip_while(|it| !is_helm(it)).skip(1);
     let (mut plain, mut namespace, mut files, mut set) = (Vec::new(), None, Vec::new(), Vec::new());
@@ -124,24 +111,15 @@ fn read_call<'a>(
     let chart = chart.filter(|_| verb == "install" || verb == "upgrade")?;
     let found = Installer::new(checkout, chart, file, format!("{}:{line}", file.display()));
     let mut found = found.named(Some(name), namespace.as_deref());
-    let is_text = file.extension().is_some_and(|it| {
-        ["md", "rst", "txt", "adoc", "mdx"]
-            .iter()
-            .any(|own| it == *own)
-    });
-    found.rank = if is_text {
-        Rank::Documented
-    } else {
-        Rank::Scripted
+    found.rank = match file.extension().and_then(|it| it.to_str()) {
+        Some("md" | "rst" | "txt" | "adoc" | "mdx") => Rank::Documented,
+        _ => Rank::Scripted,
     };
     for name in files.iter().flat_map(|it| it.split(',')) {
         found.add_file(checkout, name, &directory);
     }
-    for (name, value) in set
-        .iter()
-        .flat_map(|it| it.split(','))
-        .filter_map(|it| it.split_once('='))
-    {
+    let parameters = set.iter().flat_map(|it| it.split(','));
+    for (name, value) in parameters.filter_map(|it| it.split_once('=')) {
         found.set(name, value);
     }
     Some(found)

@@ -14,8 +14,8 @@ use super::location::{Location, MODES};
 use super::variables::with_defaults;
 use crate::gitops::text::dollar;
 use crate::gitops::text::shell::matches;
-use crate::gitops::text::value::items_of;
-use crate::gitops::text::yaml::{Key, get};
+use crate::gitops::text::value::{filled_text, items_of};
+use crate::gitops::text::yaml::{Key, get, keys};
 use crate::gitops::{Error, Release, Result};
 use crate::model::StorageKind;
 use crate::platform::config::ServerConfig;
@@ -54,12 +54,8 @@ pub struct Values<'a> {
 fn written_config(server: &Value) -> Option<String> {
     let ha = &server["ha"];
     if is_on(&ha["enabled"]) && !is_on(&ha["raft"]["enabled"]) {
-        return Some(
-            ha["config"]
-                .as_str()
-                .unwrap_or("storage \"consul\" {}")
-                .to_owned(),
-        );
+        let config = ha["config"].as_str().unwrap_or("storage \"consul\" {}");
+        return Some(config.to_owned());
     }
     find_config(server)
 }
@@ -82,22 +78,15 @@ impl<'a> Values<'a> {
         let overlays = installer.overlays.iter();
         let merged = installer.merge(overlays.filter(|it| it.is(&location) || !it.sets_mode()));
         let (server, chart) = (&merged["server"], &installer.chart);
+        let of_chart = CHART_CONFIG.replace("openbao", &chart.name);
         let config_text = match written_config(server) {
             Some(text) => text,
             // The configuration may be there.
             None if !installer.unread.is_empty() => {
                 return Err(foreign::refuse_installer(&installer, release));
             }
-            None => {
-                let storage = if is_on(&server["ha"]["enabled"]) {
-                    "\"raft\""
-                } else {
-                    "\"file\""
-                };
-                CHART_CONFIG
-                    .replace("openbao", &chart.name)
-                    .replace("\"file\"", storage)
-            }
+            None if is_on(&server["ha"]["enabled"]) => of_chart.replace("\"file\"", "\"raft\""),
+            None => of_chart,
         };
         let config = ServerConfig::parse(&with_defaults(&checkout.variables.resolve(&config_text)));
         let config = config.map_err(|why| {
@@ -143,15 +132,12 @@ impl<'a> Values<'a> {
 
     /// Returns the value of the members' label `app.kubernetes.io/name`.
     pub fn label(&self) -> &str {
-        let given = self.merged["nameOverride"]
-            .as_str()
-            .filter(|it| !it.is_empty());
-        given.unwrap_or(self.installer.chart.label())
+        filled_text(&self.merged["nameOverride"]).unwrap_or(self.installer.chart.label())
     }
 
     /// Returns file and line of the value that counts.
     pub fn place_of(&self, path: &[Key<'_>]) -> String {
-        let mut all = self.installer.layers.iter().chain(&self.installer.overlays);
+        let mut all = self.installer.locations();
         let found = all.rfind(|it| !get(&it.content, path).is_null());
         found.map_or_else(|| self.installer.place.clone(), |it| it.place_of(path))
     }
@@ -176,35 +162,24 @@ impl<'a> Values<'a> {
     /// Refuses a release that is no standalone server on old storage, and no cluster on Raft.
     fn check_mode(&self) -> Result<()> {
         let (server, name) = (self.server(), &self.release.name);
-        let (key, why) = if is_on(&server["dev"]["enabled"]) {
-            (
-                "dev",
-                format!("{name} runs in the development mode, which stores nothing"),
-            )
-        } else if self.is_on_raft() && !is_on(&server["ha"]["enabled"]) {
-            (
-                "standalone",
-                format!(
-                    "the configuration of {name} has the stanza `storage \"raft\"`, so there is no file storage to move. baoctl gives \
-                 more members only to a release with server.ha.raft"
-                ),
-            )
-        } else if let Err(error) = self.config.kind() {
-            (
-                if is_on(&server["ha"]["enabled"]) {
-                    "ha"
-                } else {
-                    "standalone"
-                },
-                error.to_string(),
-            )
-        } else {
-            return Ok(());
-        };
-        Err(Error::Refused(format!(
-            "{}: {why}",
-            self.place_of(&["server".into(), key.into()])
-        )))
+        let is_ha = is_on(&server["ha"]["enabled"]);
+        let place = |key| self.place_of(&["server", key].map(Key::from));
+        if is_on(&server["dev"]["enabled"]) {
+            let place = place("dev");
+            return Err(Error::Refused(format!(
+                "{place}: {name} runs in the development mode, which stores nothing"
+            )));
+        }
+        let mode = if is_ha { "ha" } else { "standalone" };
+        if self.is_on_raft() && !is_ha {
+            return Err(Error::Refused(format!(
+                "{}: the configuration of {name} has the stanza `storage \"raft\"`, so there is no file storage to move. baoctl gives \
+                 more members only to a release with server.ha.raft",
+                place(mode)
+            )));
+        }
+        let kind = self.config.kind().map(drop);
+        kind.map_err(|why| Error::Refused(format!("{}: {why}", place(mode))))
     }
 
     /// True if the repository has the release on Raft already.
@@ -225,15 +200,14 @@ impl<'a> Values<'a> {
     /// True for an object in the release's namespace. If the repository does not say its namespace, it
     /// counts if it is in the directory of the values or of what installs the release, or below.
     pub fn is_near(&self, document: &Document) -> bool {
-        let directories = [
-            self.location.document.file.parent(),
-            self.installer
-                .file
-                .parent()
-                .filter(|_| self.installer.rank == Rank::Declared),
-        ];
-        let mut directories = directories.into_iter().flatten();
-        let is_below = || directories.any(|it| document.file.starts_with(it));
+        let is_under = |file: &Path| {
+            file.parent()
+                .is_some_and(|it| document.file.starts_with(it))
+        };
+        let is_below = || {
+            is_under(&self.location.document.file)
+                || self.installer.rank == Rank::Declared && is_under(&self.installer.file)
+        };
         let namespace = document.namespace.as_ref();
         namespace.map_or_else(is_below, |it| *it == self.release.namespace)
     }
@@ -254,10 +228,10 @@ impl<'a> Values<'a> {
         text.trim().parse().ok()
     }
 
-    /// Returns the members that the release has on Raft, and the configuration that it has without.
-    pub fn members_and_standalone(&self) -> [&Value; 2] {
-        let server = self.server();
-        [&server["ha"]["replicas"], &server["standalone"]["config"]]
+    /// True if the repository says that the release has fewer members than it should.
+    pub fn lacks_members(&self) -> bool {
+        self.count_members()
+            .is_some_and(|it| it < self.release.replicas)
     }
 
     /// True if the chart makes a network policy.
@@ -267,7 +241,7 @@ impl<'a> Values<'a> {
 
     /// Returns other places with values of the release: patches of kustomize, `ConfigMap`s and files.
     pub fn others(&self) -> impl Iterator<Item = &Location<'a>> {
-        let all = self.installer.layers.iter().chain(&self.installer.overlays);
+        let all = self.installer.locations();
         all.filter(|it| !it.is(&self.location))
     }
 
@@ -280,16 +254,12 @@ impl<'a> Values<'a> {
             )))
         };
         for key in MODES {
-            let mut patches = self
-                .installer
-                .overlays
-                .iter()
-                .filter(|it| !it.is(&self.location));
-            if let Some(patch) = patches.find(|it| !it.content["server"][key].is_null()) {
+            let sets_it =
+                |it: &&Location<'_>| !it.is(&self.location) && !it.content["server"][key].is_null();
+            if let Some(patch) = self.installer.overlays.iter().find(sets_it) {
                 return refuse(key, patch.place_of(&["server".into(), key.into()]));
             }
-            let mut parameters = self.installer.parameters.iter();
-            if parameters.any(|it| it.0.starts_with(&format!("server.{key}."))) {
+            if self.installer.has_parameter(&format!("server.{key}.")) {
                 return refuse(key, self.installer.place.clone());
             }
         }
@@ -322,12 +292,8 @@ impl<'a> Values<'a> {
 /// returns a new one.
 fn find_variable(found: &Values<'_>) -> Option<String> {
     let checkout = found.checkout;
-    let server = found.server();
-    let written = [
-        &server["ha"]["replicas"],
-        &server["replicas"],
-        &server["standalone"]["replicas"],
-    ];
+    let paths = ["ha.replicas", "replicas", "standalone.replicas"];
+    let written = paths.map(|it| get(found.server(), &keys(it)));
     let mut written = written.into_iter().filter_map(Value::as_str);
     let written = written.find(|it| it.starts_with("${"))?;
     let name = dollar::find(written).first()?.name;

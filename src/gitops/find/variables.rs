@@ -30,12 +30,8 @@ impl Variables {
                     .or_insert_with(|| Some(value.to_owned()));
             }
         }
-        let known = found.into_iter();
-        Self(
-            known
-                .filter_map(|(name, value)| Some((name, value?)))
-                .collect(),
-        )
+        let known = |(name, value): (_, Option<_>)| Some((name, value?));
+        Self(found.into_iter().filter_map(known).collect())
     }
 
     /// Replaces each variable by its value or default. One that has neither stays.

@@ -36,23 +36,29 @@ impl Branch {
     /// Names the branch of a change, and writes its message. `run` has moved the data.
     pub fn new(release: &Release, change: &Change, network_only: bool, run: Option<Uuid>) -> Self {
         let (name, id) = (&release.name, Self::id(run));
-        let titles = list_titles(change);
-        let (of, subject, body) = if network_only {
+        if network_only {
+            let subject = format!("Let the members of {name} reach each other");
             let body = "Allows traffic between the members. Safe to merge before the migration.";
-            let body = body.to_owned();
-            (
-                "network",
-                format!("Let the members of {name} reach each other"),
-                body,
-            )
-        } else {
-            let run = run.map_or_else(String::new, |run| format!(" in run {run}"));
-            let body = format!("`baoctl` has moved the data{run}.");
-            ("raft", format!("Run {name} on Raft"), body)
-        };
+            let branch = format!("baoctl/{name}-network{id}");
+            return Self::with_message(branch, &subject, body, change);
+        }
+        let run = run.map_or_else(String::new, |run| format!(" in run {run}"));
+        let subject = format!("Run {name} on Raft");
+        let body = format!("`baoctl` has moved the data{run}.");
+        Self::with_message(format!("baoctl/{name}-raft{id}"), &subject, &body, change)
+    }
+
+    fn with_message(name: String, subject: &str, body: &str, change: &Change) -> Self {
+        let list =
+            |lines: &[String]| -> String { lines.iter().flat_map(|it| ["- ", it, "\n"]).collect() };
+        let mut message = format!("{subject}\n\n{body}\n\n{}", list(&change.titles));
+        if !change.hazards.is_empty() {
+            message += "\nDo not merge yet. Open hazards:\n\n";
+            message += &list(&change.hazards);
+        }
         Self {
-            name: format!("baoctl/{name}-{of}{id}"),
-            message: format!("{subject}\n\n{body}\n\n{titles}"),
+            name,
+            message,
             push: false,
             pull_request: false,
         }
@@ -84,24 +90,8 @@ impl Branch {
         let body = format!(
             "`baoctl` has changed the cluster in run {run}.\nWithout this, Git would bring back what it had before."
         );
-        Self {
-            name: Self::name_update(release, servers, run),
-            message: format!("{subject}\n\n{body}\n\n{}", list_titles(change)),
-            push: false,
-            pull_request: false,
-        }
-    }
-}
-
-fn list_titles(change: &Change) -> String {
-    let list =
-        |lines: &[String]| -> String { lines.iter().flat_map(|it| ["- ", it, "\n"]).collect() };
-    match list(&change.hazards) {
-        none if none.is_empty() => list(&change.titles),
-        hazards => format!(
-            "{}\nDo not merge yet. Open hazards:\n\n{hazards}",
-            list(&change.titles)
-        ),
+        let branch = Self::name_update(release, servers, run);
+        Self::with_message(branch, &subject, &body, change)
     }
 }
 

@@ -41,7 +41,7 @@ pub fn commit(root: &Path, change: &Change, branch: &Branch) -> Result<String> {
 fn create(root: &Path, change: &Change, branch: &Branch) -> Result<()> {
     let directory = crate::files::create_scratch()?;
     let index = directory.path().join("index");
-    let run = |arguments: &[&str]| git_with_index(root, &index, arguments);
+    let run = |arguments: &[&str]| run("git", root, arguments, &[("GIT_INDEX_FILE", &index)]);
     run(&["read-tree", "HEAD"])?;
     let top = git(root, &["rev-parse", "--show-prefix"])?;
     for (file, text) in &change.files {
@@ -51,33 +51,14 @@ fn create(root: &Path, change: &Change, branch: &Branch) -> Result<()> {
         // The path decides about filters, such as those of line ends.
         let path = format!("--path={name}");
         let blob = git(root, &["hash-object", "-w", &path, &new.to_string_lossy()])?;
-        let mode = run(&[
-            "ls-files",
-            "--stage",
-            "--full-name",
-            "--",
-            &file.to_string_lossy(),
-        ])?;
+        let file = file.to_string_lossy();
+        let mode = run(&["ls-files", "--stage", "--full-name", "--", &file])?;
         let mode = mode.split(' ').next().unwrap_or("100644");
-        run(&[
-            "update-index",
-            "--cacheinfo",
-            &format!("{mode},{},{name}", blob.trim()),
-        ])?;
+        let entry = format!("{mode},{},{name}", blob.trim());
+        run(&["update-index", "--cacheinfo", &entry])?;
     }
     let tree = run(&["write-tree"])?;
-    let arguments = [
-        "commit-tree",
-        tree.trim(),
-        "-p",
-        "HEAD",
-        "-m",
-        &branch.message,
-    ];
-    let commit = git(root, &arguments)?;
+    let (tree, message) = (tree.trim(), &branch.message);
+    let commit = git(root, &["commit-tree", tree, "-p", "HEAD", "-m", message])?;
     git(root, &["branch", &branch.name, commit.trim()]).map(drop)
-}
-
-fn git_with_index(root: &Path, index: &Path, arguments: &[&str]) -> Result<String> {
-    run("git", root, arguments, &[("GIT_INDEX_FILE", index)])
 }

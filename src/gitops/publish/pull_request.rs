@@ -49,7 +49,7 @@ pub(super) fn open_request(root: &Path, branch: &Branch) -> Result<String> {
     let (name, message) = (&branch.name, &branch.message);
     let (title, body) = message.split_once("\n\n").unwrap_or((message, ""));
     let base = find_base(root).filter(|it| it != name);
-    let mut failures = Vec::new();
+    let mut failure = None;
     for forge in named.map_or(&FORGES[..], std::slice::from_ref) {
         let [head, description, onto] = forge.flags;
         let mut arguments = forge.create.to_vec();
@@ -58,14 +58,12 @@ pub(super) fn open_request(root: &Path, branch: &Branch) -> Result<String> {
         arguments.extend(["--title", title, description, body]);
         match run(forge.program, root, &arguments, &[]) {
             Ok(printed) => return Ok(format!("opened {}", printed.trim())),
-            Err(error) => failures.push(error),
+            // A program that has run says more than one that is missing.
+            Err(error @ Error::Program { .. }) => failure = Some(error),
+            Err(_) => {}
         }
     }
-    // A program that has run says more than one that is missing.
-    if let Some(failure) = failures
-        .into_iter()
-        .rfind(|it| matches!(it, Error::Program { .. }))
-    {
+    if let Some(failure) = failure {
         return Err(failure);
     }
     let program = named.map_or("gh` or `glab", |it| it.program);

@@ -3,10 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use regex::Regex;
 use serde_json::Value;
 
-use super::flux::{Kustomization, Tree};
+use super::flux::{Kustomization, Tree, is_yaml, split_all};
 use super::substitution::UNKNOWN;
 use crate::gitops::edit::clients::differ_in_service;
 use crate::gitops::edit::jobs;
@@ -15,8 +14,10 @@ use crate::gitops::find::choice::find_in;
 use crate::gitops::find::document::{Document, split};
 use crate::gitops::find::values::Values;
 use crate::gitops::program::git;
-use crate::gitops::{Change, Error, Release, Result};
-use crate::model::StorageKind;
+use crate::gitops::text::shell::{find_match, replace_matches};
+use crate::gitops::text::value::fields_of;
+use crate::gitops::text::yaml::{get, keys};
+use crate::gitops::{Change, Error, Part, Release, Result};
 use crate::platform::ReleaseMaker;
 
 /// The end of the names of generated objects, which changes with their contents.
@@ -53,8 +54,16 @@ pub struct Comparison {
 }
 
 impl Comparison {
+    /// Returns the notes on what a part does to other clusters.
+    pub(in crate::gitops) fn name_effects(&self, checkout: &Checkout, part: &Part) -> Vec<String> {
+        let all = part.for_others.iter();
+        let shared = all.filter(|it| !checkout.clusters.is_own(&it.0));
+        let notes = shared.filter_map(|(file, effect)| self.note_on_others(file, effect));
+        notes.collect()
+    }
+
     /// Returns a note on what the change of a file does to other clusters; `None` if none uses it.
-    pub fn note_on_others(&self, file: &Path, effect: &str) -> Option<String> {
+    fn note_on_others(&self, file: &Path, effect: &str) -> Option<String> {
         let has_file = |it: &&(String, Option<BTreeSet<PathBuf>>)| {
             it.1.as_ref().is_none_or(|it| it.contains(file))
         };
@@ -79,24 +88,21 @@ pub fn compare(
 ) -> Result<Comparison> {
     let (checkout, release) = (found.checkout, found.release);
     let source = checkout.documents.iter().find(|it| found.is_in(it));
-    let mut maker = source.filter(|it| it.kind() == "Application").cloned();
+    let mut compared = Comparison {
+        maker: source.filter(|it| it.kind() == "Application").cloned(),
+        ..Comparison::default()
+    };
+    let notes = &mut compared.notes;
     let others = checkout.clusters.others.iter();
     let has_flux = |it: &Document| it.api_version().contains(".fluxcd.io/");
     let has_flux = checkout.documents.iter().any(has_flux);
-    let Some(tree) = has_flux
-        .then(|| Tree::create(checkout))
-        .transpose()?
-        .flatten()
-    else {
+    let tree = has_flux.then(|| Tree::create(checkout)).transpose()?;
+    let Some(tree) = tree.flatten() else {
         let note = "install `kustomize` or `kubectl` and repeat the command: without them baoctl cannot render the \
                     repository as Flux does, and does not see what else the change alters";
-        return Ok(Comparison {
-            maker,
-            helm_release: None,
-            shows_raft: false,
-            notes: Vec::from_iter(has_flux.then(|| note.to_owned())),
-            others: others.map(|it| (it.display().to_string(), None)).collect(),
-        });
+        notes.extend(has_flux.then(|| note.to_owned()));
+        compared.others = others.map(|it| (it.display().to_string(), None)).collect();
+        return Ok(compared);
     };
     let concerned = find_concerned(found, files);
     let old = files
@@ -104,18 +110,15 @@ pub fn compare(
         .map(|it| (it.clone(), checkout.read_as_is(it).unwrap_or_default()));
     let all_before = tree.render(checkout, &old.collect(), &concerned)?;
     let mut all_after = tree.render(checkout, files, &concerned)?;
-    let new = files.iter().flat_map(|(file, text)| split(file, text));
-    let new: Vec<Document> = new.collect();
+    let new = split_all(files);
     let old = checkout
         .documents
         .iter()
         .filter(|it| files.contains_key(&it.file));
     let changed: Vec<&Document> = old.chain(&new).collect();
-    let is_yaml = |it: &PathBuf| it.extension().is_some_and(|it| it == "yaml" || it == "yml");
     // Generators make `ConfigMap`s and Secrets of scripts too.
-    let has_script = !files.keys().all(is_yaml);
-    let (mut notes, mut is_rendered, mut helm_release) = (Vec::new(), false, None);
-    let mut shows_raft = false;
+    let has_script = !files.keys().all(|it| is_yaml(it));
+    let mut is_rendered = false;
     for (name, (kustomization, before)) in all_before {
         let Some((_, after)) = all_after.remove(&name) else {
             continue;
@@ -135,23 +138,22 @@ pub fn compare(
             if is_generated || changed.iter().any(|it| is_made_of(&kind, &name, it)) {
                 continue;
             }
-            let declared = checkout.documents.iter();
-            let mut declared = declared.filter(|it| it.kind() == kind && it.name() == name);
-            let declared = declared.next();
+            let declared = checkout.named(&kind, &name).next();
             let place = declared.map_or(directory.clone(), |it| it.place(0));
             let takes_number = declared.is_some_and(|it| takes_replicas(found, it));
             let note = judge(&old, &new, takes_number, found);
             let note = note.map_err(|why| Error::Refused(format!("{place}: {why}")))?;
             notes.extend(note.map(|it| format!("{place}: {it}")));
         }
-        let mut all = parse(&before, "kind: HelmRelease");
-        maker = maker.or_else(|| all.find(|it| it.makes(release)));
+        if compared.maker.is_none() {
+            compared.maker = parse(&before, "kind: HelmRelease").find(|it| it.makes(release));
+        }
         for it in parse(&after, "storage").filter(|_| on_raft) {
             if source.is_some_and(|source| is_made_of(it.kind(), it.name(), source)) {
-                let is_switched = found.config.storage != StorageKind::Raft.name();
-                shows_raft |= check_release(checkout, &it, release, is_switched, &directory)?;
+                compared.shows_raft |= check_release(found, &it, &directory)?;
                 if it.makes(release) && !it.text.contains(UNKNOWN) {
-                    helm_release.get_or_insert_with(|| it.value["spec"].clone());
+                    let spec = it.value["spec"].clone();
+                    compared.helm_release.get_or_insert(spec);
                 }
             }
         }
@@ -165,16 +167,11 @@ pub fn compare(
         ));
     }
     let others = others.map(|it| {
-        let files = find_files(&tree, checkout, release, it).filter(|_| is_rendered);
+        let files = find_files(&tree, found, it).filter(|_| is_rendered);
         (it.display().to_string(), files)
     });
-    Ok(Comparison {
-        maker,
-        helm_release,
-        shows_raft,
-        notes,
-        others: others.collect(),
-    })
+    compared.others = others.collect();
+    Ok(compared)
 }
 
 /// True for an object with the variable that has the number of replicas.
@@ -229,17 +226,12 @@ fn judge(
 }
 
 /// Returns the files that another cluster uses; `None` if its directory cannot be read.
-fn find_files(
-    tree: &Tree,
-    checkout: &Checkout,
-    release: &Release,
-    cluster: &Path,
-) -> Option<BTreeSet<PathBuf>> {
+fn find_files(tree: &Tree, found: &Values<'_>, cluster: &Path) -> Option<BTreeSet<PathBuf>> {
     let release = Release {
         cluster: Some(cluster.to_owned()),
-        ..release.clone()
+        ..found.release.clone()
     };
-    let other = Checkout::open(checkout.root(), &release).ok()?;
+    let other = Checkout::open(found.checkout.root(), &release).ok()?;
     let rendered = tree.render(&other, &BTreeMap::new(), &BTreeSet::new());
     let rendered = rendered.ok()?.into_values();
     let files = rendered.flat_map(|it| tree.files_of(&it.0.directory));
@@ -254,24 +246,13 @@ fn parse<'a>(objects: &'a [String], with: &'a str) -> impl Iterator<Item = Docum
 
 /// Returns each object that differs, as it was and as it is.
 fn find_altered(before: &[String], after: &[String]) -> BTreeMap<Id, [Value; 2]> {
-    let hash = Regex::new(HASH);
-    let without_hash = |text: &String| match &hash {
-        Ok(hash) => hash.replace_all(text, "").into_owned(),
-        Err(_) => text.clone(),
-    };
+    let without_hash = |text: &String| replace_matches(HASH, text, "");
     let [before, after] = [before, after].map(|it| it.iter().map(without_hash).collect());
     let (before, after): (BTreeSet<String>, BTreeSet<String>) = (before, after);
     let mut altered: BTreeMap<Id, [Value; 2]> = BTreeMap::new();
-    for (index, texts) in [before.difference(&after), after.difference(&before)]
-        .into_iter()
-        .enumerate()
-    {
-        for it in texts.flat_map(|it| split(Path::new(""), it)) {
-            let id = (
-                it.kind().to_owned(),
-                it.namespace.clone(),
-                it.name().to_owned(),
-            );
+    for (index, texts) in (0..).zip([&before - &after, &after - &before]) {
+        for it in texts.iter().flat_map(|it| split(Path::new(""), it)) {
+            let id = (it.kind().into(), it.namespace.clone(), it.name().into());
             altered.entry(id).or_default()[index] = it.value;
         }
     }
@@ -291,28 +272,23 @@ fn is_made_of(kind: &str, name: &str, document: &Document) -> bool {
 
 /// Refuses a rendered release that is not on Raft, or has too few members. False if the object has
 /// no configuration of a server.
-fn check_release(
-    checkout: &Checkout,
-    rendered: &Document,
-    release: &Release,
-    is_switched: bool,
-    directory: &str,
-) -> Result<bool> {
-    let found = match find_in(checkout, rendered, release) {
+fn check_release(before: &Values<'_>, rendered: &Document, directory: &str) -> Result<bool> {
+    let release = before.release;
+    let found = match find_in(before.checkout, rendered, release) {
         // Its text may have what only the cluster knows.
         Err(_) if rendered.text.contains(UNKNOWN) => return Ok(false),
         found => found?,
     };
     for values in &found {
-        let [members, standalone] = values.members_and_standalone().map(text_of);
-        let tag = text_of(&values.server()["image"]["tag"]);
-        let what = if values.config.storage != StorageKind::Raft.name() {
+        let paths = ["ha.replicas", "standalone.config", "image.tag"];
+        let [members, standalone, tag] = paths.map(|it| text_of(get(values.server(), &keys(it))));
+        let what = if !values.is_on_raft() {
             format!("storage {:?} and not Raft", values.config.storage)
         } else if members.parse().is_ok_and(|it: u32| it < release.replicas) {
             format!("{members} members and not {}", release.replicas)
         } else if let Some(version) = release.version.as_ref().filter(|it| **it != tag) {
             format!("the image tag {tag} and not {version}")
-        } else if is_switched && !standalone.is_empty() {
+        } else if !before.is_on_raft() && !standalone.is_empty() {
             "server.standalone.config, which is not read on Raft".to_owned()
         } else {
             continue;
@@ -332,8 +308,7 @@ fn check_release(
 fn broken_build(tree: &Tree, kustomization: &Kustomization, error: &Error) -> Error {
     let directory = tree.name_of(&kustomization.directory);
     let error = error.to_string();
-    let field = Regex::new(FIELD).ok().and_then(|it| it.find(&error));
-    let Some(field) = field.map(|it| it.as_str()) else {
+    let Some(field) = find_match(FIELD, &error) else {
         return Error::Refused(format!(
             "`kustomize build {directory}` would fail after the change. Look for patches and replacements of \
              server.standalone, and remove them"
@@ -382,13 +357,8 @@ pub fn compare_maker(root: &Path, change: &Change, live: &ReleaseMaker) -> Resul
     for pointer in INSTALLED {
         let [own, live] = [&own.value["spec"], &live.spec].map(|it| it.pointer(pointer));
         let path = format!("spec{}", pointer.replace('/', "."));
-        let null = Value::Null;
-        find_differences(
-            &path,
-            own.unwrap_or(&null),
-            live.unwrap_or(&null),
-            &mut found,
-        );
+        let [own, live] = [own, live].map(|it| it.unwrap_or(&Value::Null));
+        find_differences(&path, own, live, &mut found);
     }
     if found.is_empty() {
         return Ok(());
@@ -421,10 +391,7 @@ fn find_differences(path: &str, one: &Value, other: &Value, found: &mut Vec<Stri
             }
         }
         (Value::Object(_), Value::Object(_) | Value::Null) | (Value::Null, Value::Object(_)) => {
-            let keys = [one, other]
-                .into_iter()
-                .filter_map(Value::as_object)
-                .flat_map(|it| it.keys());
+            let keys = fields_of(one).chain(fields_of(other)).map(|it| it.0);
             for key in keys.collect::<BTreeSet<_>>() {
                 find_differences(&format!("{path}.{key}"), &one[key], &other[key], found);
             }

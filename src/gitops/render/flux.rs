@@ -75,12 +75,8 @@ impl Tree {
         let to = format!("--prefix={}/", top.display());
         let without_large_files = [("GIT_LFS_SKIP_SMUDGE", Path::new("1"))];
         let arguments = ["checkout-index", "--all", &to];
-        run(
-            "git",
-            Path::new(whole.trim_end()),
-            &arguments,
-            &without_large_files,
-        )?;
+        let whole = Path::new(whole.trim_end());
+        run("git", whole, &arguments, &without_large_files)?;
         let part = git(checkout.root(), &["rev-parse", "--show-prefix"])?;
         Ok(Some(Self {
             _directory: directory,
@@ -102,10 +98,7 @@ impl Tree {
             let file = self.root.join(file);
             std::fs::write(&file, text).map_err(file_error("write", &file))?;
         }
-        let changed: Vec<Document> = texts
-            .iter()
-            .flat_map(|(file, text)| split(file, text))
-            .collect();
+        let changed = split_all(texts);
         let same = checkout
             .documents
             .iter()
@@ -265,21 +258,18 @@ impl Source<'_> {
         is_rendered: bool,
     ) -> Option<Kustomization> {
         let (spec, metadata) = (&object["spec"], &object["metadata"]);
+        if !is_flux(object) || !self.names.contains(&&spec["sourceRef"]["name"]) {
+            return None;
+        }
         let path = spec["path"].as_str().unwrap_or_default();
         let path = path.trim_start_matches("./").trim_start_matches('/');
         // Flux may see a part of the repository alone.
-        let above: Vec<&Path> = from
-            .ancestors()
-            .take_while(|it| it.starts_with(&self.tree.top))
-            .collect();
-        let directory = above
-            .iter()
-            .rev()
-            .map(|it| it.join(path))
-            .find(|it| it.is_dir())?;
+        let is_inside = |it: &&Path| it.starts_with(&self.tree.top);
+        let above = from.ancestors().take_while(is_inside);
+        let directories = above.map(|it| it.join(path)).filter(|it| it.is_dir());
+        let directory = directories.last()?;
         let text = |name: &str| metadata[name].as_str().unwrap_or_default();
-        let is_own = is_flux(object) && self.names.contains(&&spec["sourceRef"]["name"]);
-        is_own.then(|| Kustomization {
+        Some(Kustomization {
             name: format!("{}/{}", text("namespace"), text("name")),
             directory: directory.canonicalize().unwrap_or(directory),
             spec: spec.clone(),
@@ -305,11 +295,8 @@ impl Source<'_> {
             None => std::fs::remove_file(&file),
         };
         restored.map_err(file_error("restore", &file))?;
-        let all = self
-            .documents
-            .iter()
-            .copied()
-            .chain(&self.checkout.encrypted);
+        let plain = self.documents.iter().copied();
+        let all = plain.chain(&self.checkout.encrypted);
         let variables = Substitution::find(&it.spec["postBuild"], &all, &self.checkout.clusters);
         let objects = built?;
         let objects = objects.split("\n---\n").map(|text| match &variables {
@@ -346,10 +333,19 @@ fn source_of(kustomization: &Document) -> &Value {
 }
 
 fn is_flux(object: &Value) -> bool {
-    object["kind"] == "Kustomization"
-        && object["apiVersion"]
-            .as_str()
-            .is_some_and(|it| it.starts_with(FLUX))
+    let api = object["apiVersion"].as_str().unwrap_or_default();
+    object["kind"] == "Kustomization" && api.starts_with(FLUX)
+}
+
+/// True for the name of a YAML file.
+pub fn is_yaml(file: &Path) -> bool {
+    file.extension()
+        .is_some_and(|it| it == "yaml" || it == "yml")
+}
+
+/// Splits several files into their documents.
+pub fn split_all(texts: &BTreeMap<PathBuf, String>) -> Vec<Document> {
+    texts.iter().flat_map(|it| split(it.0, it.1)).collect()
 }
 
 fn find_file(directory: &Path) -> Option<PathBuf> {
@@ -367,12 +363,9 @@ fn resources_below(directory: &Path, base: &Path) -> Vec<String> {
     let mut found = Vec::new();
     for entry in std::fs::read_dir(directory).into_iter().flatten().flatten() {
         let path = entry.path();
-        let is_yaml = path
-            .extension()
-            .is_some_and(|it| it == "yaml" || it == "yml");
         if path.is_dir() && find_file(&path).is_none() {
             found.extend(resources_below(&path, base));
-        } else if path.is_dir() || is_yaml {
+        } else if path.is_dir() || is_yaml(&path) {
             let path = path.strip_prefix(base).unwrap_or(&path);
             found.push(path.display().to_string());
         }

@@ -9,6 +9,7 @@ use crate::gitops::find::document::{Document, split};
 use crate::gitops::find::values::Values;
 use crate::gitops::program::run;
 use crate::gitops::text::shell::matches;
+use crate::gitops::text::value::fields_of;
 use crate::gitops::{Error, Result};
 
 /// A configuration with Raft storage, in HCL or JSON.
@@ -36,17 +37,13 @@ pub fn check_chart(changed: &Values<'_>, given: Option<&str>) -> Result<Option<S
     let directory = files::create_scratch()?;
     let file = directory.path().join("values.json");
     files::write_private(&file, values.to_string().as_bytes())?;
-    let (file, namespace) = (
-        format!("--values={}", file.display()),
-        format!("--namespace={}", release.namespace),
-    );
     let helm = std::env::var("BAOCTL_HELM").unwrap_or_else(|_| "helm".to_owned());
     // A chart may refuse the old version of Kubernetes that helm assumes.
     let arguments = [
         "template",
         "--kube-version=1.99.0",
-        &file,
-        &namespace,
+        &format!("--values={}", file.display()),
+        &format!("--namespace={}", release.namespace),
         "--",
         &release.name,
         &chart,
@@ -58,7 +55,7 @@ pub fn check_chart(changed: &Values<'_>, given: Option<&str>) -> Result<Option<S
         Err(_) => return Ok(Some(format!("`helm template {chart}` fails"))),
     };
     let is_on_raft = |it: &Document| {
-        let mut data = it.value["data"].as_object().into_iter().flatten();
+        let mut data = fields_of(&it.value["data"]);
         it.kind() == "ConfigMap" && data.any(|it| it.1.as_str().is_some_and(|it| matches(RAFT, it)))
     };
     let has_members = |it: &Document| {

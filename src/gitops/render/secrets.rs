@@ -13,6 +13,7 @@ use zeroize::Zeroizing;
 use crate::files::{self, file_error};
 use crate::gitops::find::checkout::Checkout;
 use crate::gitops::find::document::{Document, split};
+use crate::gitops::find::prefer;
 use crate::gitops::program::{git, run};
 use crate::gitops::{Error, Release, Result};
 use crate::program;
@@ -34,16 +35,12 @@ impl<'a> EncryptedField<'a> {
         (name, field): (&str, &'a str),
     ) -> Result<Option<Self>> {
         let is_it = |it: &&Document| {
-            let is_near = it
-                .namespace
-                .as_ref()
-                .is_none_or(|it| *it == release.namespace);
+            let namespace = it.namespace.as_ref();
+            let is_near = namespace.is_none_or(|it| *it == release.namespace);
             it.kind() == "Secret" && it.name() == name && is_near
         };
         let mut found: Vec<&Document> = checkout.encrypted.iter().filter(is_it).collect();
-        if found.iter().any(|it| checkout.clusters.is_own(&it.file)) {
-            found.retain(|it| checkout.clusters.is_own(&it.file));
-        }
+        prefer(&mut found, |it| checkout.clusters.is_own(&it.file));
         let Some(document) = found.first().copied() else {
             return Ok(None);
         };
@@ -185,12 +182,7 @@ pub(crate) fn try_secret(root: &Path, release: &Release, place: (&str, &str)) ->
 
 /// True if a commit has a file as the checkout has it; false also for an unknown commit.
 pub(crate) fn has_same_file(root: &Path, commit: &str, file: &str) -> bool {
-    let blob = |commit| {
-        git(
-            root,
-            &["rev-parse", "--verify", &format!("{commit}:./{file}")],
-        )
-        .ok()
-    };
+    let resolve = |name: String| git(root, &["rev-parse", "--verify", &name]).ok();
+    let blob = |commit| resolve(format!("{commit}:./{file}"));
     blob(commit).is_some_and(|it| Some(it) == blob("HEAD"))
 }

@@ -6,8 +6,9 @@ use serde_json::Value;
 
 use crate::gitops::find::cluster::Clusters;
 use crate::gitops::find::document::Document;
+use crate::gitops::find::prefer;
 use crate::gitops::text::dollar;
-use crate::gitops::text::value::items_of;
+use crate::gitops::text::value::{fields_of, items_of};
 
 /// Begins a text that `sops` has encrypted. Substitution that only the cluster knows get it too.
 pub const UNKNOWN: &str = "ENC[";
@@ -33,10 +34,7 @@ impl Substitution {
         for from in items_of(&post_build["substituteFrom"]) {
             let is_it = |it: &&Document| from["kind"] == it.kind() && from["name"] == it.name();
             let mut found: Vec<&Document> = documents.clone().filter(is_it).collect();
-            let is_own = |it: &&Document| clusters.is_own(&it.file);
-            if found.iter().any(is_own) {
-                found.retain(is_own);
-            }
+            prefer(&mut found, |it| clusters.is_own(&it.file));
             let [source] = found[..] else {
                 variables.are_all_known = false;
                 continue;
@@ -53,7 +51,7 @@ impl Substitution {
 
     /// Adds the fields of a map. Flux drops their line ends.
     fn add(&mut self, fields: &Value, are_secret: bool) {
-        for (name, value) in fields.as_object().into_iter().flatten() {
+        for (name, value) in fields_of(fields) {
             let value = match value {
                 _ if are_secret => format!("{UNKNOWN}{name}]"),
                 Value::String(text) => text.replace('\n', ""),

@@ -18,12 +18,7 @@ pub struct Variable<'a> {
 pub fn find(text: &str) -> Vec<Variable<'_>> {
     let (mut found, mut from) = (Vec::new(), 0);
     while let Some(start) = text[from..].find('$').map(|it| from + it) {
-        from = start
-            + if text[start..].starts_with("$$") {
-                2
-            } else {
-                1
-            };
+        from = start + 1 + usize::from(text[start..].starts_with("$$"));
         let Some(end) = find_end(&text[start..]).map(|it| start + it) else {
             continue;
         };

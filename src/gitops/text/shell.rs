@@ -4,8 +4,9 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::rc::Rc;
+use std::vec::IntoIter;
 
-use regex::{Captures, Regex};
+use regex::{Captures, Regex, Replacer};
 use tree_sitter::{Node, Parser, Tree};
 
 const LOOPS: [&str; 3] = ["for_statement", "c_style_for_statement", "while_statement"];
@@ -37,6 +38,16 @@ pub fn matches(pattern: &str, text: &str) -> bool {
     compile(pattern).is_some_and(|it| it.is_match(text))
 }
 
+/// Returns the first match of a pattern.
+pub fn find_match<'a>(pattern: &str, text: &'a str) -> Option<&'a str> {
+    Some(compile(pattern)?.find(text)?.as_str())
+}
+
+/// Replaces each match of a pattern.
+pub fn replace_matches(pattern: &str, text: &str, by: impl Replacer) -> String {
+    compile(pattern).map_or_else(|| text.to_owned(), |it| it.replace_all(text, by).into())
+}
+
 /// A parsed script.
 pub struct Script<'a> {
     text: &'a str,
@@ -46,18 +57,12 @@ pub struct Script<'a> {
 impl<'a> Script<'a> {
     /// Parses a script. The templates of helm and the `$$` of Flux count as words.
     pub fn parse(text: &'a str) -> Self {
-        let templates = Regex::new(r"\{\{.*?\}\}");
-        let masked = templates.map_or(text.into(), |it| {
-            it.replace_all(text, |it: &Captures<'_>| "_".repeat(it[0].len()))
-        });
+        let mask = |it: &Captures<'_>| "_".repeat(it[0].len());
+        let masked = replace_matches(r"\{\{.*?\}\}", text, mask);
+        let masked = masked.replace("$${", "_${").replace("$$(", "_$(") + "\n";
         let mut parser = Parser::new();
         let language = parser.set_language(&tree_sitter_bash::LANGUAGE.into());
-        let tree = language.ok().and_then(|()| {
-            parser.parse(
-                masked.replace("$${", "_${").replace("$$(", "_$(") + "\n",
-                None,
-            )
-        });
+        let tree = language.ok().and_then(|()| parser.parse(masked, None));
         Self { text, tree }
     }
 
@@ -69,22 +74,20 @@ impl<'a> Script<'a> {
     }
 
     /// Returns the nodes that `wanted` accepts, and descends only into those. Parents come first.
-    fn walk(&self, wanted: impl Fn(&Node<'_>) -> bool) -> Vec<Node<'_>> {
-        let (mut found, mut open) = (
-            Vec::new(),
-            Vec::from_iter(self.tree.as_ref().map(Tree::root_node)),
-        );
+    fn walk(&self, wanted: impl Fn(&Node<'_>) -> bool) -> IntoIter<Node<'_>> {
+        let mut found = Vec::new();
+        let mut open = Vec::from_iter(self.tree.as_ref().map(Tree::root_node));
         while let Some(node) = open.pop() {
             found.push(node);
             let length = open.len();
             open.extend(node.children(&mut node.walk()).filter(&wanted));
             open[length..].reverse();
         }
-        found
+        found.into_iter()
     }
 
     /// Returns the nodes with a byte, the outermost first.
-    fn around(&self, at: usize) -> Vec<Node<'_>> {
+    fn around(&self, at: usize) -> IntoIter<Node<'_>> {
         self.walk(|it| it.byte_range().contains(&at))
     }
 
@@ -96,7 +99,7 @@ impl<'a> Script<'a> {
     }
 
     fn ranges_around(&self, at: usize, kinds: &[&str]) -> Vec<Range<usize>> {
-        let around = self.around(at).into_iter();
+        let around = self.around(at);
         let around = around.filter(|it| kinds.contains(&it.kind()) && it.start_byte() < at);
         around.map(|it| self.range(&it)).collect()
     }
@@ -113,25 +116,19 @@ impl<'a> Script<'a> {
 
     /// True for a byte of a comment.
     pub fn is_comment(&self, at: usize) -> bool {
-        self.around(at).iter().any(|it| it.kind() == "comment")
+        self.around(at).any(|it| it.kind() == "comment")
     }
 
     /// Returns the lines between `<<END` and `END` that a byte is in.
     pub fn heredoc_around(&self, at: usize) -> Option<Range<usize>> {
-        let body = self
-            .around(at)
-            .into_iter()
-            .find(|it| it.kind() == "heredoc_body")?;
+        let body = self.around(at).find(|it| it.kind() == "heredoc_body")?;
         let line = |at: usize| self.text[..at].rfind('\n').map_or(0, |it| it + 1);
         Some(line(body.start_byte())..line(body.next_sibling()?.start_byte().min(self.text.len())))
     }
 
     /// Returns the first byte of the first loop's `do`, and the statements after it.
     pub fn body(&self) -> Option<(usize, Vec<Range<usize>>)> {
-        let body = self
-            .walk(|_| true)
-            .into_iter()
-            .find(|it| it.kind() == "do_group")?;
+        let body = self.walk(|_| true).find(|it| it.kind() == "do_group")?;
         let statements = body
             .named_children(&mut body.walk())
             .map(|it| self.range(&it))
@@ -141,16 +138,13 @@ impl<'a> Script<'a> {
 
     /// Returns the pipeline, with its redirections, of the command with a byte or the loop that begins there.
     pub fn command_at(&self, at: usize) -> Range<usize> {
-        let mut around = self.around(at);
+        let mut around: Vec<Node<'_>> = self.around(at).collect();
         let is_it = |it: &Node<'_>| {
             SIMPLE.contains(&it.kind()) || LOOPS.contains(&it.kind()) && it.start_byte() == at
         };
-        around.truncate(
-            around
-                .iter()
-                .position(is_it)
-                .map_or(usize::MAX, |it| it + 1),
-        );
+        if let Some(outermost) = around.iter().position(is_it) {
+            around.truncate(outermost + 1);
+        }
         let mut outwards = around
             .iter()
             .rev()
@@ -177,7 +171,7 @@ impl<'a> Script<'a> {
             let is_block = ["do_group", "if_statement"].contains(&kind) || GROUPS.contains(&kind);
             (is_block || BRANCHES.contains(&kind)) && it.start_byte() < at
         };
-        let end = self.around(at).into_iter().rfind(is_block).map(|block| {
+        let end = self.around(at).rfind(is_block).map(|block| {
             let is_end = |it: &Node<'_>| {
                 ["done", "fi", "}", ")", ";;"].contains(&it.kind()) || BRANCHES.contains(&it.kind())
             };
@@ -196,9 +190,7 @@ impl<'a> Script<'a> {
             let is_later = BRANCHES.contains(&it.kind()) && it.start_byte() >= at;
             is_later && it.parent().is_some_and(|it| it.start_byte() < at)
         };
-        let all = self
-            .walk(|it| it.end_byte() > at && !is_other(it))
-            .into_iter();
+        let all = self.walk(|it| it.end_byte() > at && !is_other(it));
         let all = all.filter(|it| SIMPLE.contains(&it.kind()) && it.start_byte() >= at);
         all.filter_map(|it| self.text.get(self.range(&it)))
             .collect()

@@ -9,6 +9,22 @@ pub fn items_of(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
 }
 
+/// Iterates over the fields of a map.
+pub fn fields_of(map: &Value) -> impl Iterator<Item = (&String, &Value)> {
+    map.as_object().into_iter().flatten()
+}
+
+/// Returns a text, unless it is empty.
+pub fn filled_text(value: &Value) -> Option<&str> {
+    value.as_str().filter(|it| !it.is_empty())
+}
+
+/// Returns a text as it is, and any other value as JSON.
+pub fn to_text(value: &Value) -> String {
+    let text = value.as_str();
+    text.map_or_else(|| value.to_string(), str::to_owned)
+}
+
 /// Iterates over the texts in a list.
 pub fn texts_of(list: &Value) -> impl Iterator<Item = &str> {
     items_of(list).filter_map(Value::as_str)
@@ -27,8 +43,7 @@ pub fn walk<'a>(
     visit: &mut impl FnMut(&[Key<'a>], &'a Value),
 ) {
     visit(path, value);
-    let fields = value.as_object().into_iter().flatten();
-    let fields = fields.map(|(key, value)| (Key::from(key.as_str()), value));
+    let fields = fields_of(value).map(|(key, value)| (Key::from(key.as_str()), value));
     let items = (0_usize..).map(Key::from).zip(items_of(value));
     for (key, value) in fields.chain(items) {
         path.push(key);

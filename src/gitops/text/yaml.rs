@@ -3,7 +3,9 @@
 use std::cmp::Reverse;
 use std::ops::Range;
 
-use yamlpath::{Component, Feature, FeatureKind, Route};
+use serde_json::Value;
+use yamlpath::FeatureKind::{BlockMapping, BlockSequence, FlowMapping, FlowSequence};
+use yamlpath::{Component, Feature, Route};
 
 use super::style;
 
@@ -11,12 +13,25 @@ use super::style;
 const INDENT: usize = 2;
 /// The key of lists and maps on one line while they are changed.
 const UNFOLDED: &str = "unfolded";
+/// The obstacle of flow style.
+const IN_FLOW: &str =
+    "has a list or map on one line, which baoctl cannot edit: write one entry per line";
 
 /// A step of a path in a document: a key, or an index from 0.
 pub type Key<'a> = Component<'a>;
 
+/// Returns the steps of a path such as `ha.enabled`.
+pub fn keys(path: &str) -> Vec<Key<'_>> {
+    path.split('.').map(Key::from).collect()
+}
+
+/// Continues a path by more [`keys`].
+pub fn below<'a>(path: &[Key<'a>], more: &'a str) -> Vec<Key<'a>> {
+    [path, &keys(more)].concat()
+}
+
 /// Returns the value at a path.
-pub fn get<'v>(value: &'v serde_json::Value, path: &[Key<'_>]) -> &'v serde_json::Value {
+pub fn get<'v>(value: &'v Value, path: &[Key<'_>]) -> &'v Value {
     path.iter().fold(value, |value, key| match key {
         Key::Key(name) => &value[name.as_ref()],
         Key::Index(index) => &value[*index],
@@ -62,6 +77,14 @@ pub struct Change {
     pub range: Range<usize>,
     /// The new text.
     pub text: String,
+}
+
+impl Change {
+    /// Replaces these bytes by a text.
+    pub fn new(range: Range<usize>, text: impl Into<String>) -> Self {
+        let text = text.into();
+        Self { range, text }
+    }
 }
 
 /// A document that can be edited.
@@ -134,8 +157,13 @@ impl Yaml {
             }
             text = text[..start].trim_end();
         }
-        let rest = &self.text()[text.len()..];
-        text.len() + rest.find('\n').map_or(rest.len(), |at| at + 1)
+        self.end_of_line(text.len())
+    }
+
+    /// Returns the first byte after the line of a byte.
+    fn end_of_line(&self, at: usize) -> usize {
+        let rest = &self.text()[at..];
+        at + rest.find('\n').map_or(rest.len(), |it| it + 1)
     }
 
     /// Returns a line with the indentation of a member.
@@ -148,10 +176,7 @@ impl Yaml {
         let column = self.column(self.position(path)) + self.step();
         let value = self.value(path).map_or((0, 0), |it| it.location.byte_span);
         let text = format!("\n{}", indent(lines, column).trim_end());
-        Change {
-            range: value.0..value.1,
-            text,
-        }
+        Change::new(value.0..value.1, text)
     }
 
     /// Returns the column of a byte.
@@ -162,27 +187,16 @@ impl Yaml {
     /// Returns the column of the keys of a mapping, or of the dashes of a list, in block style.
     fn column_of_members(&self, path: &[Key<'_>]) -> Result<usize> {
         let at = self.position(path);
-        let mut lines = self
-            .text()
-            .lines()
-            .filter(|it| !it.trim_start().starts_with('#'));
-        let first = lines.find(|it| !it.trim().is_empty()).unwrap_or_default();
+        let is_code = |it: &&str| !it.trim().is_empty() && !it.trim_start().starts_with('#');
+        let first = self.text().lines().find(is_code).unwrap_or_default();
         match self.value(path) {
             _ if path.is_empty() && !first.trim_start().starts_with('{') => {
                 Ok(first.len() - first.trim_start().len())
             }
-            Some(value)
-                if matches!(
-                    value.kind(),
-                    FeatureKind::BlockMapping | FeatureKind::BlockSequence
-                ) =>
-            {
+            Some(value) if matches!(value.kind(), BlockMapping | BlockSequence) => {
                 Ok(self.column(value.location.byte_span.0))
             }
-            _ => Err(Obstacle {
-                at,
-                why: "has a list or map on one line, which baoctl cannot edit: write one entry per line",
-            }),
+            _ => Err(Obstacle { at, why: IN_FLOW }),
         }
     }
 
@@ -203,7 +217,7 @@ impl Yaml {
         if !path.is_empty() && !self.is_in_flow(path) && self.text_of(path).is_none_or(is_empty) {
             return Ok(self.fill_map(path, node));
         }
-        if let Some(FeatureKind::FlowMapping) = self.value(path).map(|it| it.kind()) {
+        if let Some(FlowMapping) = self.value(path).map(|it| it.kind()) {
             return self.unfold(path, |it, path| it.merge(path, node));
         }
         let column = self.column_of_members(path)?;
@@ -225,14 +239,10 @@ impl Yaml {
     fn fill_map(&self, path: &[Key<'_>], node: &Node) -> Vec<Change> {
         let at = self.position(path);
         let lines = format_value(node, self.column(at), self.step());
-        let removal = self.text_of(path).map(|(range, _)| Change {
-            range: self.text()[..range.start].trim_end().len()..range.end,
-            text: String::new(),
+        let removal = self.text_of(path).map(|(range, _)| {
+            Change::new(self.text()[..range.start].trim_end().len()..range.end, "")
         });
-        let end = self.text()[at..]
-            .find('\n')
-            .map_or(self.text().len(), |it| at + it + 1);
-        let lines = self.insert_lines(end, &format!("{}\n", &lines[1..]));
+        let lines = self.insert_lines(self.end_of_line(at), &format!("{}\n", &lines[1..]));
         removal.into_iter().chain([lines]).collect()
     }
 
@@ -242,11 +252,7 @@ impl Yaml {
             // A key without a value.
             let at = self.0.query_pretty(&route(path)).ok()?.location.byte_span.1;
             let text = format_value(node, self.column(self.position(path)), self.step());
-            let text = format!(" {text}");
-            return Some(Change {
-                range: at..at,
-                text,
-            });
+            return Some(Change::new(at..at, format!(" {text}")));
         };
         let (start, end) = value.location.byte_span;
         let old = self.text()[start..end].trim_end();
@@ -259,7 +265,7 @@ impl Yaml {
                 if self.is_in_flow(path)
                     || first == Some('"') && !old.contains('\n') && !new.contains('\n') =>
             {
-                serde_json::Value::from(&**new).to_string()
+                Value::from(&**new).to_string()
             }
             (Node::Text(new), _) if !old.contains('\n') && is_plain(new) => new.clone(),
             _ => {
@@ -282,21 +288,19 @@ impl Yaml {
         (text != old).then_some(Change { range, text })
     }
 
+    /// True for a list or map in brackets.
+    fn is_flow(&self, path: &[Key<'_>]) -> bool {
+        let kind = self.value(path).map(|it| it.kind());
+        matches!(kind, Some(FlowMapping | FlowSequence))
+    }
+
     fn is_in_flow(&self, path: &[Key<'_>]) -> bool {
-        let parent = path.split_last().and_then(|(_, parent)| self.value(parent));
-        parent.is_some_and(|it| {
-            matches!(
-                it.kind(),
-                FeatureKind::FlowMapping | FeatureKind::FlowSequence
-            )
-        })
+        path.split_last().is_some_and(|it| self.is_flow(it.1))
     }
 
     /// Adds lines to a list or mapping. They are written without its indentation.
     pub fn append(&self, path: &[Key<'_>], lines: &str) -> Result<Change> {
-        if let Some(FeatureKind::FlowMapping | FeatureKind::FlowSequence) =
-            self.value(path).map(|it| it.kind())
-        {
+        if self.is_flow(path) {
             let changes = self.unfold(path, |it, path| Ok(vec![it.append(path, lines)?]))?;
             return changes.into_iter().next().ok_or(Obstacle {
                 at: self.position(path),
@@ -315,33 +319,22 @@ impl Yaml {
         change: impl FnOnce(&Self, &[Key<'_>]) -> Result<Vec<Change>>,
     ) -> Result<Vec<Change>> {
         let at = self.position(path);
-        let obstacle = Obstacle {
-            at,
-            why: "has a list or map on one line, which baoctl cannot edit: write one entry per line",
-        };
+        let obstacle = Obstacle { at, why: IN_FLOW };
         let span = |path: &[Key<'_>]| Some(self.value(path)?.location.byte_span);
         let Some((start, end)) = span(path).filter(|_| !self.is_in_flow(path)) else {
             return Err(obstacle);
         };
-        let content = serde_saphyr::from_str(&self.text()[start..end]).unwrap_or_default();
+        let content: Value = serde_saphyr::from_str(&self.text()[start..end]).unwrap_or_default();
         let member = |key: Key<'_>, mark: String| {
             let path = [path, &[key]].concat();
             let value = span(&path).map_or("", |it| &self.text()[it.0..it.1]);
             (self.position(&path), format!("{mark} {value}\n"))
         };
-        let mut members: Vec<(usize, String)> = match &content {
-            serde_json::Value::Object(fields) => {
-                let keys = fields.keys().map(|it| &**it);
-                keys.map(|it| member(it.into(), format!("{it}:"))).collect()
-            }
-            serde_json::Value::Array(items) => {
-                let indices = 0..items.len();
-                indices
-                    .map(|it| member(it.into(), "-".to_owned()))
-                    .collect()
-            }
-            _ => Vec::new(),
-        };
+        let fields = content.as_object().into_iter().flatten();
+        let fields = fields.map(|(key, _)| member(key.as_str().into(), format!("{key}:")));
+        let items = 0..content.as_array().map_or(0, Vec::len);
+        let items = items.map(|it| member(it.into(), "-".to_owned()));
+        let mut members: Vec<(usize, String)> = fields.chain(items).collect();
         members.sort();
         let members: String = members.into_iter().map(|it| it.1).collect();
         let text = format!("{UNFOLDED}:\n{}", indent(&members, self.step()));
@@ -353,26 +346,18 @@ impl Yaml {
         let text = lines.split_once(':').map_or("", |it| it.1).trim_end();
         // No space stays behind the key.
         let start = self.text()[..start].trim_end_matches(' ').len();
-        Ok(vec![Change {
-            range: start..end,
-            text: text.to_owned(),
-        }])
+        Ok(vec![Change::new(start..end, text)])
     }
 
     fn insert_lines(&self, at: usize, lines: &str) -> Change {
         let is_open = at > 0 && !self.text()[..at].ends_with('\n');
         let text = format!("{}{lines}", if is_open { "\n" } else { "" });
-        Change {
-            range: at..at,
-            text,
-        }
+        Change::new(at..at, text)
     }
 
     /// Removes a member with its lines.
     pub fn remove(&self, path: &[Key<'_>]) -> Option<Change> {
-        let range = self.0.removal_span(&route(path)).ok()?;
-        let text = String::new();
-        Some(Change { range, text })
+        Some(Change::new(self.0.removal_span(&route(path)).ok()?, ""))
     }
 
     /// Returns the comment lines right above a key, and the first byte of its lines with them.
@@ -394,8 +379,7 @@ impl Yaml {
 
 /// True for a text that is the same without quotes.
 pub(in crate::gitops) fn is_plain(text: &str) -> bool {
-    serde_saphyr::from_str(text).is_ok_and(|it: serde_json::Value| it == text)
-        && !text.contains('\n')
+    serde_saphyr::from_str(text).is_ok_and(|it: Value| it == text) && !text.contains('\n')
 }
 
 fn route<'a>(path: &[Key<'a>]) -> Route<'a> {
@@ -419,13 +403,15 @@ fn format_member(key: &str, node: &Node, column: usize, step: usize) -> String {
             let comments: String = comments.iter().flat_map(|it| [&*pad, it, "\n"]).collect();
             comments + &format_member(key, node, column, step)
         }
-        Node::Map(members) => {
-            let members = members.iter();
-            let members = members.map(|(key, node)| format_member(key, node, column + step, step));
-            format!("{pad}{key}:\n{}", members.collect::<String>())
-        }
+        Node::Map(members) => format!("{pad}{key}:\n{}", format_members(members, column, step)),
         node => format!("{pad}{key}: {}\n", format_value(node, column, step)),
     }
+}
+
+/// Writes the members of a map whose key is at this column.
+fn format_members(members: &[(String, Node)], column: usize, step: usize) -> String {
+    let format = |(key, node): &(String, Node)| format_member(key, node, column + step, step);
+    members.iter().map(format).collect()
 }
 
 /// Writes a value whose key is at this column.
@@ -440,11 +426,8 @@ fn format_value(node: &Node, column: usize, step: usize) -> String {
             format!("{kind}\n{}", lines.trim_end_matches('\n'))
         }
         Node::Map(members) => {
-            let members = members.iter();
-            let members = members.map(|(key, node)| format_member(key, node, column + step, step));
-            format!("\n{}", members.collect::<String>())
-                .trim_end()
-                .to_owned()
+            let lines = format!("\n{}", format_members(members, column, step));
+            lines.trim_end().to_owned()
         }
     }
 }
