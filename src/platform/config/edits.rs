@@ -1,11 +1,22 @@
-//! Edits of a configuration's text, in HCL or JSON. All else stays byte for byte.
+//! Edits of a configuration's text, in HCL or JSON.
 
 use std::ops::Range;
 
+use serde_json::{Map, Value};
+
 use super::hcl::{Block, Object, is_json};
 use super::quote;
+use crate::platform::{Error, Result};
 
-/// Replacements in a text, at places that do not overlap.
+/// Changes a configuration in JSON, and formats all of it again.
+pub(super) fn edit_json(text: &str, edit: impl FnOnce(&mut Map<String, Value>)) -> Result<String> {
+    let mut config: Map<String, Value> = serde_json::from_str(text)
+        .map_err(|_| Error::Refused("cannot parse the server's configuration".to_owned()))?;
+    edit(&mut config);
+    Ok(format!("{:#}\n", Value::Object(config)))
+}
+
+/// Replacements in a text, at places that do not overlap. All else stays byte for byte.
 pub(in crate::platform) struct TextEdits<'a> {
     text: &'a str,
     list: Vec<(Range<usize>, String)>,
@@ -21,6 +32,16 @@ impl<'a> TextEdits<'a> {
         self.list.push((place.clone(), new.into()));
     }
 
+    pub fn insert(&mut self, at: usize, new: impl Into<String>) {
+        self.replace(&(at..at), new);
+    }
+
+    /// Removes an item of HCL, with the blanks after it.
+    pub fn remove(&mut self, item: &Range<usize>) {
+        let end = self.text.len() - self.text[item.end..].trim_start().len();
+        self.replace(&(item.start..end), "");
+    }
+
     /// Sets an attribute of a block to a string.
     pub fn set(&mut self, block: &Block<'_>, name: &str, value: &str) {
         let value = quote(value);
@@ -30,7 +51,7 @@ impl<'a> TextEdits<'a> {
         let brace = self.text[block.body.clone()].find('{').unwrap_or_default();
         let at = block.body.start + brace + 1;
         let sign = if is_json(self.text) { ":" } else { " =" };
-        self.replace(&(at..at), format!("\"{name}\"{sign} {value}, "));
+        self.insert(at, format!("\"{name}\"{sign} {value}, "));
     }
 
     /// Gives the items of this name another one, which the server ignores.
@@ -43,7 +64,7 @@ impl<'a> TextEdits<'a> {
     /// Does that to the item at this place.
     pub fn disable_at(&mut self, item: &Range<usize>) {
         let at = item.start + usize::from(self.text[item.start..].starts_with('"'));
-        self.replace(&(at..at), "disabled_");
+        self.insert(at, "disabled_");
     }
 
     pub fn apply(mut self) -> String {

@@ -40,7 +40,7 @@ enum Kind {
 
 impl Object {
     /// Parses a text. An error names line and column, never the text itself.
-    pub(in crate::platform) fn parse(text: &str) -> Result<Self> {
+    pub fn parse(text: &str) -> Result<Self> {
         let mut parser = Parser {
             text,
             at: 0,
@@ -67,15 +67,12 @@ impl Object {
     }
 
     /// Adds the items of another file, which the server reads together with this one.
-    pub(in crate::platform) fn extend(&mut self, other: Self) {
+    pub fn extend(&mut self, other: Self) {
         self.0.extend(other.0);
     }
 
     /// Returns the blocks with one of these names, in order.
-    pub(in crate::platform) fn blocks<'a>(
-        &'a self,
-        names: &'a [&str],
-    ) -> impl Iterator<Item = Block<'a>> {
+    pub fn blocks<'a>(&'a self, names: &'a [&str]) -> impl Iterator<Item = Block<'a>> {
         self.0.iter().filter_map(|item| {
             let (name, labels) = item.keys.split_first()?;
             let object = item.value.as_object()?;
@@ -91,24 +88,26 @@ impl Object {
     }
 
     /// Returns the attributes and blocks with this name, in order.
-    pub(in crate::platform) fn items<'a>(
-        &'a self,
-        name: &'a str,
-    ) -> impl Iterator<Item = &'a Item> {
+    pub fn items<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a Item> {
         self.0
             .iter()
             .filter(|it| it.keys[0].eq_ignore_ascii_case(name))
     }
 
+    /// True if it has an attribute or a block with this name.
+    pub fn has_item(&self, name: &str) -> bool {
+        self.items(name).next().is_some()
+    }
+
     /// Returns the last value of an attribute, which is the one that counts.
-    pub(in crate::platform) fn attribute(&self, name: &str) -> Option<&Value> {
+    pub fn attribute(&self, name: &str) -> Option<&Value> {
         let is_named =
             |item: &&Item| matches!(&item.keys[..], [key] if key.eq_ignore_ascii_case(name));
         self.0.iter().rfind(is_named).map(|item| &item.value)
     }
 
     /// Returns the text of an attribute.
-    pub(in crate::platform) fn text(&self, name: &str) -> Option<&str> {
+    pub fn text(&self, name: &str) -> Option<&str> {
         match &self.attribute(name)?.kind {
             Kind::Text(text) => Some(text),
             Kind::List(_) | Kind::Object(_) => None,
@@ -116,14 +115,12 @@ impl Object {
     }
 
     /// Returns the attributes that are texts.
-    pub(in crate::platform) fn texts(&self) -> impl Iterator<Item = (&str, &str)> {
+    pub fn texts(&self) -> impl Iterator<Item = (&str, &str)> {
         self.placed_texts().map(|(name, text, _)| (name, text))
     }
 
     /// Returns those attributes, each with the place of its value.
-    pub(in crate::platform) fn placed_texts(
-        &self,
-    ) -> impl Iterator<Item = (&str, &str, &Range<usize>)> {
+    pub fn placed_texts(&self) -> impl Iterator<Item = (&str, &str, &Range<usize>)> {
         self.0
             .iter()
             .filter_map(|item| match (&item.keys[..], &item.value.kind) {
@@ -146,7 +143,7 @@ pub(in crate::platform) struct Block<'a> {
 
 impl Block<'_> {
     /// Returns its type: the field, else the first label.
-    pub(in crate::platform) fn kind(&self) -> &str {
+    pub fn kind(&self) -> &str {
         let label = self.labels.first().map(String::as_str);
         self.object
             .text("type")
@@ -171,12 +168,12 @@ impl Value {
 }
 
 /// True for JSON.
-pub(in crate::platform) fn is_json(text: &str) -> bool {
+pub fn is_json(text: &str) -> bool {
     text.trim_start().starts_with('{')
 }
 
 /// True for a text that the server reads as true, as Go's `strconv.ParseBool` does.
-pub(in crate::platform) fn is_true(text: &str) -> bool {
+pub fn is_true(text: &str) -> bool {
     matches!(text, "1" | "t" | "T" | "true" | "TRUE" | "True")
 }
 
@@ -233,15 +230,9 @@ impl Parser<'_> {
     fn items(&mut self, end: Option<char>) -> Option<Object> {
         let mut items = Vec::new();
         loop {
-            match end {
-                Some(end) if self.accept(end)? => return Some(Object(items)),
-                None => {
-                    self.skip()?;
-                    if self.rest().is_empty() {
-                        return Some(Object(items));
-                    }
-                }
-                Some(_) => {}
+            self.skip()?;
+            if end.map_or(Some(self.rest().is_empty()), |it| self.accept(it))? {
+                return Some(Object(items));
             }
             items.push(self.item()?);
             self.accept(',')?;
@@ -253,10 +244,7 @@ impl Parser<'_> {
         let mut keys = vec![self.word()?];
         loop {
             self.skip()?;
-            if self.rest().starts_with('{') {
-                break;
-            }
-            if self.accept('=')? || self.accept(':')? {
+            if self.rest().starts_with('{') || self.accept('=')? || self.accept(':')? {
                 break;
             }
             keys.push(self.word()?);
@@ -368,30 +356,22 @@ impl Parser<'_> {
 ///
 /// An object is one level of labels if it holds nothing but objects. A list of objects is several blocks.
 fn flatten(item: Item) -> Vec<Item> {
-    let Item { keys, value, span } = item;
     let is_object = |value: &Value| matches!(value.kind, Kind::Object(_));
-    let below = match value.kind {
+    let below: Vec<_> = match item.value.kind {
         Kind::Object(Object(items))
             if !items.is_empty() && items.iter().all(|it| is_object(&it.value)) =>
         {
             items.into_iter().map(|it| (it.keys, it.value)).collect()
         }
-        Kind::List(list) if !list.is_empty() && list.iter().all(is_object) => list
-            .into_iter()
-            .map(|value| (Vec::new(), value))
-            .collect::<Vec<_>>(),
-        kind => {
-            let value = Value {
-                kind,
-                span: value.span,
-            };
-            return vec![Item { keys, value, span }];
+        Kind::List(list) if !list.is_empty() && list.iter().all(is_object) => {
+            list.into_iter().map(|it| (Vec::new(), it)).collect()
         }
+        _ => return vec![item],
     };
     let join = |(more, value)| Item {
-        keys: [keys.clone(), more].concat(),
+        keys: [item.keys.clone(), more].concat(),
         value,
-        span: span.clone(),
+        span: item.span.clone(),
     };
     below.into_iter().map(join).flat_map(flatten).collect()
 }

@@ -108,31 +108,22 @@ impl ServerConfig {
     /// Lists what differs in `after` although a change of the storage must not touch it.
     pub(crate) fn unexpected_changes(&self, after: &Self) -> Vec<String> {
         let listener = |config: &Self| (config.port, config.tls, config.certificate.clone());
-        let kept = |config: &Self| {
-            let stanzas = config.foreign.iter().cloned();
-            stanzas
-                .filter(|it| !it.starts_with(seal::INITIALIZE))
-                .collect::<Vec<_>>()
-        };
-        [
-            (
-                self.audit == after.audit,
-                "the audit stanzas differ: the restored server would restart forever",
-            ),
-            (
-                listener(self) == listener(after),
-                "the listener's port, TLS or certificate differs",
-            ),
-            (self.path == after.path, "the data directory differs"),
-            (
-                kept(self) == kept(after),
-                "the stanzas `seal` or `ha_storage` differ",
-            ),
-        ]
-        .into_iter()
-        .filter(|(same, _)| !same)
-        .map(|(_, what)| what.to_owned())
-        .collect()
+        let is_kept = |it: &&String| !it.starts_with(seal::INITIALIZE);
+        let [kept, kept_after] = [self, after].map(|it| it.foreign.iter().filter(is_kept));
+        let mut found = Vec::new();
+        if self.audit != after.audit {
+            found.push("the audit stanzas differ: the restored server would restart forever");
+        }
+        if listener(self) != listener(after) {
+            found.push("the listener's port, TLS or certificate differs");
+        }
+        if self.path != after.path {
+            found.push("the data directory differs");
+        }
+        if kept.ne(kept_after) {
+            found.push("the stanzas `seal` or `ha_storage` differ");
+        }
+        found.into_iter().map(str::to_owned).collect()
     }
 
     /// True if an empty server initialises itself.

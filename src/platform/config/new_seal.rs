@@ -2,9 +2,9 @@
 
 use std::fmt::Write;
 
-use serde_json::{Map, Value, json};
+use serde_json::Value;
 
-use super::edits::TextEdits;
+use super::edits::{TextEdits, edit_json};
 use super::hcl::{Block, Object, is_json, is_true};
 use super::quote;
 use super::seal::{SEAL, has_credentials, is_active};
@@ -150,13 +150,6 @@ fn close_raw(now: &str, before: &str) -> Result<String> {
     })
 }
 
-fn edit_json(text: &str, edit: impl FnOnce(&mut Map<String, Value>)) -> Result<String> {
-    let mut config: Map<String, Value> = serde_json::from_str(text)
-        .map_err(|_| Error::Refused("cannot parse the server's configuration".to_owned()))?;
-    edit(&mut config);
-    Ok(format!("{:#}\n", Value::Object(config)))
-}
-
 fn choose_seals(now: &str, before: &str, change: &ServerChange) -> Result<String> {
     let is_unedited = replace_seals(now, "")? == replace_seals(before, "")?;
     let stanzas = match &change.seal {
@@ -180,18 +173,14 @@ fn replace_seals(text: &str, stanzas: &str) -> Result<String> {
         return edit_json(text, |config| {
             config.retain(|name, _| !name.eq_ignore_ascii_case(SEAL[0]));
             for seal in new.blocks(&SEAL) {
-                let options = seal
-                    .object
-                    .texts()
-                    .map(|(name, value)| (name.to_owned(), json!(value)));
+                let options = seal.object.texts();
                 config.entry(SEAL[0]).or_insert(Value::Null)[seal.kind()] = options.collect();
             }
         });
     }
     let mut edits = TextEdits::new(text);
     for seal in body.blocks(&SEAL) {
-        let end = text.len() - text[seal.span.end..].trim_start().len();
-        edits.replace(&(seal.span.start..end), "");
+        edits.remove(seal.span);
     }
     let new = format!("{}\n\n{stanzas}", edits.apply().trim_end());
     Ok(format!("{}\n", new.trim_end()))

@@ -4,13 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use std::ops::Range;
 
-use serde_json::{Map, Value};
 use similar::TextDiff;
 
-use super::edits::TextEdits;
+use super::edits::{TextEdits, edit_json};
 use super::hcl::{Block, Object, is_json, is_true};
 use super::quote;
-use crate::platform::{Error, Result};
+use crate::platform::Result;
 
 pub(super) const SEAL: [&str; 1] = ["seal"];
 pub(in crate::platform) const INITIALIZE: &str = "initialize";
@@ -73,10 +72,8 @@ pub(super) fn list_stanzas(body: &Object) -> Vec<String> {
     let others = seals.chain(body.blocks(&[INITIALIZE, "ha_storage"]));
     let others = others.map(|it| format!("{} {:?}", it.name.to_ascii_lowercase(), it.kind()));
     let plugins = list_seal_plugins(body).map(|it| {
-        let name = it
-            .object
-            .text("name")
-            .or(it.labels.get(1).map(String::as_str));
+        let label = it.labels.get(1).map(String::as_str);
+        let name = it.object.text("name").or(label);
         format!("plugin \"kms\" {:?}", name.unwrap_or_default())
     });
     others.chain(plugins).collect()
@@ -89,11 +86,10 @@ fn list_seal_plugins(body: &Object) -> impl Iterator<Item = Block<'_>> {
 /// Removes `initialize`: each empty member would become a cluster of its own by it.
 pub(crate) fn remove_initialize(text: &str) -> Result<String> {
     let body = Object::parse(text)?;
-    if is_json(text) && body.items(INITIALIZE).next().is_some() {
-        let mut config: Map<String, Value> = serde_json::from_str(text)
-            .map_err(|_| Error::Refused("cannot parse the server's configuration".to_owned()))?;
-        config.retain(|name, _| !name.eq_ignore_ascii_case(INITIALIZE));
-        return Ok(format!("{:#}\n", Value::Object(config)));
+    if is_json(text) && body.has_item(INITIALIZE) {
+        return edit_json(text, |config| {
+            config.retain(|name, _| !name.eq_ignore_ascii_case(INITIALIZE));
+        });
     }
     let (mut new, mut from) = (String::new(), 0);
     for item in body.items(INITIALIZE) {
@@ -172,11 +168,8 @@ pub(in crate::platform) fn copy_stanzas(text: &str) -> Result<String> {
     let write = |(name, value): (&str, &str)| format!("{name} = {}\n", quote(value));
     // A server exits if its `plugin_directory` does not exist, as on an empty data volume.
     if list_seal_plugins(&body).next().is_some() {
-        copy.extend(
-            body.texts()
-                .filter(|it| it.0.starts_with("plugin_"))
-                .map(write),
-        );
+        let options = body.texts().filter(|it| it.0.starts_with("plugin_"));
+        copy.extend(options.map(write));
     }
     for block in body.blocks(&SEAL).chain(list_seal_plugins(&body)) {
         if is_json(text) {

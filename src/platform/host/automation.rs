@@ -31,12 +31,8 @@ pub(super) fn inspect(installation: &Installation) -> Result<Vec<Finding>> {
         Runner::Unit(unit) => {
             findings.push(check_unit(installation, unit)?);
             found.extend(unit.command_after_start()?);
-            let (files, _) = unit.environment()?;
-            found.extend(
-                files
-                    .into_iter()
-                    .filter(|file| has_unseal_command(Path::new(file))),
-            );
+            let files = unit.environment()?.0.into_iter();
+            found.extend(files.filter(|it| has_unseal_command(it.as_ref())));
         }
         Runner::Container(container) => {
             let image = container.image();
@@ -126,40 +122,36 @@ pub(super) fn inspect_for(
 /// Refuses a unit whose stop does not reach the server, or that systemd would not start.
 fn check_unit(installation: &Installation, unit: &Unit) -> Result<Finding> {
     let (name, shown) = (&installation.name, unit.show("KillMode")?);
-    if let Some(missing) = unit.find_missing_requirement()? {
-        return Ok(Finding::fail(
-            "host-service",
-            format!(
-                "{name} would not start again: it requires {missing}, which is missing or masked"
-            ),
-            format!(
-                "put that back, or remove the line with `systemctl edit --full {name}`. That needs no restart"
-            ),
-        ));
-    }
     let mode = find_property(&shown, "KillMode");
-    Ok(
-        if installation.setup.process.is_child && ["process", "none"].contains(&mode) {
-            Finding::fail(
-                "host-service",
-                format!(
-                    "with KillMode={mode}, `systemctl stop {name}` ends only the program that started the server"
-                ),
-                format!(
-                    "set `KillMode=control-group` with `systemctl edit {name}`. That needs no restart"
-                ),
-            )
-        } else {
-            Finding::pass("host-service", format!("{name} is a systemd unit"))
-        },
-    )
+    let fail = |why, todo| {
+        Finding::fail(
+            "host-service",
+            why,
+            format!("{todo}. That needs no restart"),
+        )
+    };
+    if let Some(missing) = unit.find_missing_requirement()? {
+        let why = format!(
+            "{name} would not start again: it requires {missing}, which is missing or masked"
+        );
+        let todo = format!("put that back, or remove the line with `systemctl edit --full {name}`");
+        return Ok(fail(why, todo));
+    }
+    if installation.setup.process.is_child && ["process", "none"].contains(&mode) {
+        let why = format!(
+            "with KillMode={mode}, `systemctl stop {name}` ends only the program that started the server"
+        );
+        let todo = format!("set `KillMode=control-group` with `systemctl edit {name}`");
+        return Ok(fail(why, todo));
+    }
+    let message = format!("{name} is a systemd unit");
+    Ok(Finding::pass("host-service", message))
 }
 
 /// Refuses data that the next container would not get.
 fn check_volume(installation: &Installation, container: &Container) -> Result<Option<Finding>> {
     let data = Configuration::read(installation)?.parsed.path;
-    let anonymous =
-        container.find_anonymous_volume(&installation.setup.process.resolve(Path::new(&data)));
+    let anonymous = container.find_anonymous_volume(&installation.resolve(&data));
     Ok(anonymous.map(|(volume, hint)| {
         let why = format!(
             "{data} is in the anonymous volume {volume}: a new container, for example of OpenBao \
@@ -218,10 +210,7 @@ fn find_files() -> Vec<String> {
     }
     paths.retain(|path| has_unseal_command(path));
     paths.sort();
-    paths
-        .into_iter()
-        .map(|path| path.display().to_string())
-        .collect()
+    paths.iter().map(|it| it.display().to_string()).collect()
 }
 
 fn has_unseal_command(path: &Path) -> bool {

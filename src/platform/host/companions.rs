@@ -89,7 +89,6 @@ impl Companions {
 
 /// The server's unit or container, together with its companions.
 pub(super) struct HostService {
-    pub server: Box<dyn Service>,
     pub runner: Runner,
     /// The file with the companions that are stopped.
     pub file: PathBuf,
@@ -98,7 +97,7 @@ pub(super) struct HostService {
 #[async_trait]
 impl Service for HostService {
     async fn instance(&self) -> Result<Option<Instance>> {
-        self.server.instance().await
+        self.runner.service().instance().await
     }
 
     async fn start(&self) -> Result<()> {
@@ -114,7 +113,7 @@ impl Service for HostService {
                 tokio::time::sleep(PAUSE).await;
             }
         }
-        self.server.start().await
+        self.runner.service().start().await
     }
 
     async fn stop(&self) -> Result<()> {
@@ -130,15 +129,15 @@ impl Service for HostService {
             all.supervisors.iter().try_for_each(stop)
         })
         .await?;
-        self.server.stop().await
+        self.runner.service().stop().await
     }
 
     async fn log_tail(&self, lines: usize) -> Result<Vec<String>> {
-        self.server.log_tail(lines).await
+        self.runner.service().log_tail(lines).await
     }
 
     fn log_hint(&self) -> String {
-        self.server.log_hint()
+        self.runner.service().log_hint()
     }
 }
 

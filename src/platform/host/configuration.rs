@@ -157,12 +157,9 @@ impl Configuration {
     /// Reads the certificate of the listener; `None` without TLS.
     pub fn read_certificate(&self, installation: &Installation) -> Result<Option<Vec<u8>>> {
         let file = self.parsed.certificate.as_ref().filter(|_| self.parsed.tls);
-        let file = file.map(|file| installation.locate(Path::new(file)));
-        let Some(file) = file.transpose()? else {
-            return Ok(None);
-        };
-        let pem = files::read_limited(&file, files::MAX_TEXT_BYTES)?;
-        Ok(Some(pem))
+        let Some(file) = file else { return Ok(None) };
+        let file = installation.locate(Path::new(file))?;
+        Ok(Some(files::read_limited(&file, files::MAX_TEXT_BYTES)?))
     }
 
     /// Returns a short digest of the file with the storage stanza.
@@ -212,11 +209,7 @@ impl Configuration {
 
 /// Refuses `initialize` in a text that the switch does not write.
 fn ensure_no_initialize(text: &str, origin: &str) -> Result<()> {
-    if parse(text, origin)?
-        .items(config::seal::INITIALIZE)
-        .next()
-        .is_none()
-    {
+    if !parse(text, origin)?.has_item(config::seal::INITIALIZE) {
         return Ok(());
     }
     Err(Error::Refused(format!(

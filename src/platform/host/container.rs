@@ -17,7 +17,7 @@ use serde_json::Value;
 
 pub(super) use self::compose::ComposeService;
 use super::process::{Companions, RunningServer, ServerProcess, ServerSetup, is_bao};
-use super::program::{blocking, output, run};
+use super::program::{blocking, output, run, run_async};
 use crate::bao::null_as_default;
 use crate::platform::local::Service;
 use crate::platform::{Error, Instance, Result};
@@ -151,23 +151,13 @@ impl Container {
     ///
     /// It fails only if no engine answers.
     pub fn find_all(name: Option<&str>) -> Result<Vec<Self>> {
-        let (mut found, mut answers): (Vec<Self>, _) = (Vec::new(), Vec::new());
-        for engine in ENGINES {
-            let listed = Self::list(engine, name);
-            let (containers, answer) = match listed {
-                Ok(containers) => (containers, Ok(())),
-                Err(error) => (Vec::new(), Err(error)),
-            };
-            // Podman may answer as `docker` too.
-            let is_new = |it: &Self| found.iter().all(|known| known.found.id != it.found.id);
-            let new: Vec<Self> = containers.into_iter().filter(is_new).collect();
-            found.extend(new);
-            answers.push(answer);
-        }
-        if answers.iter().all(Result::is_err) {
-            answers.into_iter().collect::<Result<()>>()?;
-        }
-        Ok(found)
+        let answers = match ENGINES.map(|engine| Self::list(engine, name)) {
+            [Err(error), Err(_)] => return Err(error),
+            answers => answers,
+        };
+        let (all, mut ids) = (answers.into_iter().flatten().flatten(), BTreeSet::new());
+        // Podman may answer as `docker` too.
+        Ok(all.filter(|it| ids.insert(it.found.id.clone())).collect())
     }
 
     fn list(engine: &'static str, name: Option<&str>) -> Result<Vec<Self>> {
@@ -208,6 +198,11 @@ impl Container {
             address: Arc::default(),
         });
         Ok(found.collect())
+    }
+
+    /// Runs its engine, and returns the output.
+    fn call(&self, args: &[&str]) -> Result<String> {
+        run(self.engine, args)
     }
 
     /// Reads its present state. A container that was created again has another id.
@@ -309,9 +304,8 @@ impl Container {
                 inline_config = Some(value.to_owned());
             }
         }
-        let service = self.found.config.labels.get(COMPOSE_SERVICE).cloned();
         Ok(ServerSetup {
-            host: service.unwrap_or_else(|| name.clone()),
+            host: self.label(COMPOSE_SERVICE).unwrap_or(&name).to_owned(),
             process,
             inline_config,
             variables,
@@ -320,16 +314,16 @@ impl Container {
 
     /// Returns the directory of its Compose project.
     pub fn project_directory(&self) -> Option<&str> {
-        self.found
-            .config
-            .labels
-            .get(COMPOSE_DIRECTORY)
-            .map(String::as_str)
+        self.label(COMPOSE_DIRECTORY)
+    }
+
+    fn label(&self, name: &str) -> Option<&str> {
+        self.found.config.labels.get(name).map(String::as_str)
     }
 
     /// Returns the names of the running containers that use its network namespace.
     pub fn find_network_sharers(&self) -> Result<BTreeSet<String>> {
-        let ids = run(self.engine, &["ps", "--quiet"])?;
+        let ids = self.call(&["ps", "--quiet"])?;
         let format = "--format={{.Name}} {{.HostConfig.NetworkMode}}";
         let mut inspect = Command::new(self.engine);
         inspect
@@ -357,23 +351,18 @@ impl Container {
 
     /// Returns the path on this machine of a file in one of its volumes.
     pub fn locate(&self, path: &Path) -> Result<PathBuf> {
-        let (mount, rest) = self
-            .find_mount(path)
-            .and_then(|mount| Some((mount, path.strip_prefix(&mount.destination).ok()?)))
-            .ok_or_else(|| {
-                Error::Refused(format!(
-                    "{} is inside the container {}, and is lost with it: put it into a volume \
-                     first, or mount it from a file",
-                    path.display(),
-                    self.name()
-                ))
-            })?;
-        // A joined empty path would end with a slash.
-        Ok(if rest.as_os_str().is_empty() {
-            mount.source.clone()
-        } else {
-            mount.source.join(rest)
-        })
+        let mount = self.find_mount(path);
+        match mount.and_then(|it| Some((&it.source, path.strip_prefix(&it.destination).ok()?))) {
+            // A joined empty path would end with a slash.
+            Some((source, rest)) if rest.as_os_str().is_empty() => Ok(source.clone()),
+            Some((source, rest)) => Ok(source.join(rest)),
+            None => Err(Error::Refused(format!(
+                "{} is inside the container {}, and is lost with it: put it into a volume \
+                 first, or mount it from a file",
+                path.display(),
+                self.name()
+            ))),
+        }
     }
 
     /// Lists the mounted files below a directory, as the container names them.
@@ -413,10 +402,7 @@ impl Container {
     /// Podman cannot copy from a container that starts again and again, so another one is made that never
     /// starts.
     pub fn copy_program(&self, to: &Path) -> Result<()> {
-        let other = run(
-            self.engine,
-            &["create", "--entrypoint=true", &self.found.image],
-        )?;
+        let other = self.call(&["create", "--entrypoint=true", &self.found.image])?;
         let other = other.trim();
         let own = self
             .command()
@@ -426,19 +412,18 @@ impl Container {
         let mut result = Ok(());
         for program in candidates {
             let from = format!("{other}:{program}");
-            result = run(self.engine, &["cp", &from, &to]).map(drop);
+            result = self.call(&["cp", &from, &to]).map(drop);
             if result.is_ok() {
                 break;
             }
         }
-        result.and(run(self.engine, &["rm", "--volumes", other]).map(drop))
+        result.and(self.call(&["rm", "--volumes", other]).map(drop))
     }
 
     async fn manage(&self, verb: &'static str) -> Result<()> {
         // It gets another address with each start.
         *self.address.lock().unwrap_or_else(PoisonError::into_inner) = None;
-        let (engine, name) = (self.engine, self.name().to_owned());
-        blocking(move || run(engine, &[verb, &name]).map(drop)).await
+        run_async(self.engine, &[verb, self.name()]).await.map(drop)
     }
 }
 

@@ -47,10 +47,7 @@ pub(super) fn undo_switch(old: &str, switched: &str, now: &str) -> Result<String
             Some(value) => edits.replace(&item.value.span, &old[value.span.clone()]),
             // File storage accepts the added addresses, and the commas stay right.
             None if is_json(now) => {}
-            None => {
-                let end = now.len() - now[item.span.end..].trim_start().len();
-                edits.replace(&(item.span.start..end), "");
-            }
+            None => edits.remove(&item.span),
         }
     }
     Ok(edits.apply())

@@ -30,17 +30,14 @@ pub(super) enum Runner {
 }
 
 impl Installation {
-    /// Returns what starts and stops the server.
-    pub fn service(&self) -> Box<dyn Service> {
-        match &self.runner {
-            Runner::Unit(unit) => Box::new(unit.clone()),
-            Runner::Container(container) => Box::new(container.clone()),
-        }
+    /// Returns the absolute path of a file that the server names, in its own file system.
+    pub fn resolve(&self, path: impl AsRef<Path>) -> PathBuf {
+        self.setup.process.resolve(path.as_ref())
     }
 
     /// Returns the path on this machine of the server's data directory.
     pub fn locate_data(&self, path: &str) -> Result<PathBuf> {
-        let path = &self.setup.process.resolve(Path::new(path));
+        let path = &self.resolve(path);
         self.locate(path).map_err(|error| match &self.runner {
             Runner::Container(it) => it.describe_lost_volumes(path).map_or(error, Error::Refused),
             Runner::Unit(_) => error,
@@ -49,7 +46,7 @@ impl Installation {
 
     /// Returns the path on this machine of a file that the server names.
     pub fn locate(&self, path: &Path) -> Result<PathBuf> {
-        let path = self.setup.process.resolve(path);
+        let path = self.resolve(path);
         match &self.runner {
             Runner::Unit(_) => Ok(path),
             Runner::Container(container) => container.locate(&path),
@@ -109,6 +106,14 @@ impl Runner {
             runner: self,
             setup,
         })
+    }
+
+    /// Returns what starts and stops the server.
+    pub fn service(&self) -> &dyn Service {
+        match self {
+            Self::Unit(unit) => unit,
+            Self::Container(container) => container,
+        }
     }
 
     /// Returns the program that starts and stops the server.

@@ -154,16 +154,12 @@ impl Machine for HostPlatform {
             certificate: config.read_certificate(&self.installation)?,
             ..Transport::default()
         };
-        Ok(HttpNode::over(
-            member,
-            &self.address_of(member)?,
-            &transport,
-        )?)
+        let address = self.address_of(member)?;
+        Ok(HttpNode::over(member, &address, &transport)?)
     }
 
     fn service(&self, _member: &str) -> Result<Box<dyn Service>> {
         Ok(Box::new(HostService {
-            server: self.installation.service(),
             runner: self.installation.runner.clone(),
             file: self.companions_file(),
         }))

@@ -13,7 +13,7 @@ use std::process::Command;
 use serde::{Deserialize, Serialize};
 
 use super::program::output;
-use super::text_files::read_short_file;
+use super::text_files::{read_short_file, split_commands};
 use crate::files;
 use crate::platform::Result;
 use crate::platform::settings::name_of;
@@ -97,7 +97,7 @@ impl RunningServer {
     pub fn find_all() -> Vec<Self> {
         let entries = std::fs::read_dir("/proc").into_iter().flatten().flatten();
         let ids = entries.filter_map(|it| it.file_name().to_str()?.parse().ok());
-        let is_server = |id: &u32| matches!(&read_words(*id, "cmdline")[..], [program, verb, ..] if is_bao(program) && verb == "server");
+        let is_server = |id: &u32| is_server_call(&read_words(*id, "cmdline"));
         let with_parents = |id: u32| {
             let line = std::iter::successors(Some(id), |it| {
                 read_status(*it, "PPid:").filter(|it| *it > 1)
@@ -122,12 +122,9 @@ impl RunningServer {
 
     /// Returns the supplementary groups and the root directory of the server below a process.
     pub fn find_view(main: u32) -> Option<[String; 2]> {
-        let id = Self::find_all()
-            .iter()
-            .find(|it| it.line.contains(&main))?
-            .line[0];
-        let status = std::fs::read_to_string(format!("/proc/{id}/status")).ok()?;
-        let groups = status.lines().find_map(|it| it.strip_prefix("Groups:"))?;
+        let all = Self::find_all();
+        let id = all.iter().find(|it| it.line.contains(&main))?.line[0];
+        let groups = read_status_line(id, "Groups:")?;
         // Root of a machine that is a container itself may not look into the process.
         let root = Some(format!("/proc/{id}/root")).filter(|it| Path::new(it).is_dir());
         Some([groups.trim().replace(' ', ","), root.unwrap_or("/".into())])
@@ -189,10 +186,15 @@ fn read_own(
     }
 }
 
-/// Reads the first number of a line of a process' status.
-fn read_status(id: u32, name: &str) -> Option<u32> {
+/// Reads a line of a process' status, without its name.
+fn read_status_line(id: u32, name: &str) -> Option<String> {
     let status = std::fs::read_to_string(format!("/proc/{id}/status")).ok()?;
-    let line = status.lines().find_map(|it| it.strip_prefix(name))?;
+    Some(status.lines().find_map(|it| it.strip_prefix(name))?.into())
+}
+
+/// Reads the first number of such a line.
+fn read_status(id: u32, name: &str) -> Option<u32> {
+    let line = read_status_line(id, name)?;
     line.split_whitespace().next()?.parse().ok()
 }
 
@@ -236,10 +238,8 @@ impl ServerProcess {
         let scripts = scripts.filter_map(|it| locate(&directory.join(it)));
         let mut texts = vec![command.join(" ")];
         texts.extend(scripts.map(|it| read_short_file(&it)));
-        let call = match command {
-            [program, verb, ..] if is_bao(program) && verb == "server" => Some(command.to_vec()),
-            _ => texts.iter().find_map(|it| find_call(it)),
-        };
+        let call = is_server_call(command).then(|| command.to_vec());
+        let call = call.or_else(|| texts.iter().find_map(|it| find_call(it)));
         let mut words = call?.into_iter();
         Some(Self {
             program: words.next()?,
@@ -261,10 +261,7 @@ impl ServerProcess {
                 _ => {}
             }
         }
-        found
-            .into_iter()
-            .map(|it| self.resolve(Path::new(it)))
-            .collect()
+        found.iter().map(|it| self.resolve(it.as_ref())).collect()
     }
 
     /// Returns the absolute path of a file that the server names.
@@ -275,26 +272,21 @@ impl ServerProcess {
 
 /// Returns the words of the last call of `bao server` in shell code. Those in a container are none.
 fn find_call(code: &str) -> Option<Vec<String>> {
-    let code = code.replace("\\\n", " ");
-    let lines = code.lines().filter(|it| !it.trim_start().starts_with('#'));
-    lines
-        .flat_map(|it| it.split([';', '&', '|']))
-        .rev()
-        .find_map(|command| {
-            let words = command
-                .split_whitespace()
-                .map(|it| it.replace(['"', '\''], ""));
-            let words: Vec<String> = words.take_while(|it| !it.contains('>')).collect();
-            let at = words
-                .windows(2)
-                .position(|it| is_bao(&it[0]) && it[1] == "server")?;
-            let is_other = |it: &String| {
-                ["podman", "docker", "echo", "pgrep", "pkill"]
-                    .iter()
-                    .any(|name| it.ends_with(name))
-            };
-            (!words[..at].iter().any(is_other)).then(|| words[at..].to_vec())
-        })
+    split_commands(code).iter().rev().find_map(|command| {
+        let words = command
+            .split_whitespace()
+            .map(|it| it.replace(['"', '\''], ""));
+        let words: Vec<String> = words.take_while(|it| !it.contains('>')).collect();
+        let at = words.windows(2).position(is_server_call)?;
+        let others = ["podman", "docker", "echo", "pgrep", "pkill"];
+        let is_other = |it: &String| others.iter().any(|name| it.ends_with(name));
+        (!words[..at].iter().any(is_other)).then(|| words[at..].to_vec())
+    })
+}
+
+/// True for words that begin with `bao server`.
+fn is_server_call(words: &[String]) -> bool {
+    matches!(words, [program, verb, ..] if is_bao(program) && verb == "server")
 }
 
 /// True for the program of OpenBao.

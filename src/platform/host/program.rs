@@ -11,6 +11,14 @@ pub(super) fn run(program: &str, args: &[&str]) -> Result<String> {
     run_command(Command::new(program).args(args), &shown)
 }
 
+/// Runs a program as [`run`] does, on a thread of its own.
+pub(super) async fn run_async(program: &str, args: &[&str]) -> Result<String> {
+    let shown = format!("{program} {}", args.join(" "));
+    let mut command = Command::new(program);
+    command.args(args);
+    blocking(move || run_command(&mut command, &shown)).await
+}
+
 /// Runs a command as [`run`] does. An error names it as `shown`.
 pub(super) fn run_command(command: &mut Command, shown: &str) -> Result<String> {
     program::run(command, &[]).map_err(|error| match error {

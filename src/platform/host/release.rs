@@ -274,17 +274,12 @@ impl HostPlatform {
         let [from, to] = [&repaired, &config.file].map(|it| quote(&it.to_string_lossy()));
         // A server that still runs on Raft has locked its store. A restart may start another version.
         let lock = std::fs::File::open(&store).map(|it| it.try_lock_shared());
-        if matches!(lock, Ok(Err(std::fs::TryLockError::WouldBlock))) {
-            let next =
-                format!("cp {from} {to}    # the server still runs on Raft: leave it running");
-            return Ok(Some((why, vec![next])));
-        }
-        let restart = format!(
-            "{} restart {}",
-            self.installation.runner.manager(),
-            quote(name)
-        );
-        let next = format!("cp {from} {to} && {restart}    # then unseal it");
+        let next = if matches!(lock, Ok(Err(std::fs::TryLockError::WouldBlock))) {
+            format!("cp {from} {to}    # the server still runs on Raft: leave it running")
+        } else {
+            let (manager, name) = (self.installation.runner.manager(), quote(name));
+            format!("cp {from} {to} && {manager} restart {name}    # then unseal it")
+        };
         Ok(Some((why, vec![next])))
     }
 

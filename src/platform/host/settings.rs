@@ -53,13 +53,8 @@ impl HostPlatform {
         let config = self.configuration()?;
         let mut with_seal = config.texts();
         with_seal.retain(|_, text| list_seals(text).is_ok_and(|it| !it.is_empty()));
-        let inline = self
-            .installation
-            .setup
-            .inline_config
-            .as_deref()
-            .map(list_seals)
-            .transpose()?;
+        let inline = self.installation.setup.inline_config.as_deref();
+        let inline = inline.map(list_seals).transpose()?;
         if with_seal.len() > 1 || inline.is_some_and(|it| !it.is_empty()) {
             return Err(Error::Refused(format!(
                 "the server has `seal` stanzas in several files or in BAO_LOCAL_CONFIG: move them all into {}",

@@ -8,7 +8,7 @@ use serde_json::json;
 use super::companions::start_unit;
 use super::platform::HostPlatform;
 use super::process::Companions;
-use super::program::{blocking, run};
+use super::program::{run, run_async};
 use crate::journal::Armed;
 use crate::model::quote;
 use crate::platform::{Automation, AutomationControl, Platform, Result, SuspendedBy};
@@ -49,14 +49,14 @@ impl AutomationControl for HostPlatform {
     }
 
     async fn toggle(&self, stopped: &Automation, _: &Armed) -> Result<()> {
-        let (name, engine) = (stopped.name.clone(), self.installation.runner.manager());
+        let (name, engine) = (&stopped.name, self.installation.runner.manager());
         if stopped.kind == UNIT {
-            start_unit(&name).await?;
+            start_unit(name).await?;
         } else if run(engine, &["ps", "--all", "--format={{.Names}}"])?
             .lines()
             .any(|it| it == name)
         {
-            blocking(move || run(engine, &["restart", &name])).await?;
+            run_async(engine, &["restart", name]).await?;
         }
         let forget = |all: &mut Companions| {
             for names in [&mut all.supervisors, &mut all.units, &mut all.containers] {

@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use super::container::Container;
-use super::text_files::read_short_file;
-use super::unit::{find_property, show_units, systemctl};
+use super::text_files::{read_short_file, split_commands};
+use super::unit::{find_property, list_units, show_units};
 use crate::platform::Result;
 
 /// A unit that runs the server's container.
@@ -19,21 +19,10 @@ pub(super) fn find_supervisors(container: &Container) -> Result<Vec<Supervisor>>
     if !Path::new("/run/systemd/system").is_dir() {
         return Ok(Vec::new());
     }
-    let state = "--state=running,auto-restart";
-    let units = systemctl(&[
-        "list-units",
-        "--type=service",
-        state,
-        "--no-legend",
-        "--plain",
-    ])?;
-    let names = units.lines().filter_map(|it| it.split_whitespace().next());
-    let names = names.map(str::to_owned).collect();
+    let names = list_units("list-units", &["--state=running,auto-restart"])?;
+    let properties = "Id,ExecStart,ExecStop,ExecStopPost,WorkingDirectory";
     let mut found = Vec::new();
-    for unit in show_units(
-        "Id,ExecStart,ExecStop,ExecStopPost,WorkingDirectory",
-        &names,
-    )? {
+    for unit in show_units(properties, &names)? {
         let directory = find_property(&unit, "WorkingDirectory");
         let starts = |words: &Vec<String>| {
             let is_project = |project: &str| {
@@ -69,11 +58,9 @@ fn list_engine_calls(unit: &str, property: &str) -> Vec<Vec<String>> {
         texts.extend(scripts.map(|it| read_short_file(Path::new(it))));
         texts.push(command.to_owned());
     }
-    let text = texts.join("\n").replace("\\\n", " ");
-    let lines = text.lines().filter(|it| !it.trim_start().starts_with('#'));
-    let calls = lines.flat_map(|it| it.split([';', '&', '|']));
+    let calls = split_commands(&texts.join("\n")).into_iter();
     let calls = calls.filter(|it| it.contains("podman") || it.contains("docker"));
-    let split = |call: &str| {
+    let split = |call: String| {
         let words = call.split([' ', '\t', '=', '"', '\'']);
         words
             .filter(|it| !it.is_empty())

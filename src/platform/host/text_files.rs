@@ -8,11 +8,20 @@ const MAX_BYTES: u64 = 1 << 16;
 
 /// Returns the text of a script or a unit; empty for any other file.
 pub(super) fn read_short_file(path: &Path) -> String {
-    let is_short = path
-        .metadata()
-        .is_ok_and(|it| it.is_file() && it.len() <= MAX_BYTES);
-    let text = is_short.then(|| fs::read_to_string(path).unwrap_or_default());
-    text.unwrap_or_default()
+    match path.metadata() {
+        Ok(it) if it.is_file() && it.len() <= MAX_BYTES => {
+            fs::read_to_string(path).unwrap_or_default()
+        }
+        _ => String::new(),
+    }
+}
+
+/// Splits shell code into its commands, without the lines of comments.
+pub(super) fn split_commands(code: &str) -> Vec<String> {
+    let code = code.replace("\\\n", " ");
+    let lines = code.lines().filter(|it| !it.trim_start().starts_with('#'));
+    let commands = lines.flat_map(|it| it.split([';', '&', '|']));
+    commands.map(str::to_owned).collect()
 }
 
 /// True for the files that a server reads in a configuration directory.

@@ -8,7 +8,7 @@ use async_trait::async_trait;
 use sysinfo::System;
 
 use super::process::{RunningServer, ServerProcess, ServerSetup};
-use super::program::{blocking, run};
+use super::program::{blocking, run, run_async};
 use crate::platform::local::Service;
 use crate::platform::{Error, Instance, Result};
 
@@ -22,6 +22,14 @@ const SEARCH_PATH: [&str; 4] = ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin"
 /// Runs `systemctl`, and returns its output.
 pub(super) fn systemctl(args: &[&str]) -> Result<String> {
     run(SYSTEMCTL, args)
+}
+
+/// Returns the names of the services that a command of `systemctl` lists.
+pub(super) fn list_units(verb: &str, filters: &[&str]) -> Result<BTreeSet<String>> {
+    let plain = ["--no-legend", "--plain"];
+    let listed = systemctl(&[&[verb, "--type=service"], filters, &plain].concat())?;
+    let names = listed.lines().filter_map(|it| it.split_whitespace().next());
+    Ok(names.map(str::to_owned).collect())
 }
 
 /// Returns these properties of each unit, one on a line.
@@ -73,26 +81,16 @@ impl Unit {
 
     /// Finds all units that run a server, running or not.
     pub fn find_all() -> Result<Vec<Self>> {
-        let args = [
-            "list-unit-files",
-            "--type=service",
-            "--no-legend",
-            "--plain",
-        ];
-        let files = run(SYSTEMCTL, &args)?;
-        let names = files.lines().filter_map(|it| it.split_whitespace().next());
+        let mut names = list_units("list-unit-files", &[])?;
         // A template has no properties.
-        let names = names.filter(|name| !name.contains("@."));
-        let shown = show_units(PROPERTIES, &names.map(str::to_owned).collect())?;
+        names.retain(|name| !name.contains("@."));
+        let shown = show_units(PROPERTIES, &names)?;
         let running = RunningServer::find_all();
         let is_server = |unit: &Self| {
             running.iter().any(|it| it.is_wrapped_by(unit.main)) || unit.read_command().is_some()
         };
-        Ok(shown
-            .iter()
-            .map(|it| Self::parse(it))
-            .filter(is_server)
-            .collect())
+        let units = shown.iter().map(|it| Self::parse(it));
+        Ok(units.filter(is_server).collect())
     }
 
     /// Finds a unit by its name, with or without `.service`.
@@ -106,10 +104,7 @@ impl Unit {
     fn parse(properties: &str) -> Self {
         let value = |name| find_property(properties, name);
         // `{ path=/usr/bin/bao ; argv[]=/usr/bin/bao server -config=… ; ignore_errors=no ; … }`
-        let words = value("ExecStart")
-            .split_once("argv[]=")
-            .unwrap_or_default()
-            .1;
+        let (_, words) = value("ExecStart").split_once("argv[]=").unwrap_or_default();
         let words = words.split(" ; ignore_errors=").next().unwrap_or_default();
         let directory = value("WorkingDirectory").trim_start_matches(['!', '-']);
         Self {
@@ -156,11 +151,8 @@ impl Unit {
         }
         let (_, mut variables) = self.environment()?;
         // A variable that was removed from the unit is gone at its next start.
-        if process.is_child
-            || self
-                .read_command()
-                .is_none_or(|it| it.program != self.command[0])
-        {
+        let is_direct = |it: ServerProcess| it.program == self.command[0];
+        if process.is_child || !self.read_command().is_some_and(is_direct) {
             variables.extend(process.variables.iter().cloned());
         }
         Ok(ServerSetup {
@@ -240,11 +232,6 @@ impl Unit {
         let properties = format!("--property={properties}");
         run(SYSTEMCTL, &["show", &properties, "--", &self.id])
     }
-
-    async fn manage(&self, verb: &'static str) -> Result<()> {
-        let id = self.id.clone();
-        blocking(move || run(SYSTEMCTL, &[verb, &id]).map(drop)).await
-    }
 }
 
 #[async_trait]
@@ -260,7 +247,7 @@ impl Service for Unit {
 
     async fn start(&self) -> Result<()> {
         // Repeated starts count as failures, after which systemd refuses to start the unit.
-        let _ = self.manage("reset-failed").await;
+        let _ = run_async(SYSTEMCTL, &["reset-failed", &self.id]).await;
         let Err(error) = systemctl(&["start", "--no-block", "--", &self.id]) else {
             return self.await_start().await;
         };
@@ -272,23 +259,14 @@ impl Service for Unit {
     }
 
     async fn stop(&self) -> Result<()> {
-        self.manage("stop").await
+        run_async(SYSTEMCTL, &["stop", &self.id]).await.map(drop)
     }
 
     async fn log_tail(&self, lines: usize) -> Result<Vec<String>> {
-        let (id, lines) = (self.id.clone(), lines.to_string());
-        let args = move || {
-            let args = [
-                "--unit",
-                &id,
-                "--lines",
-                &lines,
-                "--no-pager",
-                "--output=cat",
-            ];
-            run("journalctl", &args)
-        };
-        Ok(blocking(args).await?.lines().map(str::to_owned).collect())
+        let (id, lines) = (&self.id, &lines.to_string());
+        let args = ["--unit", id, "--lines", lines, "--no-pager", "--output=cat"];
+        let log = run_async("journalctl", &args).await?;
+        Ok(log.lines().map(str::to_owned).collect())
     }
 
     fn log_hint(&self) -> String {

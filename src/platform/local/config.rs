@@ -115,16 +115,9 @@ pub(super) fn convert(from: (&str, &Path), to: (&str, &Path)) -> String {
 /// unseal shares.
 pub(super) fn scratch(member: &Member, files: &NodeFiles) -> String {
     let generate_root = "  disable_unauthed_generate_root_endpoints = false\n";
-    format!(
-        "{}raw_storage_endpoint = true\n\n{}",
-        listener(member, generate_root),
-        stanza(
-            "storage",
-            "raft",
-            &files.data(),
-            &RaftMember::new(member, None).options()
-        )
-    )
+    let options = RaftMember::new(member, None).options();
+    let storage = stanza("storage", "raft", &files.data(), &options);
+    listener(member, generate_root) + "raw_storage_endpoint = true\n\n" + &storage
 }
 
 /// Finds the API address in a server's configuration.

@@ -167,6 +167,16 @@ pub(super) fn walk_files(
     Ok(())
 }
 
+/// Counts the files that do not belong to Raft.
+pub(super) fn count_files(data: &Path, relay: &Relay) -> Result<u64> {
+    let mut files = 0;
+    walk_files(data, relay, &mut |_| {
+        files += 1;
+        Ok(())
+    })?;
+    Ok(files)
+}
+
 /// Lists a directory, sorted by name.
 pub(super) fn list(directory: &Path) -> files::Result<Vec<DirEntry>> {
     let entries = fs::read_dir(directory).and_then(Iterator::collect::<io::Result<Vec<_>>>);

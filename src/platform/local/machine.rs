@@ -7,9 +7,9 @@ use async_trait::async_trait;
 use tokio::time::Instant;
 
 use super::config::RaftMember;
+use super::data_dir;
 use super::layout::NodeFiles;
 use super::topology::Member;
-use super::{data_dir, migrate};
 use crate::bao::{HttpNode, Node};
 use crate::model::Meter;
 use crate::platform::{Error, Instance, Result};
@@ -51,10 +51,6 @@ pub(in crate::platform) trait Machine: Send + Sync + Sized {
         service.stop().await?;
         service.start().await?;
         service.await_api(&self.connect(member)?).await
-    }
-    /// Tries new files beside a member's data, and with an identity `bao operator migrate` too.
-    async fn try_migrate(&self, member: &str, identity: Option<&RaftMember>) -> Result<()> {
-        migrate::try_migrate(self, member, identity).await
     }
     /// Returns a file with the owner and the label that new files of a member's server need.
     fn owner_model(&self, member: &str) -> Result<PathBuf> {

@@ -50,7 +50,7 @@ pub(super) async fn migrate(
 /// Migrates one made-up entry as [`migrate`] will the data: same program, identity and place.
 ///
 /// Without an identity it only tries the place.
-pub(super) async fn try_migrate(
+pub(in crate::platform) async fn try_migrate(
     machine: &impl Machine,
     member: &str,
     identity: Option<&RaftMember>,

@@ -27,6 +27,7 @@ pub(super) use binary::version_of;
 pub(super) use config::RaftMember;
 pub(super) use layout::{NodeFiles, SCRATCH};
 pub(super) use machine::{Machine, Service};
+pub(super) use migrate::try_migrate;
 pub use platform::{CreateOptions, LocalPlatform, MemberStatus};
 pub(crate) use protection::Protection;
 pub use sample::{

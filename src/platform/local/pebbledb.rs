@@ -64,8 +64,7 @@ impl LocalPlatform {
             files::remove_directory(&node.store())?;
             files::create_private_directory(&node.store())?;
             let text = config::convert((FILE, &data), (PEBBLEDB, &node.store()));
-            let bao = self.topology().bao.clone();
-            migrate::run(&bao, &node.converted_store(), &text, meter).await?;
+            migrate::run(&self.program(), &node.converted_store(), &text, meter).await?;
             files::remove_directory(&node.converted_store())?;
         }
         Ok(())
@@ -98,10 +97,9 @@ impl LocalPlatform {
         meter.waiting("a copy of the store");
         let to = copied.clone();
         let list = blocking(meter, move |relay| copy(&store, &to, relay)).await?;
-        let bao = self.topology().bao.clone();
         let text = config::convert((PEBBLEDB, &copied), (FILE, &output));
         let counter = EntryCounter(meter, AtomicU64::default());
-        migrate::run(&bao, &work, &text, &counter).await?;
+        migrate::run(&self.program(), &work, &text, &counter).await?;
         let (entries, made) = (counter.1.into_inner(), output.clone());
         blocking(meter, move |relay| check_file_count(&made, entries, relay)).await?;
         fs::rename(&output, &converted).map_err(file_error("move", &output))?;
@@ -133,11 +131,7 @@ impl Meter for EntryCounter<'_> {
 
 /// Refuses a conversion without a file for each entry: it is the reference of every comparison.
 fn check_file_count(converted: &Path, entries: u64, relay: &Relay) -> Result<()> {
-    let mut files = 0;
-    data_dir::walk_files(converted, relay, &mut |_| {
-        files += 1;
-        Ok(())
-    })?;
+    let files = data_dir::count_files(converted, relay)?;
     if files == entries {
         return Ok(());
     }

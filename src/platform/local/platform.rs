@@ -183,11 +183,8 @@ impl LocalPlatform {
 
     /// Returns the version of the server's program.
     pub(super) async fn version(&self) -> Result<&str> {
-        let program = self.topology().bao.clone();
-        self.version
-            .get_or_try_init(|| async move { binary::version_of(&program).await })
-            .await
-            .map(String::as_str)
+        let read = || async { binary::version_of(&self.program()).await };
+        Ok(self.version.get_or_try_init(read).await?)
     }
 }
 

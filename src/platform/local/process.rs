@@ -49,17 +49,13 @@ pub(super) fn spawn(program: &Path, node: &NodeFiles) -> Result<()> {
     let log = files::open_private(&node.log())?;
     let errors = log.try_clone().map_err(file_error("open", &node.log()))?;
     json::write(&node.process(), &Record::Starting)?;
-    let environment = ["PATH", "HOME"].map(|name| (name, std::env::var_os(name)));
+    let inherit = |name| Some((name, std::env::var_os(name)?));
     let mut command = Command::new(program);
     command
         .args(arguments(node))
         .current_dir(node.directory())
         .env_clear()
-        .envs(
-            environment
-                .into_iter()
-                .filter_map(|(name, value)| Some((name, value?))),
-        )
+        .envs(["PATH", "HOME"].into_iter().filter_map(inherit))
         .stdin(Stdio::null())
         .stdout(log)
         .stderr(errors)

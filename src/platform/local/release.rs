@@ -27,11 +27,8 @@ impl ReleaseControl for LocalPlatform {
         let version = self.version().await?.to_owned();
         let topology = self.topology();
         let (applied, first) = (topology.applied(), &topology.members[0]);
-        let text = config::member(
-            &topology,
-            first,
-            &NodeFiles::new(self.work_dir(), &first.name),
-        );
+        let files = NodeFiles::new(self.work_dir(), &first.name);
+        let text = config::member(&topology, first, &files);
         Ok(Release {
             storage: applied.storage,
             replicas: applied.replicas(),

@@ -31,12 +31,15 @@ pub(in crate::platform) struct Member {
 impl Member {
     /// Returns a server beside existing ones.
     pub fn on_free_ports(name: &str) -> Result<Self> {
-        let first = free_ports(2, |_| true)?;
-        Ok(Self {
+        Ok(Self::on_ports_from(name, free_ports(2, |_| true)?))
+    }
+
+    fn on_ports_from(name: &str, first: u16) -> Self {
+        Self {
             name: name.to_owned(),
             api_port: first,
             cluster_port: first + 1,
-        })
+        }
     }
 
     /// Returns the address for clients.
@@ -93,18 +96,14 @@ impl Topology {
     pub fn new(work_dir: &Path, bao: PathBuf, options: CreateOptions) -> Result<Self> {
         let members = options.members;
         let first = free_ports(2 * (members + 1), |first| reserve_ports(first, work_dir))?;
-        let member = |name: String, pair: u16| Member {
-            name,
-            api_port: first + 2 * pair,
-            cluster_port: first + 2 * pair + 1,
-        };
+        let member = |name: &str, pair: u16| Member::on_ports_from(name, first + 2 * pair);
         Ok(Self {
             version: VERSION,
             uid: Uuid::new_v4(),
             bao,
-            scratch: member(SCRATCH.to_owned(), members),
+            scratch: member(SCRATCH, members),
             members: (0..members)
-                .map(|ordinal| member(format!("openbao-{ordinal}"), ordinal))
+                .map(|ordinal| member(&format!("openbao-{ordinal}"), ordinal))
                 .collect(),
             audit: options.audit,
             seal: String::new(),

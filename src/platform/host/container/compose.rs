@@ -26,13 +26,12 @@ pub(in crate::platform::host) struct ComposeService {
 impl ComposeService {
     /// Returns the service of a container, if Compose has made that.
     pub fn find(container: &Container) -> Option<Self> {
-        let labels = &container.found.config.labels;
         let directory = container.project_directory()?;
-        let label = |end: &str| labels.get(&format!("com.docker.compose.project{end}"));
+        let label = |end: &str| container.label(&format!("com.docker.compose.project{end}"));
         let locate = |name: &str| Path::new(directory).join(name);
         let list = |names: &str| names.split(',').map(locate).collect::<Vec<_>>();
         let (files, named) = (list(label(".config_files")?), label(".environment_file"));
-        let variable_files = list(named.map_or(".env", |it| it));
+        let variable_files = list(named.unwrap_or(".env"));
         let mut words = vec![container.engine, "compose", "-p", label("")?];
         for file in &files {
             words.extend(["-f", file.to_str()?]);
@@ -44,7 +43,7 @@ impl ComposeService {
             words.extend(["--project-directory", directory]);
         }
         Some(Self {
-            name: labels.get(COMPOSE_SERVICE)?.clone(),
+            name: container.label(COMPOSE_SERVICE)?.to_owned(),
             words: words.into_iter().map(str::to_owned).collect(),
             files,
             variable_files,
@@ -95,10 +94,8 @@ impl ComposeService {
         let old = self.read_image()?;
         let read = |file: &PathBuf| Some((file.clone(), files::read_text(file).ok()?));
         let keys = ["services", &self.name, "image"].map(Component::from);
-        let (route, mut texts) = (
-            Route::from(keys.to_vec()),
-            self.files.iter().filter_map(read).rev(),
-        );
+        let route = Route::from(keys.to_vec());
+        let mut texts = self.files.iter().filter_map(read).rev();
         let (file, mut text, (start, end)) = texts.find_map(|(file, text)| {
             let document = Document::new(&text).ok()?;
             let span = document.query_exact(&route).ok()??.location.byte_span;

@@ -5,7 +5,7 @@ use std::process::Command;
 
 use super::Container;
 use crate::model::quote;
-use crate::platform::host::program::{output, run};
+use crate::platform::host::program::output;
 use crate::platform::host::text_files::is_configuration;
 
 /// Prints each argument that is a script.
@@ -17,13 +17,9 @@ impl Container {
     pub fn read_start_code(&self) -> String {
         let command: Vec<&str> = self.command().map(String::as_str).collect();
         let read = ["exec", self.name(), "sh", "-c", READ_SCRIPTS, "sh"];
-        let scripts = command
-            .iter()
-            .copied()
-            .filter(|it| !it.contains(' '))
-            .take(3);
-        let read: Vec<&str> = read.into_iter().chain(scripts).collect();
-        command.join(" ") + "\n" + &run(self.engine, &read).unwrap_or_default()
+        let scripts = command.iter().copied().filter(|it| !it.contains(' '));
+        let read: Vec<&str> = read.into_iter().chain(scripts.take(3)).collect();
+        command.join(" ") + "\n" + &self.call(&read).unwrap_or_default()
     }
 
     /// Names the configuration files at a path inside it, and the commands that make them files of

@@ -5,15 +5,12 @@ use std::path::Path;
 use super::Container;
 use crate::model::quote;
 use crate::platform::Result;
-use crate::platform::host::program::run;
 
 impl Container {
     /// Gets an image, unless the engine has it.
     pub fn pull(&self, image: &str) -> Result<()> {
-        let found = run(self.engine, &["image", "inspect", image]);
-        found
-            .or_else(|_| run(self.engine, &["pull", image]))
-            .map(drop)
+        let found = self.call(&["image", "inspect", image]);
+        found.or_else(|_| self.call(&["pull", image])).map(drop)
     }
 
     /// True if it was made of this image. Podman adds the registry to a short name.
@@ -36,11 +33,8 @@ impl Container {
             .as_str()
             .filter(|it| !it.is_empty());
         flags.extend(policy.map(|it| format!("--restart={it}")));
-        flags.extend(
-            self.list_networks(true)
-                .iter()
-                .map(|it| format!("--network={it}")),
-        );
+        let networks = self.list_networks(true);
+        flags.extend(networks.iter().map(|it| format!("--network={it}")));
         for (port, bindings) in &host.port_bindings {
             flags.extend(bindings.iter().flatten().map(|it| match &*it.host_ip {
                 "" => format!("--publish={}:{port}", it.host_port),
@@ -66,14 +60,12 @@ impl Container {
         let mut words: Vec<String> = flags.iter().map(|it| quote(it)).collect();
         let read = |format: &str| format!("{engine} container inspect {name} --format '{format}'");
         let first = self.found.args.len() + 1 - command.len();
-        words.extend(
-            (first..)
-                .zip(&command[1..])
-                .map(|(index, word)| match *word {
-                    "server" | "bao" => (*word).to_owned(),
-                    _ => format!("\"$({})\"", read(&format!("{{{{index .Args {index}}}}}"))),
-                }),
-        );
+        for (index, word) in (first..).zip(&command[1..]) {
+            words.push(match *word {
+                "server" | "bao" => (*word).to_owned(),
+                _ => format!("\"$({})\"", read(&format!("{{{{index .Args {index}}}}}"))),
+            });
+        }
         let [env, labels] =
             ["env", "labels"].map(|it| quote(&directory.join(it).to_string_lossy()));
         format!(

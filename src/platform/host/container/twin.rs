@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::Container;
 use crate::files;
 use crate::platform::host::names::OWN_DIRECTORY;
-use crate::platform::host::program::{run, run_command};
+use crate::platform::host::program::run_command;
 use crate::platform::{Error, Result};
 
 /// Fields of `HostConfig` that the twin shares, each with its flag.
@@ -38,6 +38,16 @@ fn list_values(field: &Value) -> Vec<String> {
     }
 }
 
+/// Returns the flags that set some fields of an object. The table has each field with its flag.
+fn list_flags(object: &Value, table: &[(&str, &str)]) -> Vec<String> {
+    let mut flags = Vec::new();
+    for (field, flag) in table {
+        let values = list_values(&object[field]);
+        flags.extend(values.iter().map(|it| format!("--{flag}={it}")));
+    }
+    flags
+}
+
 impl Container {
     /// Creates a container with its command, user, variables and limits, and by default its image.
     ///
@@ -55,11 +65,8 @@ impl Container {
         create.args(self.list_shared_flags());
         let mut networks = self.list_networks(has_network);
         // Docker before 25 creates a container on one network only.
-        let later = networks.split_off(if self.engine == "docker" {
-            1
-        } else {
-            networks.len()
-        });
+        let is_docker = self.engine == "docker";
+        let later = networks.split_off(if is_docker { 1 } else { networks.len() });
         create.args(networks.iter().map(|it| format!("--network={it}")));
         create.args(self.list_name_flags(has_network));
         create.args(volumes.iter().map(|it| format!("--volume={it}")));
@@ -84,7 +91,7 @@ impl Container {
         files::remove_file(&file)?;
         created?;
         for network in &later {
-            run(self.engine, &["network", "connect", network, name])?;
+            self.call(&["network", "connect", network, name])?;
         }
         self.find_twin(name)
     }
@@ -108,8 +115,8 @@ impl Container {
             .any(|it| it.has_name(name))
         {
             // Podman would wait 10 s for a script that ignores signals. It fails if none runs.
-            let _ = run(self.engine, &["kill", name]);
-            run(self.engine, &["rm", "--force", "--volumes", name])?;
+            let _ = self.call(&["kill", name]);
+            self.call(&["rm", "--force", "--volumes", name])?;
         }
         Ok(())
     }
@@ -130,24 +137,16 @@ impl Container {
     /// Returns the flags for the twin's own name, or on a network for the names of others.
     pub(super) fn list_name_flags(&self, has_network: bool) -> Vec<String> {
         let (config, host) = (&self.found.config.more, &self.found.host_config.more);
-        let flags = |flag: &str, field: &Value| {
-            let values = list_values(field).into_iter();
-            values
-                .map(|it| format!("--{flag}={it}"))
-                .collect::<Vec<_>>()
-        };
         if !has_network {
             // On a network this name would lead clients to the twin.
-            return flags("hostname", &config["Hostname"]);
+            return list_flags(config, &[("Hostname", "hostname")]);
         }
         let names = [
             ("ExtraHosts", "add-host"),
             ("Dns", "dns"),
             ("DnsSearch", "dns-search"),
         ];
-        names
-            .map(|(field, flag)| flags(flag, &host[field]))
-            .concat()
+        list_flags(host, &names)
     }
 
     /// Returns the twin.
@@ -158,15 +157,8 @@ impl Container {
 
     pub(super) fn list_shared_flags(&self) -> Vec<String> {
         let (config, host) = (&self.found.config.more, &self.found.host_config.more);
-        let own = [("User", "user"), ("WorkingDir", "workdir")];
-        let own = own.map(|(field, flag)| (&config[field], flag));
-        let mut flags = Vec::new();
-        for (field, flag) in own
-            .into_iter()
-            .chain(SHARED.map(|(it, flag)| (&host[it], flag)))
-        {
-            flags.extend(list_values(field).iter().map(|it| format!("--{flag}={it}")));
-        }
+        let mut flags = list_flags(config, &[("User", "user"), ("WorkingDir", "workdir")]);
+        flags.extend(list_flags(host, &SHARED));
         // Docker shows the text of a profile, and takes only its file.
         flags.retain(|it| !it.starts_with("--security-opt=seccomp={"));
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();

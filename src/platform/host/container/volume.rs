@@ -4,7 +4,6 @@ use std::path::Path;
 
 use super::Container;
 use crate::files::is_in_memory;
-use crate::platform::host::program::run;
 
 /// The label with the files of a Compose project.
 const COMPOSE_FILES: &str = "com.docker.compose.project.config_files";
@@ -30,12 +29,8 @@ impl Container {
     pub fn find_anonymous_volume(&self, path: &Path) -> Option<(&str, String)> {
         let mount = self.find_mount(path).filter(|it| is_generated(&it.name))?;
         let is_named = self.read_definition().contains(&mount.name);
-        (!is_named).then(|| {
-            (
-                &*mount.name,
-                describe_mount(&mount.name, &mount.destination),
-            )
-        })
+        let hint = describe_mount(&mount.name, &mount.destination);
+        (!is_named).then_some((&mount.name, hint))
     }
 
     /// True if the next container gets this file: from a volume that lasts, or a secret of Podman.
@@ -57,9 +52,7 @@ impl Container {
             return command.to_string();
         }
         // Compose hands an anonymous volume to the next container by its name.
-        let in_project = self
-            .project_directory()
-            .zip(config.labels.get(COMPOSE_FILES));
+        let in_project = self.project_directory().zip(self.label(COMPOSE_FILES));
         let texts = in_project.and_then(|(directory, files)| {
             let read = |file| std::fs::read_to_string(Path::new(directory).join(file)).ok();
             files.split(',').map(read).collect()
@@ -71,11 +64,11 @@ impl Container {
     /// one.
     pub fn describe_lost_volumes(&self, path: &Path) -> Option<String> {
         let unused = ["volume", "ls", "--quiet", "--filter=dangling=true"];
-        let unused = run(self.engine, &unused).ok()?;
+        let unused = self.call(&unused).ok()?;
         let mut inspect = vec!["volume", "inspect", "--format={{.Name}} {{.Mountpoint}}"];
         inspect.extend(unused.lines().filter(|it| is_generated(it)));
         let mut found = Vec::new();
-        let places = run(self.engine, &inspect).ok()?;
+        let places = self.call(&inspect).ok()?;
         for (name, place) in places.lines().filter_map(|it| it.split_once(' ')) {
             let changed = |file| Path::new(place).join(file).metadata().ok()?.modified().ok();
             let changed = changed("vault.db").or_else(|| changed("core/_keyring"));

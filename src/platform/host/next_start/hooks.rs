@@ -36,17 +36,19 @@ pub(super) fn find_all<'a>(pattern: &str, text: &'a str) -> Vec<&'a str> {
     found.unwrap_or_default()
 }
 
+/// True if a text has the pattern.
+pub(super) fn has_match(pattern: &str, text: &str) -> bool {
+    !find_all(pattern, text).is_empty()
+}
+
 /// Returns a command, the files that it names and those that they name, without comments.
 pub(super) fn read_named(command: &str, read: impl Fn(&Path) -> String) -> Texts {
     let (mut texts, mut at): (Texts, _) =
         (vec![("its command".into(), command.to_owned().into())], 0);
     while let Some((_, text)) = texts.get(at).filter(|_| at < MAX_TEXTS).cloned() {
         for path in find_all(r"/[\w.@/-]+", &text) {
-            let code = find_all(
-                r"(?m)^[ \t]*[^#\s].*\n?",
-                &Zeroizing::new(read(path.as_ref())),
-            )
-            .concat();
+            let file = Zeroizing::new(read(path.as_ref()));
+            let code = find_all(r"(?m)^[ \t]*[^#\s].*\n?", &file).concat();
             if !code.is_empty() && texts.iter().all(|it| it.0 != path) {
                 texts.push((path.to_owned(), code.into()));
             }
@@ -67,12 +69,8 @@ pub(in crate::platform::host) fn find_hooks(server: &Installation) -> Result<Vec
                 // Its arguments may be shares.
                 let program = command.split(' ').next().unwrap_or_default();
                 let name = format!("`{AFTER_START}={program}`");
-                commands.push((
-                    name,
-                    command.to_owned(),
-                    rest.starts_with("no"),
-                    "(?i)unseal",
-                ));
+                let is_fatal = rest.starts_with("no");
+                commands.push((name, command.to_owned(), is_fatal, "(?i)unseal"));
             }
             variables.push((unit.id.clone(), unit.show("Environment")?.into()));
             let read = |it: &String| (it.clone(), read_short_file(it.as_ref()).into());
@@ -82,12 +80,8 @@ pub(in crate::platform::host) fn find_hooks(server: &Installation) -> Result<Vec
         Runner::Container(container) => container.read_start_code(),
     };
     let name = format!("the start script of {}", server.name);
-    commands.push((
-        name,
-        start,
-        server.setup.process.is_child,
-        r"operator\s+unseal|sys/unseal",
-    ));
+    let is_fatal = server.setup.process.is_child;
+    commands.push((name, start, is_fatal, r"operator\s+unseal|sys/unseal"));
     let read = |it: &Path| read_short_file(&server.locate(it).unwrap_or_default());
     let mut hooks = Vec::new();
     for (name, command, is_fatal, sign) in commands {
@@ -95,20 +89,15 @@ pub(in crate::platform::host) fn find_hooks(server: &Installation) -> Result<Vec
         let code = Zeroizing::new(texts.iter().map(|it| it.1.as_str()).collect::<String>());
         for (place, text) in &variables {
             // Other variables may look like shares too, for example the key of a seal.
-            let mut set = find_all(
-                r"(?m)^\w+=\S+| \w+=\S+",
-                text.trim_start_matches("Environment="),
-            );
-            set.retain(|it| {
-                it.trim()
-                    .split_once('=')
-                    .is_some_and(|it| code.contains(it.0))
-            });
+            let text = text.trim_start_matches("Environment=");
+            let mut set = find_all(r"(?m)^\w+=\S+| \w+=\S+", text);
+            let is_used = |(name, _): (&str, &str)| code.contains(name);
+            set.retain(|it| it.trim().split_once('=').is_some_and(is_used));
             let mut used = read_named(&set.join("\n"), read);
             used[0].0.clone_from(place);
             texts.extend(used);
         }
-        if !find_all(sign, &code).is_empty() {
+        if has_match(sign, &code) {
             hooks.push(Hook {
                 name,
                 is_fatal,

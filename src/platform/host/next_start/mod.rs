@@ -76,11 +76,7 @@ fn run_as_server(server: &Installation, script: &str, files: &[String]) -> Resul
     };
     let mut command = Command::new(program);
     command.args(&flags).args(["sh", "-c", script, "sh"]);
-    command.args(
-        files
-            .iter()
-            .map(|it| server.setup.process.resolve(it.as_ref())),
-    );
+    command.args(files.iter().map(|it| server.resolve(it)));
     run_command(&mut command, &format!("{program} {} sh", flags.join(" ")))
 }
 
@@ -93,10 +89,8 @@ fn check_unit(
     let files = config.texts().into_keys();
     let files: Vec<String> = files.map(|it| it.display().to_string()).collect();
     let unreadable = run_as_server(server, FIND_UNREADABLE, &files).unwrap_or_default();
-    let (id, next) = (
-        &unit.id,
-        unit.command.get(1..).unwrap_or_default().join(" "),
-    );
+    let id = &unit.id;
+    let next = unit.command.get(1..).unwrap_or_default().join(" ");
     let is_plain = next.starts_with("server ") && !next.contains('$') && !next.contains("-dev-");
     let (why, hint) = if unit.show("NeedDaemonReload")?.contains("=yes") {
         let why = format!("systemd has not read the changed files of {id}");

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use zeroize::Zeroizing;
 
-use super::hooks::{find_all, read_named};
+use super::hooks::{find_all, has_match, read_named};
 use crate::files::is_volatile;
 use crate::model::Finding;
 use crate::platform::config::hcl::Object;
@@ -33,25 +33,21 @@ pub(super) fn check(
     let (new, mut findings) = (list_references(&all, "file://").len(), Vec::new());
     all.extend(now.clone());
     let files = list_references(&all, "file://").into_iter();
-    let mut files: Vec<PathBuf> = files
-        .map(|it| server.setup.process.resolve(it.as_ref()))
-        .collect();
+    let mut files: Vec<PathBuf> = files.map(|it| server.resolve(it)).collect();
     if let Runner::Unit(unit) = &server.runner {
         add_sources(unit, &all, &mut files)?;
         findings.extend(check_variables(unit, &all)?);
     }
     for (number, file) in files.iter().enumerate() {
         // A run restarts a container, and does not replace it.
-        let (loss, is_fatal) = match &server.runner {
-            Runner::Unit(unit) => (
-                describe_loss(unit, file)?,
-                *change != ServerChange::default(),
-            ),
-            Runner::Container(it) if it.outlasts(file) => (None, false),
-            Runner::Container(_) => (
-                Some("is in no volume that outlasts the container"),
-                number < new,
-            ),
+        let is_fatal = match &server.runner {
+            Runner::Unit(_) => *change != ServerChange::default(),
+            Runner::Container(_) => number < new,
+        };
+        let loss = match &server.runner {
+            Runner::Unit(unit) => describe_loss(unit, file)?,
+            Runner::Container(it) if it.outlasts(file) => None,
+            Runner::Container(_) => Some("is in no volume that outlasts the container"),
         };
         let needs = |file: &Path, what| format!("the seal needs {}, which {what}", file.display());
         let located = server.locate(file).ok().filter(|it| is_volatile(it));
@@ -71,12 +67,8 @@ fn add_sources(unit: &Unit, seals: &Object, files: &mut Vec<PathBuf>) -> Result<
     for file in &mut *files {
         let name = format!("={}:", file.file_name().unwrap_or_default().display());
         if file.starts_with("/run/credentials") {
-            *file = loaded
-                .iter()
-                .find_map(|it| it.split_once(&name))
-                .unwrap_or_default()
-                .1
-                .into();
+            let line = loaded.iter().find_map(|it| it.split_once(&name));
+            *file = line.unwrap_or_default().1.into();
         }
     }
     let shown = unit.show("EnvironmentFiles,DropInPaths")?;
@@ -97,11 +89,8 @@ fn check_variables(unit: &Unit, seals: &Object) -> Result<Option<Finding>> {
     Ok(names.find(is_lost).map(|name| {
         let why =
             format!("the seal has {name} from systemd's own environment, which a reboot resets");
-        Finding::warn(
-            ID,
-            why,
-            "put it into an `EnvironmentFile` of the unit, on a disk",
-        )
+        let hint = "put it into an `EnvironmentFile` of the unit, on a disk";
+        Finding::warn(ID, why, hint)
     }))
 }
 
@@ -126,11 +115,7 @@ fn describe_loss(unit: &Unit, file: &Path) -> Result<Option<&'static str>> {
     let mut writers = read_named(&shown, read_short_file);
     // The configuration names the file too.
     writers.retain(|it| it.1.contains(&*name) && !it.1.contains("file://"));
-    let has = |pattern| {
-        writers
-            .iter()
-            .any(|it| !find_all(pattern, &it.1).is_empty())
-    };
+    let has = |pattern| writers.iter().any(|it| has_match(pattern, &it.1));
     let is_repeated = is_volatile(file) || !has(r"(\[|test) +(! +)?-[sefr] ");
     if is_repeated && has("/dev/u?random|openssl rand|uuidgen|pwgen") {
         return Ok(Some("a start of the unit makes again, from random bytes"));

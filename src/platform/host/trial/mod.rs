@@ -26,7 +26,7 @@ use crate::journal::Armed;
 use crate::model::Meter;
 use crate::platform::config::{change_seals, list_seals};
 use crate::platform::local::{
-    Machine, NODE_ID, SCRATCH, Service, discard_own_scratch, start_own_scratch,
+    Machine, NODE_ID, SCRATCH, Service, discard_own_scratch, start_own_scratch, try_migrate,
 };
 use crate::platform::scratch::write_scratch_store;
 use crate::platform::settings::name_of;
@@ -147,8 +147,7 @@ impl ScratchServer for HostPlatform {
         // A server without data gets a snapshot instead.
         if self.volume(name).await?.file_data {
             let member = config.with_text(text)?.raft_member(name)?;
-            self.try_migrate(name, runs_migrate.then_some(&member))
-                .await?;
+            try_migrate(self, name, runs_migrate.then_some(&member)).await?;
             let what = if runs_migrate {
                 "`bao operator migrate`"
             } else {
@@ -290,11 +289,7 @@ impl HostPlatform {
         image: Option<&str>,
     ) -> Result<TrialServer> {
         let resolve = |path: &Path| path.canonicalize().map_err(file_error("resolve", path));
-        let data = &self
-            .installation
-            .setup
-            .process
-            .resolve(Path::new(&config.parsed.path));
+        let data = &self.installation.resolve(&config.parsed.path);
         let mut texts = ConfigFiles::new();
         for (path, text) in
             redirect_all(config.texts(), data, &Path::new(OWN_DIRECTORY).join(SOCKET))?

@@ -82,13 +82,10 @@ impl MountCopier {
     fn is_excluded(&self, path: &Path) -> bool {
         let top = path.strip_prefix(&self.data).ok();
         let top = top.and_then(|rest| rest.iter().next()?.to_str());
-        path == self.work_dir
-            || top.is_some_and(|it| {
-                STORAGE.contains(&it)
-                    || ["_", ".baoctl", "raft-aside-"]
-                        .iter()
-                        .any(|start| it.starts_with(start))
-            })
+        let starts = ["_", ".baoctl", "raft-aside-"];
+        let is_data =
+            |it: &str| STORAGE.contains(&it) || starts.iter().any(|start| it.starts_with(start));
+        path == self.work_dir || top.is_some_and(is_data)
     }
 
     /// Lists a volume, each directory before its contents.

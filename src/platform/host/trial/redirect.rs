@@ -56,13 +56,9 @@ fn redirect(text: &str, data: &str, socket: &str) -> Result<String> {
         if listener.kind() == "unix" {
             edits.set(&listener, "address", &format!("{socket}{}", free.api_port));
         } else {
-            let [api, cluster] = [free.api_port, free.cluster_port];
-            edits.set(&listener, "address", &format!("127.0.0.1:{api}"));
-            edits.set(
-                &listener,
-                "cluster_address",
-                &format!("127.0.0.1:{cluster}"),
-            );
+            let local = |port| format!("127.0.0.1:{port}");
+            edits.set(&listener, "address", &local(free.api_port));
+            edits.set(&listener, "cluster_address", &local(free.cluster_port));
         }
     }
     for name in ["api_addr", "cluster_addr"] {
@@ -77,20 +73,15 @@ fn redirect(text: &str, data: &str, socket: &str) -> Result<String> {
 
 /// Adds the listener by which baoctl reaches a server without a network.
 fn add_socket(text: &str, socket: &str, edits: &mut TextEdits<'_>) {
-    let (at, added) = if is_json(text) {
+    if is_json(text) {
         let listener = format!(r#"{{"address": {socket}, "{GENERATE_ROOT}": false}}"#);
-        (
-            text.find('{').unwrap_or_default() + 1,
-            format!(r#""raw_storage_endpoint": true, "listener": {{"unix": {listener}}},"#),
-        )
+        let added = format!(r#""raw_storage_endpoint": true, "listener": {{"unix": {listener}}},"#);
+        edits.insert(text.find('{').unwrap_or_default() + 1, added);
     } else {
         let listener = format!("{{\n  address = {socket}\n  {GENERATE_ROOT} = false\n}}");
-        (
-            text.len(),
-            format!("\nraw_storage_endpoint = true\nlistener \"unix\" {listener}\n"),
-        )
-    };
-    edits.replace(&(at..at), added);
+        let added = format!("\nraw_storage_endpoint = true\nlistener \"unix\" {listener}\n");
+        edits.insert(text.len(), added);
+    }
 }
 
 #[cfg(test)]

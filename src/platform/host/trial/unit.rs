@@ -58,10 +58,7 @@ pub(super) fn create(
     command.extend(drop_file_flags(&process.arguments));
     let mut copy_of_file = PathBuf::new();
     let credentials = [real.name(), name].map(|it| format!("/run/credentials/{it}.service/"));
-    for (number, (path, text)) in redirect_all(config.texts(), &data, &socket)?
-        .iter()
-        .enumerate()
-    {
+    for (number, (path, text)) in (0..).zip(&redirect_all(config.texts(), &data, &socket)?) {
         let file = path.file_name().unwrap_or_default().display();
         let copy = home.join(format!("{number}-{file}"));
         let text = text.replace(&credentials[0], &credentials[1]);

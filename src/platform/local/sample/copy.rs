@@ -113,10 +113,8 @@ fn read_keys(path: &Path) -> Result<Keys> {
 
 /// Reads the number of shares that unseal a data directory.
 fn read_threshold(data: &Path) -> Option<u32> {
-    let (file, mut value) = (
-        files::read_text(&data.join("core/_seal-config")),
-        Vec::new(),
-    );
+    let file = files::read_text(&data.join("core/_seal-config"));
+    let mut value = Vec::new();
     data_dir::decode(file.ok()?.as_bytes(), &mut value).ok()?;
     let seal: Value = serde_json::from_slice(&value).ok()?;
     seal["secret_threshold"].as_u64()?.try_into().ok()

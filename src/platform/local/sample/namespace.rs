@@ -30,27 +30,20 @@ const POLICIES: [(&str, &str); 2] = [
 const TTL: &str = "720h";
 
 /// Creates the child namespaces with their contents, and returns their paths.
-pub(super) async fn create_children(
-    server: &Server,
-    samples: &mut Vec<Sample>,
-) -> Result<Vec<String>> {
+pub(super) async fn create_children(server: &mut Server) -> Result<Vec<String>> {
     let mut paths = Vec::new();
     for (parent, name) in CHILDREN {
         let create = format!("{parent}sys/namespaces/{name}");
         server.put(&create, json!({})).await?;
         let path = format!("{parent}{name}/");
-        fill_namespace(server, &path, samples).await?;
+        fill_namespace(server, &path).await?;
         paths.push(path);
     }
     Ok(paths)
 }
 
 /// Fills a namespace, for example `sales/`; the root is empty.
-pub(super) async fn fill_namespace(
-    server: &Server,
-    namespace: &str,
-    samples: &mut Vec<Sample>,
-) -> Result<()> {
+pub(super) async fn fill_namespace(server: &mut Server, namespace: &str) -> Result<()> {
     let is_root = namespace.is_empty();
     let api = |path: &str| format!("{namespace}{path}");
     for (engine, body) in [
@@ -59,33 +52,29 @@ pub(super) async fn fill_namespace(
         ("legacy", json!({"type": "kv", "local": !is_root})),
         ("transit", json!({"type": "transit"})),
     ] {
-        server
-            .put(&api(&format!("sys/mounts/{engine}")), body)
-            .await?;
+        server.put(api("sys/mounts/") + engine, body).await?;
     }
     let policies = &POLICIES[..if is_root { 2 } else { 1 }];
     for (name, text) in policies {
         let path = api(&format!("sys/policies/acl/{name}"));
         server.put(&path, json!({"policy": text})).await?;
-        samples.push(server.record(Sample::read(path, "/data/policy")).await?);
+        server.sample(Sample::read(path, "/data/policy")).await?;
     }
     await_engine(server, &api("secret/data/first")).await?;
     for number in 0..4 {
         for engine in ["secret/data", "legacy"] {
             let value = json!({"password": format!("{namespace}{number}")});
             let path = api(&format!("{engine}/app-{number}"));
-            samples.push(server.write_secret(path, value).await?);
+            server.samples.push(server.write_secret(path, value).await?);
         }
     }
-    encrypt(server, &api("transit"), samples).await?;
+    encrypt(server, &api("transit")).await?;
 
     let mut tokens = Vec::new();
     for method in &["approle", "near"][..if is_root { 1 } else { 2 }] {
         let body = json!({"type": "approle", "local": *method == "near"});
-        server
-            .put(&api(&format!("sys/auth/{method}")), body)
-            .await?;
-        tokens.push(log_in(server, &api(&format!("auth/{method}")), samples).await?);
+        server.put(api("sys/auth/") + method, body).await?;
+        tokens.push(log_in(server, &api(&format!("auth/{method}"))).await?);
     }
     let names: Vec<&str> = policies.iter().map(|(name, _)| *name).collect();
     for body in [
@@ -105,19 +94,15 @@ pub(super) async fn fill_namespace(
                 token: Some(token.clone()),
                 ..Sample::read(api(path), pointer)
             };
-            samples.push(server.record(request).await?);
+            server.sample(request).await?;
         }
     }
     for table in ["sys/mounts", "sys/auth"] {
         let listed = server.record(Sample::read(api(table), "/data")).await?;
-        for name in listed
-            .value
-            .iter()
-            .filter_map(Value::as_object)
-            .flat_map(|it| it.keys())
-        {
+        let mounts = listed.value.iter().filter_map(Value::as_object);
+        for name in mounts.flat_map(|it| it.keys()) {
             let pointer = format!("/data/{}/type", name.replace('/', "~1"));
-            samples.push(server.record(Sample::read(api(table), &pointer)).await?);
+            server.sample(Sample::read(api(table), &pointer)).await?;
         }
     }
     Ok(())
@@ -140,7 +125,7 @@ async fn await_engine(server: &Server, path: &str) -> Result<()> {
 }
 
 /// Encrypts texts with several versions of two keys.
-async fn encrypt(server: &Server, engine: &str, samples: &mut Vec<Sample>) -> Result<()> {
+async fn encrypt(server: &mut Server, engine: &str) -> Result<()> {
     for (key, kind) in [("orders", "aes256-gcm96"), ("sealed", "chacha20-poly1305")] {
         let path = format!("{engine}/keys/{key}");
         server.put(&path, json!({"type": kind})).await?;
@@ -151,7 +136,7 @@ async fn encrypt(server: &Server, engine: &str, samples: &mut Vec<Sample>) -> Re
                 Sample::write(format!("{engine}/encrypt/{key}"), body, "/data/ciphertext");
             let body = json!({"ciphertext": server.text(request).await?});
             let request = Sample::write(format!("{engine}/decrypt/{key}"), body, "/data/plaintext");
-            samples.push(server.record(request).await?);
+            server.sample(request).await?;
             // Older ciphertexts then need the key's older versions.
             server.put(&format!("{path}/rotate"), json!({})).await?;
         }
@@ -160,7 +145,7 @@ async fn encrypt(server: &Server, engine: &str, samples: &mut Vec<Sample>) -> Re
 }
 
 /// Creates a role of an `AppRole` method, logs in and returns the token.
-async fn log_in(server: &Server, method: &str, samples: &mut Vec<Sample>) -> Result<String> {
+async fn log_in(server: &mut Server, method: &str) -> Result<String> {
     let role = format!("{method}/role/sample");
     let body = json!({"token_policies": ["sample-reader"], "token_ttl": TTL, "token_max_ttl": TTL});
     server.put(&role, body).await?;
@@ -171,12 +156,12 @@ async fn log_in(server: &Server, method: &str, samples: &mut Vec<Sample>) -> Res
         "secret_id": server.text(secret_id).await?,
     });
     let login = |pointer| Sample::write(format!("{method}/login"), body.clone(), pointer);
-    samples.push(server.record(login("/auth/policies")).await?);
+    server.sample(login("/auth/policies")).await?;
     server.text(login("/auth/client_token")).await
 }
 
 /// Creates an identity entity with an alias.
-pub(super) async fn create_entity(server: &Server) -> Result<Sample> {
+pub(super) async fn create_entity(server: &mut Server) -> Result<()> {
     let role_id = Sample::read("auth/approle/role/sample/role-id", "/data/role_id");
     let accessor = Sample::read("sys/auth", "/data/approle~1/accessor");
     let body = json!({"name": "sample-entity", "metadata": {"team": "sample"}});
@@ -190,10 +175,6 @@ pub(super) async fn create_entity(server: &Server) -> Result<Sample> {
         "mount_accessor": server.text(accessor).await?,
     });
     server.put("identity/entity-alias", alias).await?;
-    server
-        .record(Sample::read(
-            "identity/entity/name/sample-entity",
-            "/data/id",
-        ))
-        .await
+    let request = Sample::read("identity/entity/name/sample-entity", "/data/id");
+    server.sample(request).await
 }

@@ -1,7 +1,5 @@
 //! Secrets of the root namespace: with a history, of special sizes, and as many as are wanted.
 
-use std::path::PathBuf;
-
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde_json::json;
 
@@ -20,62 +18,56 @@ const PARALLEL: usize = 48;
 const SAMPLES: u64 = 300;
 
 /// Writes secrets with several versions, deleted and destroyed ones, and custom metadata.
-pub(super) async fn write_versions(server: &Server, samples: &mut Vec<Sample>) -> Result<()> {
+pub(super) async fn write_versions(server: &mut Server) -> Result<()> {
     for number in 0..12 {
         let name = format!("versions/app {number}?#%é");
         let path = format!("secret/data/{name}");
-        let first = samples.len();
+        let first = server.samples.len();
         for version in 1..=3_u64 {
             let value = json!({"password": format!("pass-{number}-{version}"), "n": version});
-            let written = server.write_secret(path.clone(), value).await?;
-            samples.push(Sample {
-                version: Some(version),
-                ..written
-            });
+            let mut written = server.write_secret(path.clone(), value).await?;
+            written.version = Some(version);
+            server.samples.push(written);
         }
         if let Some(removal) = [Some("delete"), Some("destroy"), None][number % 3] {
             let removal = format!("secret/{removal}/{name}");
             server.put(&removal, json!({"versions": [2]})).await?;
-            samples[first + 1].value = None;
+            server.samples[first + 1].value = None;
         }
         let metadata = format!("secret/metadata/{name}");
         let custom = json!({"custom_metadata": {"owner": format!("team-{number}")}});
         server.put(&metadata, custom).await?;
         let request = Sample::read(metadata, "/data/custom_metadata");
-        samples.push(server.record(request).await?);
+        server.sample(request).await?;
     }
     Ok(())
 }
 
 /// Writes an empty and a big secret, and with `large` one above the default limit of Raft.
-pub(super) async fn write_sizes(
-    server: &Server,
-    large: bool,
-    samples: &mut Vec<Sample>,
-) -> Result<()> {
+pub(super) async fn write_sizes(server: &mut Server, large: bool) -> Result<()> {
     // Base64 and the encryption add to the value: 700 KiB stay below Raft's limit of 1 MiB.
     let sizes = [("empty", 0), ("big", 700), ("over-the-limit", 1_300)];
     for (name, kib) in &sizes[..if large { 3 } else { 2 }] {
         let value = json!({"blob": "0123456789abcdef".repeat(kib * 64)});
         let path = format!("legacy/sizes/{name}");
-        samples.push(server.write_secret(path, value).await?);
+        server.samples.push(server.write_secret(path, value).await?);
     }
     Ok(())
 }
 
 /// Writes secrets until the data directory has at least `wanted` files, and returns their number.
 pub(super) async fn fill(
-    server: &Server,
+    server: &mut Server,
     platform: &LocalPlatform,
     wanted: u64,
-    samples: &mut Vec<Sample>,
     meter: &dyn Meter,
 ) -> Result<u64> {
     // Never a multiple of three, so that there are samples of both engines.
     let sample_interval = wanted / SAMPLES / 3 * 3 + 1;
     let (mut next, mut shown) = (0, 0);
     loop {
-        let found = count(platform.data_dir(server.node.name(), meter).await?).await?;
+        let data = platform.data_dir(server.node.name(), meter).await?;
+        let found = blocking(&SilentMeter, move |it| data_dir::count_files(&data, it)).await?;
         meter.advance(Unit::Entries, found.saturating_sub(shown));
         shown = shown.max(found);
         if found >= wanted {
@@ -93,7 +85,7 @@ pub(super) async fn fill(
         let kept = written
             .into_iter()
             .filter(|(number, _)| number.is_multiple_of(sample_interval));
-        samples.extend(kept.map(|(_, sample)| sample));
+        server.samples.extend(kept.map(|it| it.1));
     }
 }
 
@@ -110,17 +102,4 @@ async fn write(server: &Server, number: u64) -> Result<(u64, Sample)> {
     };
     let path = format!("{engine}/team-{}/app-{number}", number % 64);
     Ok((number, server.write_secret(path, value).await?))
-}
-
-/// Counts the files of a data directory.
-async fn count(data: PathBuf) -> Result<u64> {
-    blocking(&SilentMeter, move |relay| {
-        let mut files = 0;
-        data_dir::walk_files(&data, relay, &mut |_| {
-            files += 1;
-            Ok(())
-        })?;
-        Ok(files)
-    })
-    .await
 }

@@ -21,11 +21,13 @@ const ACTIVE_TIMEOUT: Duration = Duration::from_mins(1);
 pub(super) struct Server {
     pub node: HttpNode,
     pub token: SecretString,
+    /// The requests whose values the migrated cluster must return too.
+    pub samples: Vec<Sample>,
 }
 
 impl Server {
     /// Writes to a path and ignores the response.
-    pub async fn put(&self, path: &str, body: Value) -> Result<()> {
+    pub async fn put(&self, path: impl Into<String>, body: Value) -> Result<()> {
         let request = Sample::write(path, body, "");
         request.send(&self.node, &self.token).await.map(drop)
     }
@@ -40,6 +42,12 @@ impl Server {
             "{}: the response has no {}",
             request.path, request.pointer
         )))
+    }
+
+    /// Sends a request, and adds it to the samples with its value.
+    pub async fn sample(&mut self, request: Sample) -> Result<()> {
+        self.samples.push(self.record(request).await?);
+        Ok(())
     }
 
     /// Sends a request and returns the text in its response.

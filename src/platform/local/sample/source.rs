@@ -52,24 +52,26 @@ pub async fn make_source(
     unseal(platform, &node, &keys.shares, &armed).await?;
 
     let status = node.seal_status().await?;
-    let token = keys.token;
-    let server = Server { node, token };
+    let mut server = Server {
+        node,
+        token: keys.token,
+        samples: Vec::new(),
+    };
     meter.total(Unit::Entries, options.entries);
-    let mut samples = Vec::new();
-    fill_namespace(&server, "", &mut samples).await?;
-    samples.push(create_entity(&server).await?);
-    write_versions(&server, &mut samples).await?;
-    write_sizes(&server, options.large, &mut samples).await?;
+    fill_namespace(&mut server, "").await?;
+    create_entity(&mut server).await?;
+    write_versions(&mut server).await?;
+    write_sizes(&mut server, options.large).await?;
     let namespaces = if options.namespaces {
-        create_children(&server, &mut samples).await?
+        create_children(&mut server).await?
     } else {
         Vec::new()
     };
-    let entries = fill(&server, platform, options.entries, &mut samples, meter).await?;
+    let entries = fill(&mut server, platform, options.entries, meter).await?;
     let data = SampleData {
         cluster_id: status.cluster_id.unwrap_or_default(),
         entries,
-        samples,
+        samples: server.samples,
         namespaces,
     };
     data.save(&platform.sample_data_file())?;
