@@ -11,7 +11,7 @@ use kube::ResourceExt;
 use tokio::sync::{Mutex as AsyncMutex, OnceCell};
 
 use super::api::certificate::{is_valid_for, matching_name, sample_names};
-use super::api::client::{Cluster, call, ignore_missing};
+use super::api::client::Cluster;
 use super::api::forward::Forwards;
 use super::api::labels::{RELEASE, is_ours};
 use super::automation::owners::find_helm_namespace;
@@ -441,9 +441,7 @@ impl Platform for KubernetesPlatform {
 async fn find_config(cluster: &Cluster, layout: &ServerLayout) -> Result<(ConfigKey, String)> {
     let mut found = Vec::new();
     for (map, mount) in &layout.config_maps {
-        let maps = cluster.api::<ConfigMap>();
-        let answer = call(format!("reading ConfigMap {map}"), maps.get(map)).await;
-        let Some(read) = ignore_missing(answer)? else {
+        let Some(read) = cluster.find::<ConfigMap>(map).await? else {
             continue;
         };
         for (key, text) in read.data.into_iter().flatten() {
@@ -490,22 +488,15 @@ async fn read_mounted(
 async fn read_key(cluster: &Cluster, source: &ConfigKey) -> Result<Vec<u8>> {
     let name = &source.object;
     let value = if source.secret {
-        let secrets = cluster.api::<Secret>();
-        let mut secret = call(format!("reading Secret {name}"), secrets.get(name)).await?;
-        let value = secret
-            .data
-            .as_mut()
-            .and_then(|data| data.remove(&source.key))
-            .map(|bytes| bytes.0);
+        let mut secret: Secret = cluster.get(name).await?;
+        let value = secret.data.as_mut().and_then(|it| it.remove(&source.key));
         // A private key may stand beside a certificate.
         wipe(&mut secret);
-        value
+        value.map(|bytes| bytes.0)
     } else {
-        let maps = cluster.api::<ConfigMap>();
-        let map = call(format!("reading ConfigMap {name}"), maps.get(name)).await?;
-        map.data
-            .and_then(|mut data| data.remove(&source.key))
-            .map(String::into_bytes)
+        let map: ConfigMap = cluster.get(name).await?;
+        let value = map.data.unwrap_or_default().remove(&source.key);
+        value.map(String::into_bytes)
     };
     value.ok_or_else(|| Error::Refused(format!("{name} has no key {}", source.key)))
 }

@@ -44,11 +44,28 @@ pub(crate) async fn merge_patch<K: Clone + DeserializeOwned + std::fmt::Debug>(
     doing: impl AsRef<str>,
     armed: &Armed,
 ) -> Result<()> {
-    let params = PatchParams::apply(MANAGER);
-    let patch = Patch::Merge(patch);
-    change(armed, doing, api.patch(name, &params, &patch))
-        .await
-        .map(drop)
+    merge_or_try(api, name, patch, doing, Some(armed)).await
+}
+
+/// Sends a JSON merge patch; as a dry run without `armed`.
+pub(crate) async fn merge_or_try<K: Clone + DeserializeOwned + std::fmt::Debug>(
+    api: &Api<K>,
+    name: &str,
+    patch: &Value,
+    doing: impl AsRef<str>,
+    armed: Option<&Armed>,
+) -> Result<()> {
+    let params = patch_params(MANAGER, armed);
+    call(doing, api.patch(name, &params, &Patch::Merge(patch))).await?;
+    Ok(())
+}
+
+/// Returns the parameters of a patch by this field manager: a dry run without `armed`.
+pub(crate) fn patch_params(manager: &str, armed: Option<&Armed>) -> PatchParams {
+    PatchParams {
+        dry_run: armed.is_none(),
+        ..PatchParams::apply(manager)
+    }
 }
 
 /// Applies an object; returns it with the conflicts.

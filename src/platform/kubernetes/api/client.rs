@@ -175,6 +175,11 @@ impl Cluster {
         &self.namespace
     }
 
+    /// Returns the same cluster with another namespace.
+    pub(crate) fn in_namespace(&self, namespace: &str) -> Self {
+        Self::new(self.client(), &self.context, namespace)
+    }
+
     /// Returns the client itself, for objects without a typed API.
     pub fn client(&self) -> Client {
         self.client.clone()
@@ -226,24 +231,19 @@ fn find_proxy(file: &Kubeconfig, cluster: &str) -> Option<String> {
 }
 
 /// Makes one call to the API within 20 s. `doing` names it in errors: `reading Pod openbao-0`.
-pub fn call<T, D, F>(doing: D, future: F) -> impl Future<Output = Result<T>> + use<T, D, F>
-where
-    D: AsRef<str>,
-    F: Future<Output = kube::Result<T>>,
-{
+pub fn call<T>(
+    doing: impl AsRef<str>,
+    future: impl Future<Output = kube::Result<T>>,
+) -> impl Future<Output = Result<T>> {
     call_within(doing.as_ref(), DEADLINE, future)
 }
 
 /// Makes one call that changes the cluster, which only an armed action may.
-pub fn change<T, D, F>(
+pub fn change<T>(
     _: &Armed,
-    doing: D,
-    future: F,
-) -> impl Future<Output = Result<T>> + use<T, D, F>
-where
-    D: AsRef<str>,
-    F: Future<Output = kube::Result<T>>,
-{
+    doing: impl AsRef<str>,
+    future: impl Future<Output = kube::Result<T>>,
+) -> impl Future<Output = Result<T>> {
     call(doing, future)
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use kube::ResourceExt;
+use kube::api::ObjectMeta;
 
 /// The label by which baoctl recognises its own objects.
 pub(crate) const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
@@ -16,6 +17,15 @@ pub(crate) fn labels(release: &str) -> BTreeMap<String, String> {
     [(MANAGED_BY, OURS), (RELEASE, release)]
         .map(|(label, value)| (label.to_owned(), value.to_owned()))
         .into()
+}
+
+/// Returns the metadata of a new object that belongs to a release's run.
+pub(crate) fn own_metadata(name: &str, release: &str) -> ObjectMeta {
+    ObjectMeta {
+        name: Some(name.to_owned()),
+        labels: Some(labels(release)),
+        ..ObjectMeta::default()
+    }
 }
 
 /// True if baoctl created the object.

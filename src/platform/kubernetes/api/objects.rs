@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use k8s_openapi::NamespaceResourceScope;
-use kube::api::{DeleteParams, ListParams, PostParams};
+use kube::api::{DeleteParams, ListParams, PostParams, Preconditions};
 use kube::{Resource, ResourceExt};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -45,11 +45,24 @@ pub(crate) fn from_json<K: DeserializeOwned>(object: Value) -> Result<K> {
         .map_err(|error| Error::Refused(format!("cannot build an object for the cluster: {error}")))
 }
 
+/// Returns the parameters that delete an object only if it still has this uid.
+pub(crate) fn with_uid(uid: Option<String>) -> DeleteParams {
+    DeleteParams::default().preconditions(Preconditions {
+        uid,
+        resource_version: None,
+    })
+}
+
 impl Cluster {
+    /// Reads an object that has to exist.
+    pub(crate) async fn get<K: Object>(&self, name: &str) -> Result<K> {
+        let doing = format!("reading {} {name}", K::kind(&()));
+        call(doing, self.api::<K>().get(name)).await
+    }
+
     /// Reads an object; `None` if it does not exist.
     pub(crate) async fn find<K: Object>(&self, name: &str) -> Result<Option<K>> {
-        let doing = format!("reading {} {name}", K::kind(&()));
-        ignore_missing(call(doing, self.api::<K>().get(name)).await)
+        ignore_missing(self.get(name).await)
     }
 
     /// Lists the objects of a kind.
@@ -65,6 +78,17 @@ impl Cluster {
         let doing = format!("creating {} {}", K::kind(&()), object.name_any());
         let params = PostParams::default();
         change(armed, doing, self.api::<K>().create(&params, object)).await
+    }
+
+    /// Deletes an object without waiting; succeeds if there is none.
+    pub(crate) async fn delete<K: Object>(
+        &self,
+        name: &str,
+        params: &DeleteParams,
+        armed: &Armed,
+    ) -> Result<()> {
+        let doing = format!("deleting {} {name}", K::kind(&()));
+        ignore_missing(change(armed, doing, self.api::<K>().delete(name, params)).await).map(drop)
     }
 
     /// Deletes an object that baoctl created, and waits until it is gone.
@@ -84,8 +108,7 @@ impl Cluster {
             )));
         }
         let params = DeleteParams::default().grace_period(grace);
-        let (doing, objects) = (format!("deleting {what}"), self.api::<K>());
-        ignore_missing(change(armed, doing, objects.delete(name, &params)).await)?;
+        self.delete::<K>(name, &params, armed).await?;
         if self.await_gone::<K>(name, DELETE_TIMEOUT).await? {
             return Ok(());
         }

@@ -8,11 +8,11 @@ use std::sync::Arc;
 use k8s_openapi::api::apps::v1::{Deployment, StatefulSet};
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
-use kube::api::{ListParams, Patch, PatchParams};
+use kube::api::{ListParams, Patch};
 use kube::core::Selector;
 use serde_json::{Value, json};
 
-use super::apply::MANAGER;
+use super::apply::{MANAGER, merge_or_try, patch_params};
 use super::client::{Cluster, call};
 use super::labels::is_ours;
 use super::objects::from_json;
@@ -30,12 +30,7 @@ impl Cluster {
     /// Returns this cluster with a Deployment in place of the StatefulSet.
     pub(crate) fn with_deployment(&self, deployment: &Deployment) -> Result<Self> {
         let name = deployment.name_any();
-        let selector = deployment
-            .spec
-            .clone()
-            .unwrap_or_default()
-            .selector
-            .try_into();
+        let selector = Selector::try_from(deployment.spec.clone().unwrap_or_default().selector);
         let selector =
             selector.map_err(|error| Error::Refused(format!("Deployment {name}: {error}")))?;
         let member = format!("{name}-0");
@@ -60,15 +55,12 @@ impl Cluster {
 
     /// Reads what runs the servers.
     pub(crate) async fn workload(&self, name: &str) -> Result<StatefulSet> {
-        let doing = format!("reading {} {name}", self.workload_kind());
         if !self.has_deployment() {
-            return call(doing, self.api::<StatefulSet>().get(name)).await;
+            return self.get(name).await;
         }
-        let found = call(doing, self.api::<Deployment>().get(name)).await?;
-        let (spec, status) = (
-            found.spec.unwrap_or_default(),
-            found.status.unwrap_or_default(),
-        );
+        let found: Deployment = self.get(name).await?;
+        let spec = found.spec.unwrap_or_default();
+        let status = found.status.unwrap_or_default();
         from_json(json!({
             "metadata": found.metadata,
             "spec": {"replicas": spec.replicas, "selector": spec.selector, "template": spec.template, "serviceName": name},
@@ -84,30 +76,19 @@ impl Cluster {
         doing: &str,
         armed: Option<&Armed>,
     ) -> Result<()> {
-        let params = PatchParams {
-            dry_run: armed.is_none(),
-            ..PatchParams::apply(MANAGER)
-        };
         let replicas = patch.pointer("/spec/replicas");
         let to = replicas.map_or_else(String::new, |it| format!(" to {it}"));
-        let (scales, patch) = (patch.get("spec").is_some(), Patch::Merge(patch));
-        let (doing, sets) = (
-            format!("{doing} {} {name}{to}", self.workload_kind()),
-            self.api::<StatefulSet>(),
-        );
+        let doing = format!("{doing} {} {name}{to}", self.workload_kind());
         if self.has_deployment() {
-            call(doing, self.api::<Deployment>().patch(name, &params, &patch))
-                .await
-                .map(drop)
-        } else if scales {
-            call(doing, sets.patch_scale(name, &params, &patch))
-                .await
-                .map(drop)
-        } else {
-            call(doing, sets.patch(name, &params, &patch))
-                .await
-                .map(drop)
+            return merge_or_try(&self.api::<Deployment>(), name, patch, doing, armed).await;
         }
+        let sets = self.api::<StatefulSet>();
+        if patch.get("spec").is_none() {
+            return merge_or_try(&sets, name, patch, doing, armed).await;
+        }
+        let params = patch_params(MANAGER, armed);
+        call(doing, sets.patch_scale(name, &params, &Patch::Merge(patch))).await?;
+        Ok(())
     }
 
     /// Reads a pod by its name or that of its member; `None` if it does not exist.

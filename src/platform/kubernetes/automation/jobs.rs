@@ -4,15 +4,14 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use k8s_openapi::api::batch::v1::{CronJob, Job, JobSpec};
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use kube::api::{DeleteParams, ListParams, PostParams};
+use kube::api::{DeleteParams, ListParams};
 use sha2::{Digest as _, Sha256};
 use uuid::Uuid;
 
 use crate::journal::Armed;
 use crate::platform::kubernetes::KubernetesPlatform;
-use crate::platform::kubernetes::api::client::{call, change, ignore_missing};
-use crate::platform::kubernetes::api::labels::{MANAGED_BY, OURS, RELEASE, labels};
+use crate::platform::kubernetes::api::client::call;
+use crate::platform::kubernetes::api::labels::{MANAGED_BY, OURS, RELEASE, own_metadata};
 use crate::platform::kubernetes::inspect::permissions::{RESEED, missing_permissions};
 use crate::platform::{Error, JobState, Jobs, Result};
 
@@ -100,9 +99,8 @@ impl KubernetesPlatform {
         if self.cluster.find::<Job>(name).await?.is_none() {
             return Ok(());
         }
-        let (jobs, params) = (self.cluster.api::<Job>(), DeleteParams::foreground());
-        let removed = jobs.delete(name, &params);
-        ignore_missing(change(armed, format!("deleting Job {name}"), removed).await)?;
+        let params = DeleteParams::foreground();
+        self.cluster.delete::<Job>(name, &params, armed).await?;
         if self.cluster.await_gone::<Job>(name, DELETE_TIMEOUT).await? {
             return Ok(());
         }
@@ -152,19 +150,11 @@ impl Jobs for KubernetesPlatform {
         let spec = self.read_job_spec(job).await?;
         let missing = || Error::Refused(format!("the Job or CronJob {job} no longer exists"));
         let object = Job {
-            metadata: ObjectMeta {
-                name: Some(copy.clone()),
-                labels: Some(labels(&self.options.release)),
-                ..ObjectMeta::default()
-            },
+            metadata: own_metadata(&copy, &self.options.release),
             spec: Some(reset_job_spec(spec.ok_or_else(missing)?)),
             ..Job::default()
         };
-        let jobs = self.cluster.api::<Job>();
-        let params = PostParams::default();
-        let created = jobs.create(&params, &object);
-        let created = change(armed, format!("creating Job {copy}"), created);
-        created.await.map(drop)
+        self.cluster.create(&object, armed).await.map(drop)
     }
 
     async fn remove_job(&self, job: &str, run: Uuid, armed: &Armed) -> Result<()> {

@@ -126,12 +126,10 @@ impl KubernetesPlatform {
         ))
     }
 
-    async fn set_id(&self) -> Result<(ObjectId, ObjectMeta)> {
+    pub(super) async fn set_id(&self) -> Result<(ObjectId, ObjectMeta)> {
         let metadata = self.stateful_set().await?.metadata;
-        Ok((
-            ObjectId::new("apps", self.cluster.workload_kind(), &metadata),
-            metadata,
-        ))
+        let id = ObjectId::new("apps", self.cluster.workload_kind(), &metadata);
+        Ok((id, metadata))
     }
 
     /// Returns what makes the StatefulSet: a `HelmRelease`, or an Application that lists it.

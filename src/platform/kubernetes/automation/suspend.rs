@@ -16,9 +16,7 @@ use crate::model::Meter;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::apply::merge_patch;
 use crate::platform::kubernetes::api::client::{call, ignore_missing};
-use crate::platform::{
-    Automation, AutomationControl, Error, ReleaseMaker, Result, SecretName, SuspendedBy,
-};
+use crate::platform::{Automation, AutomationControl, Error, ReleaseMaker, Result, SuspendedBy};
 
 /// The annotation on what a run suspended; its value is the release.
 pub(super) const SUSPENDED: &str = "baoctl/suspended";
@@ -142,13 +140,8 @@ impl AutomationControl for KubernetesPlatform {
     async fn find_automation(&self) -> Result<Vec<Automation>> {
         let namespace = &self.options.namespace;
         let target = (self.cluster.context(), &*self.options.release);
-        let set = self.stateful_set().await?;
-        let id = ObjectId::new("apps", self.cluster.workload_kind(), &set.metadata);
-        let mut objects = vec![(id, set.metadata)];
-        let name = self.secrets.name(SecretName::Unseal);
-        let secrets = self.cluster.api::<Secret>();
-        let secret = call(format!("reading Secret {name}"), secrets.get(&name)).await;
-        if let Some(secret) = ignore_missing(secret)? {
+        let mut objects = vec![self.set_id().await?];
+        if let Some(secret) = self.cluster.find::<Secret>(&self.secrets.unseal).await? {
             let id = ObjectId::new("", "Secret", &secret.metadata);
             objects.push((id, secret.metadata));
         }
@@ -197,23 +190,16 @@ impl AutomationControl for KubernetesPlatform {
         let Some(api) = self.api_of(automation).await? else {
             return Ok(());
         };
-        let doing = match automation.suspended {
-            None => "suspending",
-            Some(_) => "resuming",
-        };
+        let resumes = automation.suspended.is_some();
+        let doing = if resumes { "resuming" } else { "suspending" };
         let doing = format!("{doing} {automation}");
         let (name, patch) = (&automation.name, &automation.patch);
-        let (has_marks, resumes) = (
-            automation.kind == APPLICATION,
-            automation.suspended.is_some(),
-        );
+        let has_marks = automation.kind == APPLICATION;
         if has_marks && !resumes {
             self.save_marks(automation, armed).await?;
         }
         match ignore_missing(merge_patch(&api, name, patch, doing, armed).await) {
-            Err(Error::Cluster {
-                status: Some(403), ..
-            }) => Err(Error::Refused(format!(
+            Err(error) if error.status() == Some(403) => Err(Error::Refused(format!(
                 "no permission to change {automation}: grant it (see `baoctl docs rbac`), or have an administrator run `{command}`; then resume"
             ))),
             Ok(_) if has_marks && resumes => self.remove_marks(automation, armed).await,

@@ -13,7 +13,7 @@ use kube::ResourceExt;
 use super::version;
 use crate::platform::Result;
 use crate::platform::kubernetes::api::client::Cluster;
-use crate::platform::kubernetes::api::labels::labels;
+use crate::platform::kubernetes::api::labels::own_metadata;
 
 /// Bytes of the journal in one Secret, whose own limit is 1 MiB.
 pub(super) const CAPACITY: usize = 512 * 1024;
@@ -102,11 +102,9 @@ impl JournalSecrets {
         ];
         let secret = Secret {
             metadata: ObjectMeta {
-                name: Some(self.name(number)),
                 resource_version: over.and_then(Secret::resource_version),
-                labels: Some(labels(&self.release)),
                 annotations: Some(annotations.into()),
-                ..ObjectMeta::default()
+                ..own_metadata(&self.name(number), &self.release)
             },
             type_: Some("Opaque".to_owned()),
             data: Some(BTreeMap::from([(KEY.to_owned(), ByteString(bytes))])),

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{MicroTime, ObjectMeta};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use tokio::sync::{Mutex, watch};
@@ -20,7 +20,7 @@ use super::holder::{
 use super::owner::{LockOwner, Process, start_of};
 use super::version;
 use crate::platform::kubernetes::api::client::Cluster;
-use crate::platform::kubernetes::api::labels::labels;
+use crate::platform::kubernetes::api::labels::own_metadata;
 use crate::platform::{Error, Result};
 
 /// Time between two renewals.
@@ -126,14 +126,8 @@ impl LeaseClient {
     /// Returns `None` if another process wrote at the same time.
     async fn take(&self, over: Option<&Lease>) -> Result<Option<Lease>> {
         let now = MicroTime(Timestamp::now());
-        let mut metadata = over.map_or_else(
-            || ObjectMeta {
-                name: Some(self.name.clone()),
-                labels: Some(labels(&self.release)),
-                ..ObjectMeta::default()
-            },
-            |lease| lease.metadata.clone(),
-        );
+        let new = || own_metadata(&self.name, &self.release);
+        let mut metadata = over.map_or_else(new, |lease| lease.metadata.clone());
         let annotations = metadata.annotations.get_or_insert_default();
         annotations.remove(PROCESS);
         if let Some(process) = &self.owner.process {

@@ -5,9 +5,9 @@
 use kube::ResourceExt;
 use kube::api::{DeleteParams, PostParams, Preconditions};
 
+use crate::platform::Result;
 use crate::platform::kubernetes::api::client::{Cluster, call, ignore_missing};
 use crate::platform::kubernetes::api::objects::Object;
-use crate::platform::{Error, Result};
 
 /// Replaces the version that the object names, or creates it if it names none.
 ///
@@ -23,10 +23,7 @@ pub(super) async fn write<K: Object>(cluster: &Cluster, object: &K) -> Result<Op
         call(doing, objects.create(&params, object)).await
     };
     match written {
-        Err(Error::Cluster {
-            status: Some(404 | 409),
-            ..
-        }) => Ok(None),
+        Err(error) if matches!(error.status(), Some(404 | 409)) => Ok(None),
         written => written.map(Some),
     }
 }

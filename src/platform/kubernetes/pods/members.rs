@@ -35,7 +35,7 @@ impl KubernetesPlatform {
         if replicas > lowest {
             // The wanted replicas are noted first, so that they survive a crash in between.
             if noted_replicas(&set).is_none() {
-                self.note_replicas(Some(replicas), armed).await?;
+                self.note_replicas(Some(replicas), Some(armed)).await?;
             }
             self.scale(lowest, armed).await?;
         }
@@ -75,7 +75,7 @@ impl KubernetesPlatform {
             self.scale(replicas, armed).await?;
         }
         if noted.is_some() {
-            self.note_replicas(None, armed).await?;
+            self.note_replicas(None, Some(armed)).await?;
         }
         Ok(())
     }
@@ -88,29 +88,28 @@ impl KubernetesPlatform {
         match (noted_replicas(&set), spec_replicas(&set)) {
             (None, _) => Ok(()),
             (Some(_), 0) => self.scale_back(0, armed).await,
-            (Some(_), _) => self.note_replicas(None, armed).await,
+            (Some(_), _) => self.note_replicas(None, Some(armed)).await,
         }
     }
 
     /// Removes the noted replicas: the release was changed to others.
     pub(crate) async fn forget_replicas(&self, armed: &Armed) -> Result<()> {
         if noted_replicas(&self.stateful_set().await?).is_some() {
-            self.note_replicas(None, armed).await?;
+            self.note_replicas(None, Some(armed)).await?;
         }
         Ok(())
     }
 
-    async fn note_replicas(&self, replicas: Option<u32>, armed: &Armed) -> Result<()> {
+    /// Notes the wanted replicas, or removes the note; as a dry run without `armed`.
+    pub(crate) async fn note_replicas(
+        &self,
+        replicas: Option<u32>,
+        armed: Option<&Armed>,
+    ) -> Result<()> {
         let value = replicas.map(|it| it.to_string());
         let patch = serde_json::json!({"metadata": {"annotations": {REPLICAS: value}}});
-        self.cluster
-            .patch_workload(
-                &self.layout.set,
-                &patch,
-                "noting the replicas on",
-                Some(armed),
-            )
-            .await
+        let (set, doing) = (&self.layout.set, "noting the replicas on");
+        self.cluster.patch_workload(set, &patch, doing, armed).await
     }
 
     /// Scales the StatefulSet.

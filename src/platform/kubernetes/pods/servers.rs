@@ -9,7 +9,6 @@ use std::time::Duration;
 use async_trait::async_trait;
 use futures_util::future::try_join_all;
 use k8s_openapi::api::core::v1::Pod;
-use kube::api::{DeleteParams, Preconditions};
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 
@@ -21,6 +20,7 @@ use crate::journal::Armed;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::client::change;
 use crate::platform::kubernetes::api::exec::Shell;
+use crate::platform::kubernetes::api::objects::with_uid;
 use crate::platform::kubernetes::api::wait::{Observed, tolerate_transient, wait_for, wait_until};
 use crate::platform::kubernetes::volume;
 use crate::platform::{Error, Instance, Result, Servers};
@@ -208,21 +208,13 @@ impl KubernetesPlatform {
 
     /// Deletes a pod if it still has this uid, and ends its server.
     async fn delete_pod(&self, name: &str, uid: &str, armed: &Armed) -> Result<()> {
-        let params = DeleteParams::default()
-            .grace_period(GRACE)
-            .preconditions(Preconditions {
-                uid: Some(uid.to_owned()),
-                resource_version: None,
-            });
+        let params = with_uid(Some(uid.to_owned())).grace_period(GRACE);
         let pods = self.cluster.api::<Pod>();
         let own = self.cluster.pod_name(name).await?;
         let deleted = pods.delete(&own, &params);
         match change(armed, format!("deleting pod {name}"), deleted).await {
             // A new pod has the name: the old one is gone.
-            Err(Error::Cluster {
-                status: Some(404 | 409),
-                ..
-            }) => return Ok(()),
+            Err(error) if matches!(error.status(), Some(404 | 409)) => return Ok(()),
             other => other?,
         };
         // Otherwise it runs for another 3 s: the chart's `preStop` hook sleeps, and the shell that

@@ -1,12 +1,13 @@
 //! Writes one object of a chart with the verb and the field manager of `helm`, or tries that.
 
-use kube::api::{Api, DynamicObject, Patch, PatchParams, PostParams};
+use kube::api::{Api, DynamicObject, Patch, PostParams};
 use kube::core::{GroupVersionKind, TypeMeta};
 use kube::discovery::{self, Scope};
 use serde_json::{Value, json};
 
 use super::patch::{merge_object, settable_part};
 use crate::journal::Armed;
+use crate::platform::kubernetes::api::apply::patch_params;
 use crate::platform::kubernetes::api::client::{Cluster, call, ignore_missing};
 use crate::platform::kubernetes::api::objects::from_json;
 use crate::platform::{Error, Result};
@@ -100,10 +101,7 @@ impl<'a> ChartObject<'a> {
 
     /// Sends a JSON merge patch.
     pub(super) async fn patch(&self, patch: &Value, armed: Option<&Armed>) -> Result<()> {
-        let params = PatchParams {
-            dry_run: armed.is_none(),
-            ..PatchParams::apply(MANAGER)
-        };
+        let params = patch_params(MANAGER, armed);
         let patch = Patch::Merge(patch);
         let changed = self.api.patch(self.name, &params, &patch);
         let changed = call(format!("changing {}", self.title), changed).await;

@@ -11,7 +11,7 @@ use super::chart_object::{ChartObject, is_same_object};
 use super::helm::Rendered;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::client::{call, ignore_existing, ignore_missing};
-use crate::platform::kubernetes::pods::members::{REPLICAS, wanted_replicas};
+use crate::platform::kubernetes::pods::members::wanted_replicas;
 use crate::platform::{Error, Result};
 
 impl KubernetesPlatform {
@@ -60,21 +60,13 @@ impl KubernetesPlatform {
     pub(crate) async fn try_stopping(&self, from: u32) -> Result<()> {
         let (name, cluster) = (&self.layout.set, &self.cluster);
         let wanted = wanted_replicas(&self.stateful_set().await?);
-        let note = json!({"metadata": {"annotations": {REPLICAS: wanted.to_string()}}});
-        let mut answers = vec![
-            cluster
-                .patch_workload(name, &note, "noting the replicas on", None)
-                .await,
-        ];
+        let mut answers = vec![self.note_replicas(Some(wanted), None).await];
         for replicas in [from, wanted] {
             let patch = json!({"spec": {"replicas": replicas}});
             answers.push(cluster.patch_workload(name, &patch, "scaling", None).await);
         }
-        let (pods, pod) = (
-            self.cluster.api::<Pod>(),
-            cluster.pod_name(&self.layout.member(from)).await?,
-        );
-        answers.push(try_delete(&pods, &pod, &format!("Pod {pod}")).await);
+        let pod = cluster.pod_name(&self.layout.member(from)).await?;
+        answers.push(try_delete(&cluster.api::<Pod>(), &pod, &format!("Pod {pod}")).await);
         check_answers(
             "the run or its rollback could not stop the servers",
             answers,

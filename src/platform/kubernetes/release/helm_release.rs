@@ -2,12 +2,11 @@
 
 use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use kube::ResourceExt;
-use kube::api::{Api, DynamicObject};
+use kube::api::DynamicObject;
 use serde_json::{Value, json};
 
 use super::target_path::set_at_path;
 use crate::platform::kubernetes::KubernetesPlatform;
-use crate::platform::kubernetes::api::client::{call, ignore_missing};
 use crate::platform::{Error, Result};
 
 impl KubernetesPlatform {
@@ -15,22 +14,20 @@ impl KubernetesPlatform {
     pub(super) async fn values_of(&self, release: &DynamicObject) -> Result<Value> {
         let spec = &release.data["spec"];
         let namespace = release.namespace().unwrap_or_default();
+        let cluster = self.cluster.in_namespace(&namespace);
         let mut values = json!({});
         let mut targeted = Vec::new();
         for from in spec["valuesFrom"].as_array().into_iter().flatten() {
             let text = |name: &str| from[name].as_str().unwrap_or_default();
             let (kind, name) = (text("kind"), text("name"));
             let key = from["valuesKey"].as_str().unwrap_or("values.yaml");
-            let doing = format!("reading {kind} {name}");
             let found = if kind == "Secret" {
-                let api = Api::<Secret>::namespaced(self.cluster.client(), &namespace);
-                let secret = ignore_missing(call(doing, api.get(name)).await)?;
+                let secret = cluster.find::<Secret>(name).await?;
                 let data = secret.and_then(|it| it.data).unwrap_or_default();
                 data.get(key)
                     .map(|it| String::from_utf8_lossy(&it.0).into_owned())
             } else {
-                let api = Api::<ConfigMap>::namespaced(self.cluster.client(), &namespace);
-                let map = ignore_missing(call(doing, api.get(name)).await)?;
+                let map = cluster.find::<ConfigMap>(name).await?;
                 map.and_then(|it| it.data).unwrap_or_default().remove(key)
             };
             let Some(found) = found else {

@@ -4,7 +4,6 @@
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::ConfigMap;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
-use kube::api::{DeleteParams, Preconditions};
 
 use super::dry_run::check_answers;
 use super::objects::ReleaseObjects;
@@ -16,7 +15,7 @@ use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::apply::{
     ApplyMode, FieldConflict, MANAGER, apply, check_conflicts, is_applied,
 };
-use crate::platform::kubernetes::api::client::{call, change, ignore_missing};
+use crate::platform::kubernetes::api::objects::with_uid;
 use crate::platform::kubernetes::pods::members::spec_replicas;
 use crate::platform::{RaftSwitch, Result};
 
@@ -122,18 +121,12 @@ impl KubernetesPlatform {
             return Ok(());
         }
         let name = &self.layout.set;
-        let budgets = self.cluster.api::<PodDisruptionBudget>();
-        let doing = format!("PodDisruptionBudget {name}");
-        let found = call(format!("reading {doing}"), budgets.get(name)).await;
-        let Some(found) = ignore_missing(found)?.filter(|it| is_applied(&it.metadata)) else {
+        let found = self.cluster.find::<PodDisruptionBudget>(name).await?;
+        let Some(found) = found.filter(|it| is_applied(&it.metadata)) else {
             return Ok(());
         };
-        let params = DeleteParams::default().preconditions(Preconditions {
-            uid: found.metadata.uid,
-            resource_version: None,
-        });
-        let deleted = budgets.delete(name, &params);
-        let removed = change(armed, format!("deleting {doing}"), deleted).await;
-        ignore_missing(removed).map(drop)
+        self.cluster
+            .delete::<PodDisruptionBudget>(name, &with_uid(found.metadata.uid), armed)
+            .await
     }
 }

@@ -13,7 +13,7 @@ use serde_json::Value;
 use super::helm::{History, Revision, parse_manifest};
 use super::record;
 use crate::platform::kubernetes::KubernetesPlatform;
-use crate::platform::kubernetes::api::client::{call, ignore_missing};
+use crate::platform::kubernetes::api::client::call;
 use crate::platform::kubernetes::api::wait::wait_for;
 use crate::platform::{Error, Result};
 
@@ -21,19 +21,13 @@ use crate::platform::{Error, Result};
 const PENDING_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl KubernetesPlatform {
-    fn helm_secrets(&self) -> Api<Secret> {
-        Api::namespaced(self.cluster.client(), self.helm.namespace())
-    }
-
     /// Lists the revisions. Their descriptions may be missing.
     pub(super) async fn list_revisions(&self) -> Result<History> {
         let labels = format!("owner=helm,name={}", self.options.release);
-        let (secrets, params) = (self.helm_secrets(), ListParams::default().labels(&labels));
-        let found = call(
-            "listing the release's revisions",
-            secrets.list_metadata(&params),
-        )
-        .await?;
+        let secrets: Api<Secret> = self.cluster.in_namespace(self.helm.namespace()).api();
+        let params = ListParams::default().labels(&labels);
+        let listed = secrets.list_metadata(&params);
+        let found = call("listing the release's revisions", listed).await?;
         if found.items.is_empty() {
             return self.helm.history().await;
         }
@@ -79,9 +73,9 @@ impl KubernetesPlatform {
     /// Reads the record of a revision; `None` if no Secret has it.
     pub(super) async fn read_record(&self, revision: u64) -> Result<Option<Vec<u8>>> {
         let name = record::secret_name(&self.options.release, revision);
-        let secrets = self.helm_secrets();
-        let found = call(format!("reading Secret {name}"), secrets.get(&name)).await;
-        Ok(ignore_missing(found)?.and_then(|it| Some(it.data?.remove(record::FIELD)?.0)))
+        let cluster = self.cluster.in_namespace(self.helm.namespace());
+        let found = cluster.find::<Secret>(&name).await?;
+        Ok(found.and_then(|it| Some(it.data?.remove(record::FIELD)?.0)))
     }
 
     /// Reads the objects of a revision. They may hold secrets.

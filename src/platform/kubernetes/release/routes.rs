@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::Service;
 use kube::ResourceExt;
-use kube::api::{ListParams, Patch, PatchParams};
+use kube::api::ListParams;
 use serde_json::json;
 
 use crate::journal::Armed;
 use crate::platform::kubernetes::KubernetesPlatform;
-use crate::platform::kubernetes::api::apply::MANAGER;
+use crate::platform::kubernetes::api::apply::merge_or_try;
 use crate::platform::kubernetes::api::client::call;
 use crate::platform::{ClientService, Result};
 
@@ -45,8 +45,7 @@ impl KubernetesPlatform {
         member: Option<&str>,
         armed: Option<&Armed>,
     ) -> Result<()> {
-        let services = self.cluster.api::<Service>();
-        let found = call(format!("reading Service {service}"), services.get(service)).await?;
+        let found: Service = self.cluster.get(service).await?;
         let before = selector_before(&found);
         let now = found.spec.and_then(|spec| spec.selector);
         let wanted = match (member, &self.successor) {
@@ -68,16 +67,8 @@ impl KubernetesPlatform {
             "spec": {"selector": selector}
         });
         let doing = format!("changing the selector of Service {service}");
-        let params = PatchParams {
-            dry_run: armed.is_none(),
-            ..PatchParams::apply(MANAGER)
-        };
-        call(
-            doing,
-            services.patch(service, &params, &Patch::Merge(patch)),
-        )
-        .await
-        .map(drop)
+        let services = self.cluster.api::<Service>();
+        merge_or_try(&services, service, &patch, doing, armed).await
     }
 }
 

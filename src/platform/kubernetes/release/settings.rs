@@ -7,7 +7,6 @@ use async_trait::async_trait;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::ResourceExt;
-use kube::api::{Patch, PatchParams};
 use serde_json::{Value, json};
 
 use super::change::set_values;
@@ -24,8 +23,8 @@ use crate::model::{Finding, Meter};
 use crate::platform::config::ServerConfig;
 use crate::platform::config::hcl::Object;
 use crate::platform::kubernetes::KubernetesPlatform;
-use crate::platform::kubernetes::api::apply::MANAGER;
-use crate::platform::kubernetes::api::client::{call, retry_on_conflict};
+use crate::platform::kubernetes::api::apply::merge_or_try;
+use crate::platform::kubernetes::api::client::retry_on_conflict;
 use crate::platform::kubernetes::api::exec::Shell;
 use crate::platform::kubernetes::inspect::inspect_rolling;
 use crate::platform::kubernetes::pods::members::wanted_replicas;
@@ -240,27 +239,18 @@ impl KubernetesPlatform {
     ///
     /// A server needs its credentials with the new configuration, so the container comes first.
     async fn write_plan(&self, plan: &PlannedChange, armed: Option<&Armed>) -> Result<()> {
-        let params = PatchParams {
-            dry_run: armed.is_none(),
-            ..PatchParams::apply(MANAGER)
-        };
         let set = json!(plan.now.clone().with_settings(plan.then.clone()).set);
         let containers = &set["spec"]["template"]["spec"]["containers"];
-        let patch = Patch::Merge(json!({
+        let patch = json!({
             "metadata": {"resourceVersion": plan.now.set.resource_version()},
             "spec": {"template": {"spec": {"containers": containers}}},
-        }));
+        });
         let (sets, name) = (self.cluster.api::<StatefulSet>(), &self.layout.set);
-        call(
-            format!("changing StatefulSet {name}"),
-            sets.patch(name, &params, &patch),
-        )
-        .await?;
+        let doing = format!("changing StatefulSet {name}");
+        merge_or_try(&sets, name, &patch, doing, armed).await?;
         let (maps, source) = (self.cluster.api::<ConfigMap>(), &self.config_source);
-        let patch = Patch::Merge(json!({"data": {&source.key: plan.then.config}}));
+        let patch = json!({"data": {&source.key: plan.then.config}});
         let doing = format!("changing ConfigMap {}", source.object);
-        call(doing, maps.patch(&source.object, &params, &patch))
-            .await
-            .map(drop)
+        merge_or_try(&maps, &source.object, &patch, doing, armed).await
     }
 }

@@ -9,14 +9,15 @@ use async_trait::async_trait;
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::{Pod, Secret};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use kube::api::{DeleteParams, Patch, PatchParams, PostParams, Preconditions};
+use kube::api::{Patch, PatchParams, PostParams};
 use secrecy::{ExposeSecret, SecretString};
 use zeroize::Zeroize;
 
 use crate::journal::Armed;
 use crate::platform::kubernetes::KubernetesPlatform;
-use crate::platform::kubernetes::api::client::{Cluster, call, change, ignore_missing};
-use crate::platform::kubernetes::api::labels::{MANAGED_BY, OURS, labels};
+use crate::platform::kubernetes::api::client::{Cluster, call, change};
+use crate::platform::kubernetes::api::labels::{MANAGED_BY, OURS, is_ours, labels};
+use crate::platform::kubernetes::api::objects::with_uid;
 use crate::platform::{Error, Result, SecretData, SecretName, Secrets, Servers, UNSEAL_KEY};
 
 /// An annotation whose change makes the kubelet update a pod's mounted Secrets at once.
@@ -55,7 +56,7 @@ impl Secrets for KubernetesPlatform {
 impl KubernetesPlatform {
     /// Reads the fields of a Secret; none if it does not exist.
     pub(crate) async fn read_secret_fields(&self, name: &str) -> Result<SecretData> {
-        let found = self.secrets.find(name).await?;
+        let found = self.cluster.find(name).await?;
         Ok(found.map(take_fields).unwrap_or_default())
     }
 }
@@ -95,21 +96,12 @@ impl SecretStore {
         }
     }
 
-    async fn find(&self, name: &str) -> Result<Option<Secret>> {
-        let secrets = self.cluster.api::<Secret>();
-        ignore_missing(call(format!("reading Secret {name}"), secrets.get(name)).await)
-    }
-
     /// Reads the text fields of a Secret; keys and tokens are text.
     async fn read(&self, name: SecretName) -> Result<Option<SecretData>> {
         for word in name.words() {
-            if let Some(found) = self.find(&self.name_with(name, word)).await? {
-                return Ok(Some(rename_field(
-                    name,
-                    take_fields(found),
-                    &self.field,
-                    UNSEAL_KEY,
-                )));
+            if let Some(found) = self.cluster.find(&self.name_with(name, word)).await? {
+                let fields = take_fields(found);
+                return Ok(Some(rename_field(name, fields, &self.field, UNSEAL_KEY)));
             }
         }
         Ok(None)
@@ -122,7 +114,7 @@ impl SecretStore {
         let name = self.name(which);
         let data = &rename_field(which, data.clone(), UNSEAL_KEY, &self.field);
         let is_own = which != SecretName::Unseal;
-        let found = self.find(&name).await?;
+        let found = self.cluster.find(&name).await?;
         let mut secret = found.unwrap_or_else(|| Secret {
             metadata: ObjectMeta {
                 name: Some(name.clone()),
@@ -145,8 +137,8 @@ impl SecretStore {
         };
         wipe(&mut secret);
         sent?;
-        let written = self.find(&name).await?.map(take_fields).unwrap_or_default();
-        if has_fields(&written, data) {
+        let written = self.cluster.find(&name).await?.map(take_fields);
+        if has_fields(&written.unwrap_or_default(), data) {
             return Ok(());
         }
         Err(Error::Refused(format!(
@@ -182,19 +174,13 @@ impl SecretStore {
                 "Secret {name} belongs to the release and is never removed"
             )));
         }
-        let Some(mut found) = self.find(&name).await? else {
+        let Some(mut found) = self.cluster.find(&name).await? else {
             return Ok(());
         };
         wipe(&mut found);
         check_owner(&name, &found)?;
-        let params = DeleteParams::default().preconditions(Preconditions {
-            uid: found.metadata.uid,
-            resource_version: None,
-        });
-        let secrets = self.cluster.api::<Secret>();
-        let deleted = secrets.delete(&name, &params);
-        let removed = change(armed, format!("deleting Secret {name}"), deleted).await;
-        ignore_missing(removed).map(drop)
+        let params = with_uid(found.metadata.uid);
+        self.cluster.delete::<Secret>(&name, &params, armed).await
     }
 
     /// Makes the kubelets update the mounted Secrets of these pods.
@@ -225,9 +211,7 @@ fn rename_field(which: SecretName, mut data: SecretData, from: &str, to: &str) -
 
 /// Refuses a Secret that baoctl did not create.
 fn check_owner(name: &str, found: &Secret) -> Result<()> {
-    let labels = found.metadata.labels.as_ref();
-    let label = labels.and_then(|it| it.get(MANAGED_BY));
-    if label.is_some_and(|it| it == OURS) {
+    if is_ours(found) {
         return Ok(());
     }
     Err(Error::Refused(format!(

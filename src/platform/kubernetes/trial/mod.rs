@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 use self::member::TrialMember;
 use self::pod::{LOOPBACK, TrialPods};
 use super::KubernetesPlatform;
-use super::api::labels::labels;
+use super::api::labels::{labels, own_metadata};
 use super::api::objects::from_json;
 use super::network::policy::PLAIN;
 use super::network::ports::{may_select, uncovered};
@@ -135,7 +135,7 @@ impl KubernetesPlatform {
             )));
         }
         if let Some(spec) = policies::copy_policies(&members, &trial.labels, &policies) {
-            let metadata = self.trial_metadata(&self.trial_name(0));
+            let metadata = own_metadata(&self.trial_name(0), &self.options.release);
             let copy: NetworkPolicy = from_json(json!({"metadata": metadata, "spec": spec}))?;
             self.cluster.create(&copy, armed).await?;
         }
@@ -290,7 +290,7 @@ impl KubernetesPlatform {
         mut files: ConfigMap,
         armed: &Armed,
     ) -> Result<()> {
-        files.metadata = from_json(self.trial_metadata(&pod.name_any()))?;
+        files.metadata = own_metadata(&pod.name_any(), &self.options.release);
         self.cluster.create(&files, armed).await?;
         self.cluster.create_pod(pod, &self.layout.set, false).await
     }
@@ -333,10 +333,6 @@ impl KubernetesPlatform {
 
     fn trial_name(&self, ordinal: u32) -> String {
         format!("{NAME}-{}", self.layout.member(ordinal))
-    }
-
-    fn trial_metadata(&self, name: &str) -> Value {
-        json!({"name": name, "labels": labels(&self.options.release)})
     }
 
     /// Lists what an interrupted trial has left.
