@@ -77,11 +77,8 @@ pub(crate) async fn check_unseal_secret(platform: &KubernetesPlatform) -> Result
 /// Lists the automation that the run will suspend.
 pub(crate) async fn check_automation(platform: &KubernetesPlatform) -> Result<Finding> {
     let found = platform.find_automation().await?;
-    let obstacles = found.iter().filter(|it| it.suspended.is_none());
-    if let Some((automation, why)) = obstacles
-        .into_iter()
-        .find_map(|it| Some((it, it.obstacle.as_ref()?)))
-    {
+    let mut active = found.iter().filter(|it| it.suspended.is_none());
+    if let Some((automation, why)) = active.find_map(|it| Some((it, it.obstacle.as_ref()?))) {
         return Ok(fail(
             format!("{automation} would restore file storage during the run"),
             why,

@@ -10,7 +10,7 @@ use serde_json::json;
 use super::addresses::check_addresses;
 use super::audit::check_audit_logs;
 use super::cluster::find_budgets;
-use super::{failed_check, pass, warn, with_id};
+use super::{Findings, pass, warn};
 use crate::model::Finding;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::client::call;
@@ -24,26 +24,14 @@ pub(crate) async fn inspect(
     let set = platform.stateful_set().await?;
     let replicas = set.spec.as_ref().and_then(|it| it.replicas).unwrap_or(1);
     let budgets = find_budgets(platform, &set).await;
-    let budget = budgets.map_or_else(|it| failed_check(&it), |it| judge_budgets(&it, replicas));
+    let budget = budgets.map(|it| judge_budgets(&it, replicas));
     let audit = check_audit_logs(platform, answering).await;
-    let audit = audit.unwrap_or_else(|it| vec![failed_check(&it)]);
-    let audit = audit.into_iter().map(|it| with_id("raft-audit", it));
-    let policies = check_policies(platform).await;
-    let policies = policies.unwrap_or_else(|it| failed_check(&it));
-    let of_release = [
-        with_id("raft-disruption-budget", budget),
-        with_id("raft-policies", policies),
-    ];
-    let addresses = check_addresses(platform).await;
-    let addresses = addresses.unwrap_or_else(|it| vec![failed_check(&it)]);
-    let addresses = addresses
-        .into_iter()
-        .map(|it| with_id("raft-addresses", it));
-    Ok(of_release
-        .into_iter()
-        .chain(audit)
-        .chain(addresses)
-        .collect())
+    let mut found = Findings::default();
+    found.add_result("raft-disruption-budget", budget);
+    found.add_result("raft-policies", check_policies(platform).await);
+    found.add_all("raft-audit", audit);
+    found.add_all("raft-addresses", check_addresses(platform).await);
+    Ok(found.0)
 }
 
 /// Checks that the policies of the cluster accept the release, for example its number of replicas.
@@ -77,23 +65,16 @@ fn judge_budgets(budgets: &[PodDisruptionBudget], replicas: i32) -> Finding {
     };
     let name = budget.name_any();
     let spec = budget.spec.as_ref();
-    match spec.and_then(|spec| find_allowed(spec, replicas)) {
-        Some(allowed) if allowed >= 1 && allowed <= (replicas - 1) / 2 => pass(format!(
-            "PodDisruptionBudget {name} lets {allowed} of {replicas} members be unavailable"
-        )),
-        Some(..1) => warn(
-            format!(
-                "PodDisruptionBudget {name} lets no member be unavailable, so no node with a member can be drained"
-            ),
-            hint,
-        ),
-        _ => warn(
-            format!(
-                "PodDisruptionBudget {name} lets so many members be unavailable that the quorum is lost"
-            ),
-            hint,
-        ),
-    }
+    let effect = match spec.and_then(|spec| find_allowed(spec, replicas)) {
+        Some(allowed) if allowed >= 1 && allowed <= (replicas - 1) / 2 => {
+            return pass(format!(
+                "PodDisruptionBudget {name} lets {allowed} of {replicas} members be unavailable"
+            ));
+        }
+        Some(..1) => "no member be unavailable, so no node with a member can be drained",
+        _ => "so many members be unavailable that the quorum is lost",
+    };
+    warn(format!("PodDisruptionBudget {name} lets {effect}"), hint)
 }
 
 /// Checks that a single member can be moved to another node.

@@ -39,74 +39,39 @@ pub(crate) async fn inspect_release(
     let set = platform.stateful_set().await?;
     let unsealers =
         containers_with_fixed_key(&set, &platform.secrets.unseal, &platform.secrets.field);
-    let of_template = [
-        (
-            "cluster-update-strategy",
-            check_update_strategy(&set, true, &platform.cluster.kubectl()),
-        ),
-        ("cluster-pvc-retention", check_retention(&set)),
-        (
-            "cluster-readiness-probe",
-            check_readiness(&set, platform.members().len()),
-        ),
-        (
-            "cluster-liveness-probe",
-            check_liveness(&set, platform.generates_values()),
-        ),
-        ("cluster-memory", check_memory(&set)),
-        ("cluster-tmp-directory", check_tmp(&set)),
-    ];
+    let (mut found, members) = (Findings::default(), platform.members().len());
+    let strategy = check_update_strategy(&set, true, &platform.cluster.kubectl());
+    found.add("cluster-update-strategy", strategy);
+    found.add("cluster-pvc-retention", check_retention(&set));
+    found.add("cluster-readiness-probe", check_readiness(&set, members));
+    let liveness = check_liveness(&set, platform.generates_values());
+    found.add("cluster-liveness-probe", liveness);
+    found.add("cluster-memory", check_memory(&set));
+    found.add("cluster-tmp-directory", check_tmp(&set));
     let (clients, unsealer) = check_clients(platform).await;
-    let mut of_key = Vec::new();
     if takes_key {
-        let secret = check_unseal_secret(platform).await;
-        of_key = vec![
-            ("cluster-unseal-hook", check_hook(&set, &unsealers)),
-            (
-                "cluster-unseal-secret",
-                secret.unwrap_or_else(|it| failed_check(&it)),
-            ),
-            ("cluster-unsealer", unsealer),
-        ];
+        found.add("cluster-unseal-hook", check_hook(&set, &unsealers));
+        found.add_result("cluster-unseal-secret", check_unseal_secret(platform).await);
+        found.add("cluster-unsealer", unsealer);
     }
-    let optional = [
-        (
-            "cluster-initialiser",
-            check_initialiser(&set, platform.members().len()),
-        ),
-        (
-            "cluster-data-volume",
-            check_data_volume(platform, platform.members().len()),
-        ),
-        ("cluster-credentials", check_credentials(&platform.cluster)),
-        (
-            "cluster-reclaim-policy",
-            check_reclaim_policy(platform).await,
-        ),
-    ];
-    let of_cluster = [
-        ("cluster-permissions", check_permissions(platform).await),
-        ("cluster-image", check_image(platform, &set).await),
-        ("cluster-automation", check_automation(platform).await),
-        ("cluster-network", check_network(platform).await),
-        ("cluster-backup-jobs", check_backup_jobs(platform).await),
-        ("cluster-audit-space", check_audit_space(platform).await),
-        ("cluster-services", check_services(platform).await),
-        (
-            "cluster-disruption-budget",
-            check_budgets(platform, &set).await,
-        ),
-        ("cluster-nodes", check_nodes(platform, &set).await),
-        ("cluster-admission", check_admission(platform, &set).await),
-    ];
-    let optional = optional
-        .into_iter()
-        .filter_map(|(id, found)| Some((id, found?)));
-    let of_cluster =
-        of_cluster.map(|(id, found)| (id, found.unwrap_or_else(|it| failed_check(&it))));
-    let all = of_template.into_iter().chain(of_key).chain(optional);
-    let all = all.chain(of_cluster).chain([("cluster-clients", clients)]);
-    Ok(all.map(|(id, finding)| with_id(id, finding)).collect())
+    found.add("cluster-initialiser", check_initialiser(&set, members));
+    found.add("cluster-data-volume", check_data_volume(platform, members));
+    found.add("cluster-credentials", check_credentials(&platform.cluster));
+    let reclaim = check_reclaim_policy(platform).await;
+    found.add("cluster-reclaim-policy", reclaim);
+    found.add_result("cluster-permissions", check_permissions(platform).await);
+    found.add_result("cluster-image", check_image(platform, &set).await);
+    found.add_result("cluster-automation", check_automation(platform).await);
+    found.add_result("cluster-network", check_network(platform).await);
+    found.add_result("cluster-backup-jobs", check_backup_jobs(platform).await);
+    found.add_result("cluster-audit-space", check_audit_space(platform).await);
+    found.add_result("cluster-services", check_services(platform).await);
+    let budgets = check_budgets(platform, &set).await;
+    found.add_result("cluster-disruption-budget", budgets);
+    found.add_result("cluster-nodes", check_nodes(platform, &set).await);
+    found.add_result("cluster-admission", check_admission(platform, &set).await);
+    found.add("cluster-clients", clients);
+    Ok(found.0)
 }
 
 /// Checks a release on Raft whose members restart one by one, or whose keys change.
@@ -117,56 +82,40 @@ pub(crate) async fn inspect_rolling(
     writes_key: bool,
     has_hook: bool,
 ) -> Vec<Finding> {
-    let mut found = vec![
-        ("cluster-permissions", check_permissions(platform).await),
-        ("cluster-automation", check_automation(platform).await),
-    ];
+    let mut found = Findings::default();
+    found.add_result("cluster-permissions", check_permissions(platform).await);
+    found.add_result("cluster-automation", check_automation(platform).await);
     if *change != ServerChange::default() {
         let strategy = check_update_strategy(set, false, &platform.cluster.kubectl());
-        found.push(("cluster-update-strategy", Ok(strategy)));
+        found.add("cluster-update-strategy", strategy);
     }
     if writes_key {
-        found.push(("cluster-unseal-secret", check_unseal_secret(platform).await));
+        found.add_result("cluster-unseal-secret", check_unseal_secret(platform).await);
     }
     if writes_key && has_hook && change.seal.is_none() {
         let why = "a hook unseals the members: the unseal Secret will have the new shares, one on each line";
         let hint =
             "make sure that the hook gives each line, or replace it first: `baoctl migrate-seal`";
-        found.push(("cluster-unseal-hook", Ok(warn(why, hint))));
+        found.add("cluster-unseal-hook", warn(why, hint));
     }
-    let finding = |(id, found): (&str, Result<Finding>)| {
-        with_id(id, found.unwrap_or_else(|it| failed_check(&it)))
-    };
-    found.into_iter().map(finding).collect()
+    found.0
 }
 
 /// Checks a release that is stopped once its data has moved to another one: the data must outlive that.
 pub(crate) async fn inspect_source(platform: &KubernetesPlatform) -> Result<Vec<Finding>> {
     let set = platform.stateful_set().await?;
-    let volume = check_reclaim_policy(platform).await;
-    let volume = volume.map(|found| with_id("cluster-reclaim-policy", found));
+    let mut found = Findings::default();
+    found.add("cluster-pvc-retention", check_retention(&set));
+    found.add("cluster-liveness-probe", check_liveness(&set, false));
+    let reclaim = check_reclaim_policy(platform).await;
+    found.add("cluster-reclaim-policy", reclaim);
     let pods = set.status.as_ref().map_or(0, |it| it.replicas);
     let shared = check_data_volume(platform, usize::try_from(pods).unwrap_or_default());
-    let volume = volume
-        .into_iter()
-        .chain(shared.map(|it| with_id("cluster-data-volume", it)));
-    let of_template = [
-        ("cluster-pvc-retention", check_retention(&set)),
-        ("cluster-liveness-probe", check_liveness(&set, false)),
-    ];
-    let of_template = of_template.map(|(id, finding)| with_id(id, finding));
+    found.add("cluster-data-volume", shared);
     let refused = platform.try_stopping(0).await.err();
-    let refused = refused.map(|it| {
-        with_id(
-            "cluster-admission",
-            fail(it.to_string(), "fix that and run the checks again"),
-        )
-    });
-    Ok(of_template
-        .into_iter()
-        .chain(volume)
-        .chain(refused)
-        .collect())
+    let refused = refused.map(|it| fail(it.to_string(), "fix that and run the checks again"));
+    found.add("cluster-admission", refused);
+    Ok(found.0)
 }
 
 /// Refuses several pods on a PVC that the template names.
@@ -203,17 +152,33 @@ fn failed_check(error: &Error) -> Finding {
     warn(format!("cannot check this: {error}"), hint)
 }
 
-/// Gives a finding its identifier, which begins with its group.
-fn with_id(id: &str, finding: Finding) -> Finding {
-    let (group, _) = id.split_once('-').unwrap_or((id, ""));
-    Finding {
-        id: id.to_owned(),
-        group: group.to_owned(),
-        ..finding
+/// The findings of several checks, in the order in which they are shown.
+#[derive(Default)]
+struct Findings(Vec<Finding>);
+
+impl Findings {
+    /// Adds a finding, if there is one, under its identifier. That begins with its group.
+    fn add(&mut self, id: &str, finding: impl Into<Option<Finding>>) {
+        let (group, _) = id.split_once('-').unwrap_or((id, ""));
+        let (id, group) = (id.to_owned(), group.to_owned());
+        self.0
+            .extend(finding.into().map(|it| Finding { id, group, ..it }));
+    }
+
+    /// Adds the finding of a check, or a warning if the check could not be made.
+    fn add_result(&mut self, id: &str, found: Result<Finding>) {
+        self.add_all(id, found.map(|it| vec![it]));
+    }
+
+    /// Adds each finding of a check, or a warning if the check could not be made.
+    fn add_all(&mut self, id: &str, found: Result<Vec<Finding>>) {
+        for finding in found.unwrap_or_else(|it| vec![failed_check(&it)]) {
+            self.add(id, finding);
+        }
     }
 }
 
-/// The identifier of these findings until [`with_id`] replaces it.
+/// The identifier of these findings until [`Findings::add`] replaces it.
 const GROUP: &str = "cluster";
 
 pub(crate) fn pass(message: impl Into<String>) -> Finding {

@@ -3,9 +3,7 @@
 //! A test compares the table with `docs/rbac.yaml`.
 
 use futures_util::future::join_all;
-use k8s_openapi::api::authorization::v1::{
-    ResourceAttributes, SelfSubjectAccessReview, SelfSubjectAccessReviewSpec,
-};
+use k8s_openapi::api::authorization::v1::SelfSubjectAccessReview;
 use kube::api::PostParams;
 
 use super::{fail, pass};
@@ -15,94 +13,74 @@ use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::client::call;
 
 /// Verbs on a resource in the release's namespace.
-#[derive(Debug)]
-pub(crate) struct Permission {
-    /// The API group, empty for the core.
-    group: &'static str,
-    /// The resource, with its subresource after a slash.
-    resource: &'static str,
-    verbs: &'static [&'static str],
-}
-
-const fn permission(
-    group: &'static str,
-    resource: &'static str,
-    verbs: &'static [&'static str],
-) -> Permission {
-    Permission {
-        group,
-        resource,
-        verbs,
-    }
-}
+///
+/// The API group comes first, and is empty for the core. A subresource follows its resource after a
+/// slash.
+pub(crate) type Permission = (&'static str, &'static str, &'static [&'static str]);
 
 const READ: &[&str] = &["get", "list"];
+const REPLACE: &[&str] = &["get", "create", "update", "delete"];
 const SUSPEND: &[&str] = &["get", "list", "patch"];
 /// The verbs that `helm upgrade` uses on the chart's objects.
 const MANAGE: &[&str] = &["get", "list", "create", "update", "patch", "delete"];
 
 /// The permissions of every run, whatever the driver.
 pub(crate) const EVERY_RUN: [Permission; 16] = [
-    permission("", "pods", &["get", "list", "create", "patch", "delete"]),
-    permission("", "pods/log", &["get"]),
+    ("", "pods", &["get", "list", "create", "patch", "delete"]),
+    ("", "pods/log", &["get"]),
     // A stream is opened by GET, or by POST if the API server wants that.
-    permission("", "pods/exec", &["get", "create"]),
-    permission("", "pods/portforward", &["get", "create"]),
-    permission("", "events", READ),
-    permission("", "persistentvolumeclaims", &["get", "list", "create"]),
+    ("", "pods/exec", &["get", "create"]),
+    ("", "pods/portforward", &["get", "create"]),
+    ("", "events", READ),
+    ("", "persistentvolumeclaims", &["get", "list", "create"]),
     // The run's own and the release's.
-    permission("", "secrets", &["get", "create", "update", "delete"]),
+    ("", "secrets", REPLACE),
     // The server's configuration, and that of the scratch node.
-    permission("", "configmaps", &["get", "create", "delete"]),
-    permission("", "services", &["get", "list", "patch"]),
-    permission("apps", "statefulsets", &["get", "list", "patch"]),
-    permission("apps", "statefulsets/scale", &["get", "patch"]),
-    permission("policy", "poddisruptionbudgets", &["get", "list"]),
-    permission(
+    ("", "configmaps", &["get", "create", "delete"]),
+    ("", "services", &["get", "list", "patch"]),
+    ("apps", "statefulsets", &["get", "list", "patch"]),
+    ("apps", "statefulsets/scale", &["get", "patch"]),
+    ("policy", "poddisruptionbudgets", &["get", "list"]),
+    (
         "networking.k8s.io",
         "networkpolicies",
         &["get", "list", "create", "delete"],
     ),
-    permission("batch", "cronjobs", SUSPEND),
-    permission("batch", "jobs", SUSPEND),
-    permission(
-        "coordination.k8s.io",
-        "leases",
-        &["get", "create", "update", "delete"],
-    ),
+    ("batch", "cronjobs", SUSPEND),
+    ("batch", "jobs", SUSPEND),
+    ("coordination.k8s.io", "leases", REPLACE),
 ];
 
 /// Further permissions of the driver `helm`.
 pub(crate) const HELM: [Permission; 9] = [
     // The chart's Role for the servers has these, and only a holder of them may write that Role.
-    permission("", "pods", &["watch", "update"]),
+    ("", "pods", &["watch", "update"]),
     // `helm` keeps its revisions in them.
-    permission("", "secrets", READ),
-    permission("", "configmaps", MANAGE),
-    permission("", "services", MANAGE),
-    permission("", "serviceaccounts", MANAGE),
-    permission("apps", "statefulsets", MANAGE),
-    permission("policy", "poddisruptionbudgets", MANAGE),
-    permission("rbac.authorization.k8s.io", "roles", MANAGE),
-    permission("rbac.authorization.k8s.io", "rolebindings", MANAGE),
+    ("", "secrets", READ),
+    ("", "configmaps", MANAGE),
+    ("", "services", MANAGE),
+    ("", "serviceaccounts", MANAGE),
+    ("apps", "statefulsets", MANAGE),
+    ("policy", "poddisruptionbudgets", MANAGE),
+    ("rbac.authorization.k8s.io", "roles", MANAGE),
+    ("rbac.authorization.k8s.io", "rolebindings", MANAGE),
 ];
 
 /// Permissions of the driver `helm` where Flux keeps its record of a release in another namespace.
-const HELM_RECORD: [Permission; 1] = [permission(
+const HELM_RECORD: [Permission; 1] = [(
     "",
     "secrets",
     &["get", "list", "create", "update", "delete"],
 )];
 
 /// Further permissions of a runbook that runs Jobs again.
-pub(crate) const RESEED: [Permission; 1] =
-    [permission("batch", "jobs", &["get", "create", "delete"])];
+pub(crate) const RESEED: [Permission; 1] = [("batch", "jobs", &["get", "create", "delete"])];
 
 /// Further permissions of the driver `manifests`.
 pub(crate) const MANIFESTS: [Permission; 2] = [
-    permission("", "configmaps", &["patch"]),
+    ("", "configmaps", &["patch"]),
     // Applying one that does not exist creates it.
-    permission(
+    (
         "policy",
         "poddisruptionbudgets",
         &["create", "patch", "delete"],
@@ -115,18 +93,20 @@ pub(crate) async fn missing_permissions(
     namespace: &str,
     permissions: impl IntoIterator<Item = &'static Permission>,
 ) -> Result<Vec<String>> {
-    let reviews = permissions.into_iter().flat_map(|permission| {
-        permission.verbs.iter().map(move |verb| async move {
-            let review = review(permission, verb, namespace);
-            let reviews = platform.cluster.all::<SelfSubjectAccessReview>();
-            let right = format!("{verb} {}", permission.resource);
-            let doing = format!("checking the permission to {right}");
-            let params = PostParams::default();
-            let answer = call(doing, reviews.create(&params, &review)).await?;
-            let allowed = answer.status.is_some_and(|status| status.allowed);
-            Ok((!allowed).then_some(right))
-        })
-    });
+    let reviews = permissions
+        .into_iter()
+        .flat_map(|permission @ (_, resource, verbs)| {
+            verbs.iter().map(move |verb| async move {
+                let review = review(permission, verb, namespace);
+                let reviews = platform.cluster.all::<SelfSubjectAccessReview>();
+                let right = format!("{verb} {resource}");
+                let doing = format!("checking the permission to {right}");
+                let params = PostParams::default();
+                let answer = call(doing, reviews.create(&params, &review)).await?;
+                let allowed = answer.status.is_some_and(|status| status.allowed);
+                Ok((!allowed).then_some(right))
+            })
+        });
     let answers: Vec<Result<Option<String>>> = join_all(reviews).await;
     answers.into_iter().filter_map(Result::transpose).collect()
 }
@@ -151,22 +131,19 @@ pub(crate) async fn check_permissions(platform: &KubernetesPlatform) -> Result<F
     })
 }
 
-fn review(permission: &Permission, verb: &str, namespace: &str) -> SelfSubjectAccessReview {
-    let mut parts = permission.resource.split('/').map(str::to_owned);
-    SelfSubjectAccessReview {
-        spec: SelfSubjectAccessReviewSpec {
-            resource_attributes: Some(ResourceAttributes {
-                group: Some(permission.group.to_owned()),
-                resource: parts.next(),
-                subresource: parts.next(),
-                verb: Some(verb.to_owned()),
-                namespace: Some(namespace.to_owned()),
-                ..ResourceAttributes::default()
-            }),
-            ..SelfSubjectAccessReviewSpec::default()
-        },
-        ..SelfSubjectAccessReview::default()
-    }
+fn review(
+    &(group, resource, _): &Permission,
+    verb: &str,
+    namespace: &str,
+) -> SelfSubjectAccessReview {
+    let mut parts = resource.split('/').map(str::to_owned);
+    let mut review = SelfSubjectAccessReview::default();
+    let asked = review.spec.resource_attributes.get_or_insert_default();
+    asked.group = Some(group.to_owned());
+    (asked.resource, asked.subresource) = (parts.next(), parts.next());
+    asked.verb = Some(verb.to_owned());
+    asked.namespace = Some(namespace.to_owned());
+    review
 }
 
 #[cfg(test)]
@@ -215,17 +192,17 @@ mod tests {
         const CSI: &str = "secrets-store.csi.x-k8s.io";
         const SNAPSHOTS: &str = "snapshot.storage.k8s.io";
         let mut wanted = BTreeSet::new();
-        for permission in EVERY_RUN
+        for &(group, resource, verbs) in EVERY_RUN
             .iter()
             .chain(&HELM)
             .chain(&MANIFESTS)
             .chain(&RESEED)
         {
-            for verb in permission.verbs {
+            for verb in verbs {
                 wanted.insert((
                     "Role".to_owned(),
-                    permission.group.to_owned(),
-                    permission.resource.to_owned(),
+                    group.to_owned(),
+                    resource.to_owned(),
                     (*verb).to_owned(),
                 ));
             }
