@@ -9,6 +9,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::client::{Cluster, call, unless_forbidden};
+use super::fields::list;
 use crate::platform::Result;
 
 /// Number of objects in one answer. A big cluster has tens of thousands of pods.
@@ -34,11 +35,7 @@ pub async fn visit_pages<K: Clone + Debug + DeserializeOwned>(
 
 /// Returns the condition `Ready` of an object.
 pub fn ready_condition(object: &DynamicObject) -> Option<&Value> {
-    let conditions = object.data["status"]["conditions"].as_array();
-    conditions
-        .into_iter()
-        .flatten()
-        .find(|it| it["type"] == "Ready")
+    list(&object.data["status"]["conditions"]).find(|it| it["type"] == "Ready")
 }
 
 /// Returns the message of a condition up to its first colon.

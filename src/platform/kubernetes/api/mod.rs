@@ -6,6 +6,7 @@ pub mod client;
 mod connection;
 pub mod dynamic;
 pub mod exec;
+pub mod fields;
 pub mod forward;
 pub mod labels;
 mod login;

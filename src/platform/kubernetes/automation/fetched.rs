@@ -45,11 +45,8 @@ impl KubernetesPlatform {
             let single = commit(&object["status"]["sync"]["revision"]);
             return Ok(single.or_else(|| find_commit_of_values(object)));
         }
-        let text = |name: &str| {
-            object["spec"]["sourceRef"][name]
-                .as_str()
-                .map(str::to_owned)
-        };
+        let source = &object["spec"]["sourceRef"];
+        let text = |name: &str| source[name].as_str().map(str::to_owned);
         let id = ObjectId {
             group: SOURCES.to_owned(),
             kind: text("kind").unwrap_or_default(),

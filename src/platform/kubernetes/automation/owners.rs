@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use crate::model::{kubectl, quote};
 use crate::platform::Result;
 use crate::platform::kubernetes::api::client::{Cluster, call, ignore_missing, unless_forbidden};
+use crate::platform::kubernetes::api::fields::{list, text};
 use crate::platform::kubernetes::{KubernetesPlatform, Options};
 
 /// Argo CD's kind and API group.
@@ -122,14 +123,9 @@ pub(super) fn find_resource<'a>(
     application: &'a DynamicObject,
     id: &ObjectId,
 ) -> Option<&'a Value> {
-    let resources = application.data["status"]["resources"].as_array();
-    resources.into_iter().flatten().find(|it| {
-        let field = |name: &str| it[name].as_str().unwrap_or_default();
-        field("group") == id.group
-            && field("kind") == id.kind
-            && field("name") == id.name
-            && field("namespace") == id.namespace
-    })
+    let wanted = [&id.group, &id.kind, &id.name, &id.namespace];
+    list(&application.data["status"]["resources"])
+        .find(|it| ["group", "kind", "name", "namespace"].map(|field| text(&it[field])) == wanted)
 }
 
 /// Returns the name of the Application in an object's tracking annotation.
@@ -180,21 +176,11 @@ fn select_applications<'a>(
 ///
 /// Its `applicationsSync` proves nothing: the controller's `--policy` overrules it.
 fn keeps_sync_policy(set: &Value, application: &str) -> bool {
-    let ignored = set["spec"]["ignoreApplicationDifferences"].as_array();
-    let applies =
-        |it: &&Value| ["", application].contains(&it["name"].as_str().unwrap_or_default());
-    let mut paths = ignored
-        .into_iter()
-        .flatten()
-        .filter(applies)
-        .flat_map(|it| {
-            let lists = [&it["jsonPointers"], &it["jqPathExpressions"]];
-            lists.into_iter().filter_map(Value::as_array).flatten()
-        });
-    paths.any(|it| {
-        let path = it.as_str().unwrap_or_default().replace('.', "/");
-        matches!(&*path, "/spec/syncPolicy" | "/spec/syncPolicy/automated")
-    })
+    list(&set["spec"]["ignoreApplicationDifferences"])
+        .filter(|it| ["", application].contains(&text(&it["name"])))
+        .flat_map(|it| list(&it["jsonPointers"]).chain(list(&it["jqPathExpressions"])))
+        .map(|it| text(it).replace('.', "/"))
+        .any(|path| matches!(&*path, "/spec/syncPolicy" | "/spec/syncPolicy/automated"))
 }
 
 /// True if an `ApplicationSet` starts the syncs of its Applications, whatever their sync policy.

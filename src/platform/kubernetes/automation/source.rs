@@ -19,6 +19,7 @@ use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::apply::merge_patch;
 use crate::platform::kubernetes::api::client::call;
 use crate::platform::kubernetes::api::dynamic::{ready_condition, short_message};
+use crate::platform::kubernetes::api::fields::list;
 use crate::platform::kubernetes::api::wait::wait_for;
 use crate::platform::kubernetes::release::spec::ReleaseSpec;
 use crate::platform::{
@@ -393,16 +394,12 @@ pub(super) fn find_commit_of_values(application: &Value) -> Option<String> {
     let sources = application["spec"]["sources"].as_array()?;
     let files = sources
         .iter()
-        .filter_map(|it| it["helm"]["valueFiles"].as_array());
-    let names = files
-        .flatten()
-        .filter_map(|it| it.as_str()?.strip_prefix('$')?.split('/').next());
+        .flat_map(|it| list(&it["helm"]["valueFiles"]));
+    let names = files.filter_map(|it| it.as_str()?.strip_prefix('$')?.split('/').next());
     let commit =
         |index: usize| find_commit(application["status"]["sync"]["revisions"][index].as_str()?);
-    if let Some(index) = names
-        .rev()
-        .find_map(|name| sources.iter().position(|it| it["ref"] == name))
-    {
+    let indices = names.filter_map(|name| sources.iter().position(|it| it["ref"] == name));
+    if let Some(index) = indices.last() {
         return commit(index);
     }
     let mut commits = (0..sources.len()).filter_map(commit);

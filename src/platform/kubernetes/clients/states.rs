@@ -11,6 +11,7 @@ use serde_json::Value;
 
 use crate::platform::Client;
 use crate::platform::kubernetes::api::dynamic::{ready_condition, short_message};
+use crate::platform::kubernetes::api::fields::list;
 
 /// Digits at the end of a Job's name that a `CronJob` gives it: the minutes since 1970.
 const MINUTES: usize = 8;
@@ -50,8 +51,7 @@ pub(super) fn synced_client(kind: &str, object: &DynamicObject) -> Client {
 fn syncs_again(spec: &Value) -> bool {
     let interval = spec["refreshInterval"].as_str().unwrap_or("1h");
     let policy = spec["refreshPolicy"].as_str().unwrap_or("Periodic");
-    let lists = [&spec["data"], &spec["dataFrom"]].into_iter();
-    let sources = lists.filter_map(Value::as_array).flatten();
+    let sources = list(&spec["data"]).chain(list(&spec["dataFrom"]));
     let mut sources = sources
         .map(|it| &it["sourceRef"])
         .chain([&spec["selector"]]);
@@ -88,22 +88,15 @@ pub(super) struct Workloads(BTreeMap<(String, String, String), (String, Vec<PodS
 impl Workloads {
     /// Adds a workload that may have lost its pods.
     pub fn add(&mut self, client: &Client) {
-        let Client {
-            kind,
-            namespace,
-            name,
-            ..
-        } = client.clone();
-        self.0.entry((kind, namespace, name)).or_default();
+        let it = client.clone();
+        self.0.entry((it.kind, it.namespace, it.name)).or_default();
     }
 
     /// Adds a pod to its workload, with the Service that it uses and its failures since a time.
     pub fn add_pod(&mut self, pod: &DynamicObject, service: String, since: Option<Timestamp>) {
         let workload = workload_of(pod);
-        let has_ended = matches!(
-            pod.data["status"]["phase"].as_str(),
-            Some("Succeeded" | "Failed")
-        );
+        let phase = &pod.data["status"]["phase"];
+        let has_ended = phase == "Succeeded" || phase == "Failed";
         // A pod that ended says something about the next run of a CronJob, and nothing about others.
         if !has_ended || workload.0 == "CronJob" {
             let (known, pods) = self.0.entry(workload).or_default();
@@ -147,15 +140,9 @@ fn workload_of(pod: &DynamicObject) -> (String, String, String) {
     let Some(owner) = owners.into_iter().find(|it| it.controller == Some(true)) else {
         return ("Pod".to_owned(), namespace, pod.name_any());
     };
+    let template = pod.labels().get("pod-template-hash").map(String::as_str);
     let (kind, name) = match (owner.kind.as_str(), owner.name.rsplit_once('-')) {
-        ("ReplicaSet", Some((name, hash)))
-            if pod
-                .labels()
-                .get("pod-template-hash")
-                .is_some_and(|it| it == hash) =>
-        {
-            ("Deployment", name)
-        }
+        ("ReplicaSet", Some((name, hash))) if template == Some(hash) => ("Deployment", name),
         ("Job", Some((name, minutes)))
             if minutes.len() >= MINUTES && minutes.bytes().all(|it| it.is_ascii_digit()) =>
         {
@@ -168,8 +155,8 @@ fn workload_of(pod: &DynamicObject) -> (String, String, String) {
 
 fn describe_pod(pod: &DynamicObject, since: Option<Timestamp>) -> PodState {
     let status = &pod.data["status"];
-    let list = |name: &str| status[name].as_array().into_iter().flatten();
-    let containers = || list("containerStatuses").chain(list("initContainerStatuses"));
+    let containers =
+        || list(&status["containerStatuses"]).chain(list(&status["initContainerStatuses"]));
     let has_failed = |ended: &&Value| ended["exitCode"].as_i64().is_some_and(|it| it != 0);
     let mut reasons = containers().filter_map(|it| {
         let ended = Some(&it["state"]["terminated"]).filter(has_failed);
@@ -177,7 +164,8 @@ fn describe_pod(pod: &DynamicObject, since: Option<Timestamp>) -> PodState {
         reason.as_str()
     });
     let phase = status["phase"].as_str().unwrap_or("Pending");
-    let is_ready = list("conditions").any(|it| it["type"] == "Ready" && it["status"] == "True");
+    let is_ready =
+        list(&status["conditions"]).any(|it| it["type"] == "Ready" && it["status"] == "True");
     let problem = (!is_ready && phase != "Succeeded").then(|| {
         let reason = reasons.next().or_else(|| status["reason"].as_str());
         let not_ready = if phase == "Running" {

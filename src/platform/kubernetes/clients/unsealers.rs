@@ -6,6 +6,8 @@ use kube::ResourceExt;
 use kube::api::DynamicObject;
 use serde_json::Value;
 
+use crate::platform::kubernetes::api::fields::{list, text};
+
 /// The annotation of a pod that only looks like an unsealer. Its value is `false`.
 pub(crate) const UNSEALS: &str = "baoctl/unseals";
 
@@ -17,29 +19,19 @@ pub(super) fn is_unsealer(pod: &DynamicObject, namespace: &str, has_address: boo
     let is_beside = pod.namespace().as_deref() == Some(namespace);
     // The run suspends the Jobs of its namespace.
     let is_suspended = is_beside && pod.owner_references().iter().any(|it| it.kind == "Job");
-    if is_suspended
-        || pod.data["status"]["phase"] != "Running"
-        || pod
-            .annotations()
-            .get(UNSEALS)
-            .is_some_and(|it| it == "false")
-    {
+    let mark = pod.annotations().get(UNSEALS).map(String::as_str);
+    if is_suspended || pod.data["status"]["phase"] != "Running" || mark == Some("false") {
         return false;
     }
-    let names_it = |text: &Value| text.as_str().is_some_and(|it| it.contains("unseal"));
-    let calls_it = |word: &Value| {
-        let word = word.as_str().unwrap_or_default();
+    let names_it = |name: &Value| text(name).contains("unseal");
+    let calls_it = |word: &str| {
         word == "unseal" || word.contains("operator unseal") || word.contains("sys/unseal")
     };
-    let mut containers = pod.data["spec"]["containers"]
-        .as_array()
-        .into_iter()
-        .flatten();
-    containers.any(|container| {
-        let words = ["command", "args"].map(|it| container[it].as_array());
+    list(&pod.data["spec"]["containers"]).any(|container| {
+        let words = list(&container["command"]).chain(list(&container["args"]));
         let unseals = pod.name_any().contains("unseal")
             || names_it(&container["name"])
-            || words.into_iter().flatten().flatten().any(calls_it);
+            || words.map(text).any(calls_it);
         has_address && unseals || (has_address || is_beside) && names_it(&container["image"])
     })
 }

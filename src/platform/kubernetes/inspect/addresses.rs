@@ -68,14 +68,9 @@ async fn list_routes(
     let Some(resource) = platform.cluster.resource(group, kind).await? else {
         return Ok(Vec::new());
     };
-    let api = platform
-        .cluster
-        .dynamic(&platform.options.namespace, &resource);
-    let found = call(
-        format!("listing each {kind}"),
-        api.list(&ListParams::default()),
-    )
-    .await?;
+    let (namespace, params) = (&platform.options.namespace, ListParams::default());
+    let api = platform.cluster.dynamic(namespace, &resource);
+    let found = call(format!("listing each {kind}"), api.list(&params)).await?;
     let named = found
         .iter()
         .map(|it| (format!("{kind} {}", it.name_any()), it.data["spec"].clone()));
@@ -102,19 +97,14 @@ fn is_for_standbys(service: &Service) -> bool {
 
 /// Returns the port at which a Service leads to the members' API.
 fn client_port(service: &Service, members: &Members, api: u16) -> Option<i32> {
-    let spec = service
-        .spec
-        .as_ref()
-        .filter(|_| may_select(service, &members.labels))?;
-    let port = spec
-        .ports
-        .iter()
-        .flatten()
-        .find(|it| match &it.target_port {
-            Some(IntOrString::String(name)) => members.ports.get(name) == Some(&api),
-            Some(IntOrString::Int(number)) => *number == i32::from(api),
-            None => it.port == i32::from(api),
-        })?;
+    may_select(service, &members.labels).then_some(())?;
+    let spec = service.spec.as_ref()?;
+    let mut ports = spec.ports.iter().flatten();
+    let port = ports.find(|it| match &it.target_port {
+        Some(IntOrString::String(name)) => members.ports.get(name) == Some(&api),
+        Some(IntOrString::Int(number)) => *number == i32::from(api),
+        None => it.port == i32::from(api),
+    })?;
     // Without an address of its own it maps no port.
     let is_headless = spec.cluster_ip.as_deref() == Some("None");
     Some(if is_headless { api.into() } else { port.port })

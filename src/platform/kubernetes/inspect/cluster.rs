@@ -1,7 +1,5 @@
 //! Checks of images, credentials, volumes, networks, Services, budgets and nodes.
 
-use std::collections::BTreeMap;
-
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{
@@ -16,13 +14,12 @@ use super::{fail, pass, warn};
 use crate::model::Finding;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::client::{Cluster, call};
+use crate::platform::kubernetes::api::fields::{list, pod_labels, pod_of};
 use crate::platform::kubernetes::network::policy::selects;
 use crate::platform::kubernetes::pods::probe::{spec_image, template_image};
 use crate::platform::kubernetes::pods::status::{container_status, instance_of};
 use crate::platform::kubernetes::volume::access::IMAGE_HINT;
 use crate::platform::{Error, Release, ReleaseControl, Result};
-
-type Labels = BTreeMap<String, String>;
 
 /// Checks that the server runs the template's image. One that does not run gets it when it starts.
 pub(crate) async fn check_image(
@@ -35,17 +32,13 @@ pub(crate) async fn check_image(
         return Ok(fail(why, IMAGE_HINT));
     }
     let (pod, wanted) = (platform.pod(&first).await?, template_image(set));
-    match pod.filter(|pod| instance_of(pod, container).is_some()) {
-        Some(pod) => Ok(compare_images(
-            &pod,
-            container,
-            wanted,
-            &platform.release().await?,
-        )),
-        None => Ok(pass(format!(
+    let Some(pod) = pod.filter(|pod| instance_of(pod, container).is_some()) else {
+        return Ok(pass(format!(
             "{first} does not run; the template has {wanted}"
-        ))),
-    }
+        )));
+    };
+    let release = platform.release().await?;
+    Ok(compare_images(&pod, container, wanted, &release))
 }
 
 fn compare_images(pod: &Pod, container: &str, wanted: &str, release: &Release) -> Finding {
@@ -141,13 +134,6 @@ pub(crate) async fn check_network(platform: &KubernetesPlatform) -> Result<Findi
     })
 }
 
-fn labels_of(set: &StatefulSet) -> Labels {
-    set.spec
-        .as_ref()
-        .and_then(|spec| spec.template.metadata.as_ref()?.labels.clone())
-        .unwrap_or_default()
-}
-
 /// Checks that members find each other before they are ready.
 pub(crate) async fn check_services(platform: &KubernetesPlatform) -> Result<Finding> {
     let name = &platform.layout.service;
@@ -179,7 +165,8 @@ pub(crate) async fn check_budgets(
     set: &StatefulSet,
 ) -> Result<Finding> {
     let found = find_budgets(platform, set).await?;
-    let names = names_of(&found);
+    let names: Vec<String> = found.iter().map(ResourceExt::name_any).collect();
+    let names = names.join(", ");
     Ok(match found.len() {
         0 => pass("no PodDisruptionBudget covers the members yet"),
         1 => pass(format!("PodDisruptionBudget {names} covers the members")),
@@ -195,18 +182,13 @@ pub(crate) async fn find_budgets(
     platform: &KubernetesPlatform,
     set: &StatefulSet,
 ) -> Result<Vec<PodDisruptionBudget>> {
-    let labels = labels_of(set);
+    let labels = pod_labels(set);
     let mut found: Vec<PodDisruptionBudget> = platform.cluster.list().await?;
     found.retain(|it| {
         let selector = it.spec.as_ref().and_then(|spec| spec.selector.as_ref());
         selector.is_some_and(|it| selects(&json!(it), |name| labels.get(name)))
     });
     Ok(found)
-}
-
-fn names_of(objects: &[impl ResourceExt]) -> String {
-    let names: Vec<String> = objects.iter().map(ResourceExt::name_any).collect();
-    names.join(", ")
 }
 
 /// Checks that no quota, limit or policy of the namespace keeps a pod out that the run needs.
@@ -237,7 +219,7 @@ pub(crate) async fn check_nodes(
     set: &StatefulSet,
 ) -> Result<Finding> {
     let members = platform.options.members as usize;
-    let pod = set.spec.as_ref().and_then(|it| it.template.spec.as_ref());
+    let pod = pod_of(set);
     let anti = pod.and_then(|it| it.affinity.as_ref()?.pod_anti_affinity.as_ref());
     let required = anti.and_then(|it| {
         it.required_during_scheduling_ignored_during_execution
@@ -293,10 +275,7 @@ fn is_selected(node: &Node, pod: &Value) -> bool {
     let name = node.name_any();
     let label = |key: &str| node.labels().get(key);
     let fits = |term: &Value| {
-        let mut labels = term["matchExpressions"]
-            .as_array()
-            .cloned()
-            .unwrap_or_default();
+        let mut labels: Vec<_> = list(&term["matchExpressions"]).collect();
         // The test pods before the outage decide about these.
         labels.retain(|it| it["operator"] != "Gt" && it["operator"] != "Lt");
         selects(&json!({"matchExpressions": labels}), label)

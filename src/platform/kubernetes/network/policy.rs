@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
+use crate::platform::kubernetes::api::fields::list;
+
 /// The kinds that are judged. Those of Cilium belong to [`CILIUM_GROUP`].
 pub const PLAIN: &str = "NetworkPolicy";
 /// Cilium's policies of one namespace.
@@ -163,10 +165,7 @@ impl Members {
             Effect::Denies
         } else if list(&spec[allowed]).any(allows) {
             Effect::Allows
-        } else if list(&spec[allowed])
-            .chain(list(&spec[&denied]))
-            .next()
-            .is_some()
+        } else if (spec[allowed].get(0).is_some() || spec[&denied].get(0).is_some())
             && spec["enableDefaultDeny"][allowed] != false
         {
             Effect::Closes
@@ -209,10 +208,6 @@ impl Members {
             first == 0 || (u64::from(first)..=last.unwrap_or(first.into())).contains(&port.into())
         })
     }
-}
-
-fn list(value: &Value) -> impl Iterator<Item = &Value> {
-    value.as_array().into_iter().flatten()
 }
 
 /// True if a selector selects something with these labels. One that is absent selects everything.

@@ -14,6 +14,7 @@ use super::policy::{CILIUM, CILIUM_GROUP, CLUSTERWIDE, DIRECTIONS, Direction, Ef
 use crate::journal::Armed;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::client::{call, ignore_existing, unless_forbidden};
+use crate::platform::kubernetes::api::fields::{Labels, pod_labels, pod_of, selector_of, text};
 use crate::platform::kubernetes::api::labels::{MANAGED_BY, OURS, labels};
 use crate::platform::kubernetes::api::objects::from_json;
 use crate::platform::{Error, Result};
@@ -75,12 +76,8 @@ fn find_closed(members: &Members, policies: &[Value], ports: [u16; 2]) -> Vec<Cl
 }
 
 fn name_of(policy: &Value) -> String {
-    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-    format!(
-        "{} {}",
-        text(&policy["kind"]),
-        text(&policy["metadata"]["name"])
-    )
+    let (kind, name) = (text(&policy["kind"]), text(&policy["metadata"]["name"]));
+    format!("{kind} {name}")
 }
 
 fn is_own(policy: &Value) -> bool {
@@ -99,14 +96,11 @@ fn is_set_by_server(label: &str) -> bool {
 }
 
 /// True if a Service selects a pod with these labels, in any state of its server.
-pub(crate) fn may_select(service: &Service, labels: &BTreeMap<String, String>) -> bool {
-    let selector = service.spec.as_ref().and_then(|it| it.selector.as_ref());
-    selector
-        .filter(|it| !it.is_empty())
-        .is_some_and(|selector| {
-            let mut wanted = selector.iter();
-            wanted.all(|(name, value)| is_set_by_server(name) || labels.get(name) == Some(value))
-        })
+pub(crate) fn may_select(service: &Service, labels: &Labels) -> bool {
+    let selector = selector_of(service);
+    let fits =
+        |(name, value): (&String, _)| is_set_by_server(name) || labels.get(name) == Some(value);
+    !selector.is_empty() && selector.iter().all(fits)
 }
 
 /// Returns the labels of test pods: the members', but for those by which a Service finds them.
@@ -147,7 +141,7 @@ pub(crate) fn uncovered<'a>(
 /// Builds the policy that opens these ports, for the members and the test pods alone.
 fn build_policy(
     metadata: &Value,
-    selector: &BTreeMap<String, String>,
+    selector: &Labels,
     test: &Members,
     closed: &[ClosedPort],
 ) -> Value {
@@ -186,15 +180,11 @@ impl KubernetesPlatform {
     pub(crate) async fn policy_members(&self, set: &StatefulSet) -> Result<Members> {
         let namespace = &self.options.namespace;
         let namespaces = self.cluster.all::<Namespace>();
-        let read = call(
-            format!("reading Namespace {namespace}"),
-            namespaces.get(namespace),
-        )
-        .await;
+        let doing = format!("reading Namespace {namespace}");
+        let read = call(doing, namespaces.get(namespace)).await;
         let own = unless_forbidden(read)?.and_then(|it| it.metadata.labels);
         let name = ("kubernetes.io/metadata.name".to_owned(), namespace.clone());
-        let template = set.spec.as_ref().map(|it| &it.template);
-        let pod = template.and_then(|it| it.spec.as_ref());
+        let pod = pod_of(set);
         let ports = pod
             .iter()
             .flat_map(|it| &it.containers)
@@ -204,9 +194,7 @@ impl KubernetesPlatform {
         let account = pod.and_then(|it| it.service_account_name.as_deref());
         Ok(Members {
             service_account: Some(account.unwrap_or("default").to_owned()),
-            labels: template
-                .and_then(|it| it.metadata.as_ref()?.labels.clone())
-                .unwrap_or_default(),
+            labels: pod_labels(set),
             namespace: namespace.clone(),
             namespace_labels: own.into_iter().flatten().chain([name]).collect(),
             ports: ports.collect(),
@@ -315,14 +303,11 @@ impl KubernetesPlatform {
         if found.is_none() {
             return Ok(None);
         }
-        let Policies {
-            all: mut policies,
-            is_complete,
-        } = self.policies().await?;
-        policies.retain(|it| !is_own(it));
+        let mut policies = self.policies().await?;
+        policies.all.retain(|it| !is_own(it));
         let members = self.policy_members(&self.stateful_set().await?).await?;
-        let closed = find_closed(&members, &policies, [self.port, RAFT_PORT]);
-        Ok((is_complete && closed.is_empty()).then_some(name))
+        let closed = find_closed(&members, &policies.all, [self.port, RAFT_PORT]);
+        Ok((policies.is_complete && closed.is_empty()).then_some(name))
     }
 
     /// Removes a run's policy once the policies of others allow what it allows.
@@ -339,7 +324,7 @@ mod tests {
     use super::*;
     use crate::platform::kubernetes::policy::PLAIN;
 
-    fn labelled(all: &[(&str, &str)]) -> BTreeMap<String, String> {
+    fn labelled(all: &[(&str, &str)]) -> Labels {
         all.iter()
             .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
             .collect()

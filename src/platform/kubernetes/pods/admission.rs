@@ -8,6 +8,7 @@ use kube::api::PostParams;
 
 use super::builder::containers_of;
 use crate::platform::kubernetes::api::client::{Cluster, call};
+use crate::platform::kubernetes::api::fields::pod_labels;
 use crate::platform::kubernetes::api::labels::OURS;
 use crate::platform::kubernetes::network::ports::may_select;
 use crate::platform::kubernetes::release::layout::server_in;
@@ -61,12 +62,11 @@ impl Cluster {
     /// Gives a pod what rules ask of the members: their resources, account, classes and labels.
     async fn make_like_member(&self, pod: &Pod, set: &str) -> Result<Pod> {
         let services: Vec<Service> = self.list().await?;
-        let set = self.workload(set).await?.spec.unwrap_or_default();
+        let set = self.workload(set).await?;
+        let (of_members, set) = (pod_labels(&set), set.spec.unwrap_or_default());
         let (mut pod, server) = (pod.clone(), server_in(&set.template).cloned());
-        let (spec, mut real) = (
-            pod.spec.get_or_insert_default(),
-            set.template.spec.unwrap_or_default(),
-        );
+        let spec = pod.spec.get_or_insert_default();
+        let mut real = set.template.spec.unwrap_or_default();
         for container in containers_of(spec) {
             let model = containers_of(&mut real).find(|it| it.name == container.name);
             container.resources = model
@@ -78,12 +78,7 @@ impl Cluster {
         spec.priority_class_name = real.priority_class_name;
         spec.runtime_class_name = real.runtime_class_name;
         let selector = set.selector.match_labels.unwrap_or_default();
-        for (name, value) in set
-            .template
-            .metadata
-            .and_then(|it| it.labels)
-            .unwrap_or_default()
-        {
+        for (name, value) in of_members {
             // Nothing may take the pod for a member.
             let value = if selector.contains_key(&name) {
                 OURS.to_owned()

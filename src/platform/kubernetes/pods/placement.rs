@@ -16,6 +16,7 @@ use crate::journal::Armed;
 use crate::platform::Result;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::client::ignore_existing;
+use crate::platform::kubernetes::api::fields::{pod_of, pvc_templates};
 use crate::platform::kubernetes::volume::access::VolumeAccess;
 use crate::platform::kubernetes::volume::helper_pod;
 
@@ -95,9 +96,7 @@ pub(super) fn attach_seconds(placeholder: &Pod) -> Option<f64> {
 /// A placeholder is not counted among the set's pods. Even a soft constraint matters: the bound
 /// volume would keep the follower on the wrong node for good.
 fn has_topology_spread(set: &StatefulSet) -> bool {
-    let spec = set.spec.as_ref();
-    let pod = spec.and_then(|spec| spec.template.spec.as_ref());
-    let spread = pod.and_then(|pod| pod.topology_spread_constraints.as_ref());
+    let spread = pod_of(set).and_then(|pod| pod.topology_spread_constraints.as_ref());
     spread.is_some_and(|it| !it.is_empty())
 }
 
@@ -106,7 +105,6 @@ fn pvcs_of(set: &StatefulSet, member: &str) -> Vec<PersistentVolumeClaim> {
     let Some(spec) = &set.spec else {
         return Vec::new();
     };
-    let templates = spec.volume_claim_templates.iter().flatten();
     let pvc = |template: &PersistentVolumeClaim| {
         let of = &template.metadata;
         let mut labels = of.labels.clone().unwrap_or_default();
@@ -122,7 +120,7 @@ fn pvcs_of(set: &StatefulSet, member: &str) -> Vec<PersistentVolumeClaim> {
             status: None,
         }
     };
-    templates.map(pvc).collect()
+    pvc_templates(set).map(pvc).collect()
 }
 
 fn pvc_name(template: &PersistentVolumeClaim, member: &str) -> String {
@@ -152,8 +150,7 @@ fn placeholder(
         resources: server.resources,
         ..helper_pod::first_container(&pod)
     };
-    let others = spec.volume_claim_templates.iter().flatten();
-    let others = others.filter(|it| it.metadata.name.as_deref() != Some(data.0));
+    let others = pvc_templates(set).filter(|it| it.metadata.name.as_deref() != Some(data.0));
     let volumes = others.map(|it| helper_pod::pvc_volume(&it.name_any(), &pvc_name(it, member)));
     if let Some(own_spec) = &mut pod.spec {
         own_spec.init_containers = Some(vec![image_container]);
@@ -166,12 +163,8 @@ fn placeholder(
 /// Lets the scheduler treat a pod like one of the set.
 pub(crate) fn schedule_like_member(pod: &mut Pod, set: &StatefulSet) {
     let spec = set.spec.clone().unwrap_or_default();
-    let own = BTreeMap::from([(
-        PLACEHOLDER_OF.to_owned(),
-        set.metadata.name.clone().unwrap_or_default(),
-    )]);
-    let labels = pod.metadata.labels.get_or_insert_default();
-    labels.extend(own.clone());
+    let own = BTreeMap::from([(PLACEHOLDER_OF.to_owned(), set.name_any())]);
+    pod.labels_mut().extend(own.clone());
     let own_spec = pod.spec.get_or_insert_default();
     let server_pod = spec.template.spec.unwrap_or_default();
     let affinity = server_pod.affinity.unwrap_or_default();

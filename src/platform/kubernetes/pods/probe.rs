@@ -184,11 +184,8 @@ impl KubernetesPlatform {
 /// Returns the image in the spec of a pod's container.
 pub(crate) fn spec_image(pod: &Pod, container: &str) -> Option<String> {
     let containers = &pod.spec.as_ref()?.containers;
-    containers
-        .iter()
-        .find(|it| it.name == container)?
-        .image
-        .clone()
+    let found = containers.iter().find(|it| it.name == container)?;
+    found.image.clone()
 }
 
 #[cfg(test)]

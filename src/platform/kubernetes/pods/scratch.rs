@@ -25,6 +25,7 @@ use crate::platform::config::{ServerConfig, quote};
 use crate::platform::image::{change_image, image_of_version};
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::exec::Shell;
+use crate::platform::kubernetes::api::fields::pod_of;
 use crate::platform::kubernetes::api::labels::labels;
 use crate::platform::kubernetes::api::objects::from_json;
 use crate::platform::kubernetes::trial::describe_skip;
@@ -247,9 +248,7 @@ impl KubernetesPlatform {
 /// It takes from the template what the server needs to run, and nothing that makes it serve
 /// clients.
 pub(crate) fn server_pod(set: &StatefulSet, own: TemporaryPod<'_>, config: &str) -> Result<Pod> {
-    let template = set.spec.as_ref().map(|spec| &spec.template);
-    let pod = template.and_then(|template| template.spec.as_ref());
-    let (Some(pod), Some(server)) = (pod, server_of(set)) else {
+    let (Some(pod), Some(server)) = (pod_of(set), server_of(set)) else {
         return Err(Error::Refused(
             "the StatefulSet has no container".to_owned(),
         ));

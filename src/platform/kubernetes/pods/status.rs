@@ -129,15 +129,11 @@ pub(crate) fn container_state(pod: &Pod, container: &str) -> String {
         let status = pod.status.clone().unwrap_or_default();
         let mut conditions = status.conditions.into_iter().flatten();
         let unscheduled = conditions.find(|it| it.type_ == "PodScheduled" && it.status == "False");
+        let phase = status.phase.as_deref();
+        let phase = phase.unwrap_or("not assigned to a node yet");
         return match unscheduled.and_then(|it| it.message) {
             Some(why) => format!("the pod cannot be scheduled: {why}"),
-            None => format!(
-                "the pod is {}",
-                status
-                    .phase
-                    .as_deref()
-                    .unwrap_or("not assigned to a node yet")
-            ),
+            None => format!("the pod is {phase}"),
         };
     };
     if let Some(waiting) = state.waiting {

@@ -1,6 +1,7 @@
 //! Finds what runs a release's servers, and says what exists instead.
 
 use k8s_openapi::api::apps::v1::{Deployment, StatefulSet};
+use kube::ResourceExt;
 
 use super::layout::server_in;
 use crate::platform::kubernetes::{Cluster, Options};
@@ -40,14 +41,10 @@ pub(crate) async fn find_workload(
 fn runs_server(deployment: &Deployment) -> bool {
     let server = deployment
         .spec
-        .as_ref()
-        .and_then(|it| server_in(&it.template));
-    let words = server
-        .into_iter()
-        .flat_map(|it| [&it.command, &it.args])
-        .flatten()
-        .flatten();
-    words
+        .iter()
+        .filter_map(|it| server_in(&it.template));
+    server
+        .flat_map(|it| it.command.iter().chain(&it.args).flatten())
         .flat_map(|it| it.split_whitespace())
         .any(|it| it == "server")
 }
@@ -58,16 +55,11 @@ fn choose_stateful_set(
     release: &str,
     namespace: &str,
 ) -> Result<StatefulSet> {
-    let name = |set: &StatefulSet| set.metadata.name.clone().unwrap_or_default();
+    let name = StatefulSet::name_any;
     let names = |sets: &[StatefulSet]| sets.iter().map(name).collect::<Vec<_>>().join(", ");
-    let release_of = |set: &StatefulSet| {
-        let labels = set.metadata.labels.as_ref();
-        match labels.and_then(|it| it.get("app.kubernetes.io/instance")) {
-            Some(release) if *release != name(set) => {
-                format!("{} of --release {release}", name(set))
-            }
-            _ => name(set),
-        }
+    let release_of = |set: &StatefulSet| match set.labels().get("app.kubernetes.io/instance") {
+        Some(release) if *release != name(set) => format!("{} of --release {release}", name(set)),
+        _ => name(set),
     };
     let existing = all.iter().map(release_of).collect::<Vec<_>>().join(", ");
     let (labelled, others): (Vec<_>, Vec<_>) =

@@ -7,6 +7,7 @@ use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{Container, EnvVar, PodSpec, PodTemplateSpec, Volume};
 
 use crate::platform::config::ServerConfig;
+use crate::platform::kubernetes::api::fields::{pod_of, pvc_templates};
 use crate::platform::{Error, Result};
 
 /// Variables with the CA of the server's certificate.
@@ -76,24 +77,14 @@ impl ServerLayout {
                 "StatefulSet {name} names no headless Service (serviceName), so its members cannot find each other"
             )));
         }
-        let templates: Vec<&str> = spec
-            .volume_claim_templates
-            .iter()
-            .flatten()
+        let templates: Vec<&str> = pvc_templates(set)
             .filter_map(|template| template.metadata.name.as_deref())
             .collect();
-        let volumes = pod
-            .volumes
-            .iter()
-            .flatten()
-            .filter(|it| !templates.contains(&it.name.as_str()));
-        let existing = volumes.filter_map(|it| {
-            Some((
-                it.name.clone(),
-                it.persistent_volume_claim.clone()?.claim_name,
-            ))
-        });
-        let existing_pvcs: BTreeMap<String, String> = existing.collect();
+        let volumes = pod.volumes.iter().flatten().cloned();
+        let existing_pvcs: BTreeMap<String, String> = volumes
+            .filter(|it| !templates.contains(&it.name.as_str()))
+            .filter_map(|it| Some((it.name, it.persistent_volume_claim?.claim_name)))
+            .collect();
         let inline_config = first_env(container, &["BAO_LOCAL_CONFIG", "VAULT_LOCAL_CONFIG"]);
         let mounts = container.volume_mounts.as_deref().unwrap_or_default();
         let own_address = first_env(container, &OWN_ADDRESS);
@@ -159,16 +150,11 @@ impl ServerLayout {
 
     /// Returns a member's ordinal.
     pub(crate) fn ordinal(&self, member: &str) -> Result<u32> {
+        let set = &self.set;
         member
-            .strip_prefix(&self.set)
-            .and_then(|rest| rest.strip_prefix('-'))
+            .strip_prefix(&format!("{set}-"))
             .and_then(|ordinal| ordinal.parse().ok())
-            .ok_or_else(|| {
-                Error::Refused(format!(
-                    "{member} is not a member of StatefulSet {}",
-                    self.set
-                ))
-            })
+            .ok_or_else(|| Error::Refused(format!("{member} is not a member of StatefulSet {set}")))
     }
 
     /// Returns the volume claim template that holds `path`, and where it is mounted.
@@ -256,7 +242,7 @@ fn strip_directory<'path>(path: &'path str, directory: &str) -> Option<&'path st
 
 /// Returns the `ConfigMap` or Secret that is mounted as a file of the server's container.
 pub(crate) fn source_of(set: &StatefulSet, file: &str) -> Option<ConfigKey> {
-    let pod = set.spec.as_ref()?.template.spec.as_ref()?;
+    let pod = pod_of(set)?;
     let mounts = server_container(pod)?.volume_mounts.iter().flatten();
     let (mount, rest) = mounts
         .filter_map(|mount| Some((mount, strip_directory(file, &mount.mount_path)?)))

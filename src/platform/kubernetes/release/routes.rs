@@ -12,6 +12,7 @@ use crate::journal::Armed;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::apply::merge_or_try;
 use crate::platform::kubernetes::api::client::call;
+use crate::platform::kubernetes::api::fields::{Labels, pod_labels, selector_of};
 use crate::platform::{ClientService, Result};
 
 /// The label with the name of a StatefulSet's pod. The controller sets it.
@@ -20,8 +21,6 @@ const POD_NAME: &str = "statefulset.kubernetes.io/pod-name";
 const ROUTED: &str = "baoctl/routed-to";
 /// The annotation with its selector from before that, as JSON.
 const SELECTOR: &str = "baoctl/selector";
-
-type Labels = BTreeMap<String, String>;
 
 impl KubernetesPlatform {
     /// Lists the Services that select the members and have an address of their own.
@@ -75,9 +74,8 @@ impl KubernetesPlatform {
 /// Returns the selector that the service had before this module changed it.
 fn selector_before(service: &Service) -> Labels {
     let kept = service.annotations().get(SELECTOR);
-    let now = service.spec.as_ref().and_then(|spec| spec.selector.clone());
     let kept = kept.and_then(|kept| serde_json::from_str(kept).ok());
-    kept.or(now).unwrap_or_default()
+    kept.unwrap_or_else(|| selector_of(service))
 }
 
 /// Returns the service if it selects every pod of the StatefulSet, or did before the run.
@@ -86,8 +84,7 @@ fn client_service(service: &Service, set: &StatefulSet) -> Option<ClientService>
     if spec.cluster_ip.as_deref() == Some("None") {
         return None;
     }
-    let template = set.spec.as_ref()?.template.metadata.as_ref()?;
-    let labels = template.labels.as_ref()?;
+    let labels = pod_labels(set);
     let selector = selector_before(service);
     // An upgrade of the release returns the selector, and leaves the annotations.
     let is_changed = spec.selector.as_ref() != Some(&selector);

@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use super::change::{CONFIG, IMAGE_TAG, config_value, find_config, is_on};
 use crate::platform::config::{ServerConfig, change_seals, has_raw_endpoint, list_seals};
 use crate::platform::image::{change_image, is_image, split_image, tag_of_version};
+use crate::platform::kubernetes::api::fields::list;
 use crate::platform::{Error, Result, ServerChange};
 
 /// Answers 200 on every unsealed member, while `sys/health` and `bao status` fail in a migration.
@@ -191,15 +192,12 @@ pub(crate) fn change_values(
         values.push(("postStart", json!([])));
     }
     if let Some(secret) = &seal.secret {
-        let mut variables = server["extraSecretEnvironmentVars"]
-            .as_array()
-            .cloned()
-            .unwrap_or_default();
+        let mut variables: Vec<_> = list(&server["extraSecretEnvironmentVars"]).collect();
         variables.retain(|it| seal.variables.iter().all(|name| it["envName"] != *name));
         let new = seal.variables.iter();
-        variables
-            .extend(new.map(|it| json!({"envName": it, "secretName": secret, "secretKey": it})));
-        values.push(("extraSecretEnvironmentVars", variables.into()));
+        let new = new.map(|it| json!({"envName": it, "secretName": secret, "secretKey": it}));
+        let variables = variables.into_iter().cloned().chain(new);
+        values.push(("extraSecretEnvironmentVars", variables.collect()));
     }
     if change.is_migrating() {
         values.extend([

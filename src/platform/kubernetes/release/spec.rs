@@ -13,6 +13,7 @@ use super::layout::{CLUSTER_ADDRESS, NODE_ID, first_env, has_env, server_in};
 use crate::model::StorageKind;
 use crate::platform::config::{ServerConfig, have_same_seals, seal};
 use crate::platform::image::image_of_version;
+use crate::platform::kubernetes::api::fields::pvc_templates;
 use crate::platform::kubernetes::pods::members::wanted_replicas;
 use crate::platform::{Error, PreviousRelease, RaftSwitch, ReleaseChange, Result};
 
@@ -232,13 +233,7 @@ pub(crate) fn fingerprint(text: &str) -> String {
 
 /// Returns names and sizes of the volume claim templates, without what the API server adds.
 fn pvcs_of(set: &StatefulSet) -> Value {
-    let templates = set
-        .spec
-        .as_ref()
-        .and_then(|spec| spec.volume_claim_templates.as_ref());
-    templates
-        .into_iter()
-        .flatten()
+    pvc_templates(set)
         .map(|template| {
             let spec = template.spec.as_ref();
             json!({

@@ -16,6 +16,7 @@ use crate::journal::Armed;
 use crate::model::{Finding, Meter, StorageKind};
 use crate::platform::config::{ServerConfig, seal};
 use crate::platform::kubernetes::KubernetesPlatform;
+use crate::platform::kubernetes::api::fields::selector_of;
 use crate::platform::kubernetes::automation::owners::list_helm_releases;
 use crate::platform::kubernetes::inspect::inspect_release;
 use crate::platform::kubernetes::pods::members::spec_replicas;
@@ -418,13 +419,8 @@ impl KubernetesPlatform {
 
     /// True if a Service selects the leader of this release by its labels.
     pub(crate) fn is_leader_service(&self, service: &Service) -> bool {
-        let selector = service
-            .spec
-            .as_ref()
-            .and_then(|spec| spec.selector.as_ref());
-        selector.is_some_and(|selector| {
-            selector.contains_key(ACTIVE) && selector.get(INSTANCE) == Some(&self.options.release)
-        })
+        let selector = selector_of(service);
+        selector.contains_key(ACTIVE) && selector.get(INSTANCE) == Some(&self.options.release)
     }
 
     /// Reads the release as it is now.

@@ -8,6 +8,7 @@ use k8s_openapi::api::core::v1::{Container, PodSpec, Volume, VolumeMount};
 
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::exec::Shell;
+use crate::platform::kubernetes::api::fields::pod_of;
 use crate::platform::kubernetes::api::wait::wait_until;
 use crate::platform::kubernetes::release::layout::server_in;
 use crate::platform::{Error, Result, Servers};
@@ -65,7 +66,7 @@ impl KubernetesPlatform {
 
 /// Returns the mounted files of each container that hold a field of a Secret and follow its changes.
 fn mounted_files(set: &StatefulSet, secret: &str, field: &str) -> Vec<(String, Vec<String>)> {
-    let pod = set.spec.as_ref().and_then(|it| it.template.spec.as_ref());
+    let pod = pod_of(set);
     let volumes = pod.into_iter().flat_map(|it| it.volumes.iter().flatten());
     let paths: BTreeMap<&str, &str> = volumes
         .filter_map(|volume| Some((volume.name.as_str(), path_of(volume, secret, field)?)))
@@ -111,23 +112,18 @@ pub(crate) fn containers_with_fixed_key(
     secret: &str,
     field: &str,
 ) -> Vec<String> {
-    let pod = set.spec.as_ref().and_then(|it| it.template.spec.as_ref());
+    let pod = pod_of(set);
     let server = set.spec.as_ref().and_then(|it| server_in(&it.template));
     let volumes = pod.into_iter().flat_map(|it| it.volumes.iter().flatten());
     let with_key = volumes.filter(|it| path_of(it, secret, field).is_some());
     let with_key: Vec<&str> = with_key.map(|it| it.name.as_str()).collect();
     let keeps = |container: &&Container| {
         let mut mounts = container.volume_mounts.iter().flatten();
-        let mut variables = container.env.iter().flatten();
+        let variables = container.env.iter().flatten();
+        let mut keys = variables.filter_map(|it| it.value_from.as_ref()?.secret_key_ref.as_ref());
         let mut sources = container.env_from.iter().flatten();
         mounts.any(|it| it.sub_path.is_some() && with_key.contains(&it.name.as_str()))
-            || variables.any(|it| {
-                let key = it
-                    .value_from
-                    .as_ref()
-                    .and_then(|it| it.secret_key_ref.as_ref());
-                key.is_some_and(|it| it.name == secret && it.key == field)
-            })
+            || keys.any(|it| it.name == secret && it.key == field)
             || sources.any(|it| it.secret_ref.as_ref().is_some_and(|it| it.name == secret))
     };
     let containers = pod.into_iter().flat_map(running_containers);

@@ -19,6 +19,7 @@ use serde_json::{Value, json};
 use self::member::TrialMember;
 use self::pod::{LOOPBACK, TrialPods};
 use super::KubernetesPlatform;
+use super::api::fields::{list, pod_of};
 use super::api::labels::{labels, own_metadata};
 use super::api::objects::from_json;
 use super::network::policy::PLAIN;
@@ -366,29 +367,18 @@ pub(super) fn describe_skip(set: &StatefulSet, effect: &str) -> Option<String> {
 
 /// True if the switch itself lets the servers label pods, which they may not do before it.
 fn grants_labels(release: &ReleaseState) -> bool {
-    let pod = release
-        .set
-        .spec
-        .as_ref()
-        .and_then(|it| it.template.spec.as_ref());
-    let account = pod
+    let account = pod_of(&release.set)
         .and_then(|it| it.service_account_name.as_deref())
         .unwrap_or("default");
-    let has = |list: &Value, fits: &dyn Fn(&Value) -> bool| {
-        list.as_array().is_some_and(|it| it.iter().any(fits))
-    };
-    let patches_pods = |rule: &Value| {
-        has(&rule["resources"], &|it| it == "pods" || it == "*")
-            && has(&rule["verbs"], &|it| it == "patch" || it == "*")
-    };
-    let mut roles = release
-        .objects
-        .iter()
-        .filter(|it| has(&it["rules"], &patches_pods));
+    let allows = |names: &Value, name: &str| list(names).any(|it| it == name || it == "*");
+    let patches_pods =
+        |rule: &Value| allows(&rule["resources"], "pods") && allows(&rule["verbs"], "patch");
+    let objects = release.objects.iter();
+    let mut roles = objects.filter(|it| list(&it["rules"]).any(patches_pods));
     roles.any(|role| {
         release.objects.iter().any(|binding| {
             binding["roleRef"]["name"] == role["metadata"]["name"]
-                && has(&binding["subjects"], &|it| it["name"] == account)
+                && list(&binding["subjects"]).any(|it| it["name"] == account)
         })
     })
 }

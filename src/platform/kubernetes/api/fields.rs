@@ -1,0 +1,43 @@
+//! Reads the optional fields of objects. A list, a map or a text that is absent is empty.
+
+use std::collections::BTreeMap;
+
+use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, PodSpec, Service};
+use serde_json::Value;
+
+/// The labels of an object, or those that a selector asks for.
+pub(crate) type Labels = BTreeMap<String, String>;
+
+/// Iterates over a list.
+pub(crate) fn list(value: &Value) -> impl Iterator<Item = &Value> {
+    value.as_array().into_iter().flatten()
+}
+
+/// Returns a text.
+pub(crate) fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+/// Returns the `spec` of a StatefulSet's pods.
+pub(crate) fn pod_of(set: &StatefulSet) -> Option<&PodSpec> {
+    set.spec.as_ref()?.template.spec.as_ref()
+}
+
+/// Returns the labels of a StatefulSet's pods.
+pub(crate) fn pod_labels(set: &StatefulSet) -> Labels {
+    let labels = || set.spec.as_ref()?.template.metadata.clone()?.labels;
+    labels().unwrap_or_default()
+}
+
+/// Iterates over the volume claim templates.
+pub(crate) fn pvc_templates(set: &StatefulSet) -> impl Iterator<Item = &PersistentVolumeClaim> {
+    let spec = set.spec.iter();
+    spec.flat_map(|it| &it.volume_claim_templates).flatten()
+}
+
+/// Returns the labels by which a Service selects pods.
+pub(crate) fn selector_of(service: &Service) -> Labels {
+    let selector = service.spec.as_ref().and_then(|it| it.selector.clone());
+    selector.unwrap_or_default()
+}
