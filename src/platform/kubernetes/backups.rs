@@ -51,10 +51,8 @@ impl KubernetesPlatform {
             return Ok(None);
         }
         let name = self.source_pvc();
-        let Some(pvc) = self.cluster.find::<PersistentVolumeClaim>(&name).await? else {
-            return Ok(None);
-        };
-        let Some(storage) = pvc.spec.and_then(|it| it.storage_class_name) else {
+        let pvc = self.cluster.find::<PersistentVolumeClaim>(&name).await?;
+        let Some(storage) = pvc.and_then(|it| it.spec?.storage_class_name) else {
             return Ok(None);
         };
         let all = self.cluster.all::<StorageClass>();

@@ -14,7 +14,7 @@ use super::api::certificate::{is_valid_for, matching_name, sample_names};
 use super::api::client::Cluster;
 use super::api::forward::Forwards;
 use super::api::labels::{RELEASE, is_ours};
-use super::automation::owners::find_helm_namespace;
+use super::automation::owners::{helm_namespace, list_helm_releases};
 use super::inspect;
 use super::network::connections;
 use super::pods::members::wanted_replicas;
@@ -106,9 +106,9 @@ impl KubernetesPlatform {
             files::read_text(path).map_err(file_error("read", path))?;
         }
         let (cluster, set) = find_workload(cluster, &options).await?;
-        let layout = ServerLayout::new(&set)?;
-        let (config_source, text) = match layout.inline_config.clone().filter(|_| options.is_source)
-        {
+        let mut layout = ServerLayout::new(&set)?;
+        layout.inline_config.take_if(|_| !options.is_source);
+        let (config_source, text) = match layout.inline_config.clone() {
             Some(text) => (ConfigKey::default(), text),
             None => find_config(&cluster, &layout).await?,
         };
@@ -128,7 +128,8 @@ impl KubernetesPlatform {
                 data: config.path.clone(),
             },
         );
-        let of_flux = find_helm_namespace(&cluster, &options).await?;
+        let releases = list_helm_releases(&cluster, &options).await?;
+        let of_flux = releases.first().and_then(helm_namespace);
         let found = || match DriverKind::of_object(&set.metadata) {
             DriverKind::Helm if of_flux.is_some() => DriverKind::Flux,
             other => other,
@@ -226,11 +227,8 @@ impl KubernetesPlatform {
             socket: Some(self.forwards.socket(pod, port)?),
             ..Transport::default()
         };
-        Ok(HttpNode::over(
-            pod,
-            &format!("http://{pod}:{port}"),
-            &transport,
-        )?)
+        let url = format!("http://{pod}:{port}");
+        Ok(HttpNode::over(pod, &url, &transport)?)
     }
 
     /// Returns the member's URL as the other members use it.
@@ -281,12 +279,7 @@ impl KubernetesPlatform {
     /// Reads the text of the server's configuration.
     pub(super) async fn config_text(&self) -> Result<String> {
         let source = &self.config_source;
-        if let Some(text) = self
-            .layout
-            .inline_config
-            .clone()
-            .filter(|_| self.options.is_source)
-        {
+        if let Some(text) = self.layout.inline_config.clone() {
             return Ok(text);
         }
         String::from_utf8(read_key(&self.cluster, source).await?).map_err(|_| {

@@ -55,17 +55,18 @@ pub struct ScriptExit {
 impl ScriptExit {
     /// Returns the last lines of the error output in one line.
     pub fn last_lines(&self) -> String {
-        let lines: Vec<&str> = self
-            .stderr
-            .lines()
-            .map(str::trim)
-            .filter(|line| !line.is_empty())
-            .collect();
-        if lines.is_empty() {
-            return "it printed no reason".to_owned();
-        }
-        lines[lines.len().saturating_sub(5)..].join("; ")
+        last_lines(&self.stderr, 5)
     }
+}
+
+/// Returns the last lines of an error output in one line.
+pub(crate) fn last_lines(text: &str, count: usize) -> String {
+    let lines = text.lines().map(str::trim);
+    let lines: Vec<&str> = lines.filter(|it| !it.is_empty()).collect();
+    if lines.is_empty() {
+        return "it printed no reason".to_owned();
+    }
+    lines[lines.len().saturating_sub(count)..].join("; ")
 }
 
 impl Shell {
@@ -180,12 +181,8 @@ impl Shell {
             .max_stderr_buf_size(BUFFER);
         let pods = self.cluster.api::<Pod>();
         let doing = format!("running a script in pod {} (pods/exec)", self.pod);
-        call_within(
-            &doing,
-            OPEN,
-            pods.exec(&self.cluster.pod_name(&self.pod).await?, command, &params),
-        )
-        .await
+        let pod = self.cluster.pod_name(&self.pod).await?;
+        call_within(&doing, OPEN, pods.exec(&pod, command, &params)).await
     }
 
     /// Runs a script and writes its output to `sink`; `on_bytes` sees each piece.
@@ -288,12 +285,8 @@ pub(crate) fn command(script: &str, args: &[&str]) -> Vec<String> {
     let marked = format!(
         "(\n{script}\n); code=$?; printf '\\nbaoctl-end %03d\\n' \"$code\"; exit \"$code\""
     );
-    let words = ["sh", "-c", &marked, "sh"];
-    words
-        .iter()
-        .chain(args)
-        .map(|word| (*word).to_owned())
-        .collect()
+    let words = [&["sh", "-c", &marked, "sh"], args].concat();
+    words.into_iter().map(str::to_owned).collect()
 }
 
 /// Reads a piece; 0 at the end of the stream or after a failure.

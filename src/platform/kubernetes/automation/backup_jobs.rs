@@ -5,6 +5,7 @@ use k8s_openapi::api::core::v1::{ConfigMap, Container, PodSpec, PodTemplateSpec}
 use kube::ResourceExt;
 
 use crate::platform::kubernetes::KubernetesPlatform;
+use crate::platform::kubernetes::usage::code_of;
 use crate::platform::{Result, Servers};
 
 /// The effect of a CronJob that looks like a backup.
@@ -192,11 +193,7 @@ fn text_of(pod: &PodSpec, maps: Vec<ConfigMap>) -> String {
             }
         }
     }
-    let lines = text.lines().map(|line| {
-        let is_comment = line.trim_start().starts_with('#');
-        let code = line.split(" #").next().filter(|_| !is_comment);
-        code.unwrap_or_default()
-    });
+    let lines = text.lines().map(code_of);
     // Without the ends of continued lines.
     let words = lines
         .flat_map(str::split_whitespace)

@@ -67,6 +67,16 @@ pub(super) struct Owner {
     pub obstacle: Option<String>,
 }
 
+impl Owner {
+    fn new(id: ObjectId, object: DynamicObject, obstacle: Option<String>) -> Self {
+        Self {
+            id,
+            object,
+            obstacle,
+        }
+    }
+}
+
 /// Returns the Flux reconcilers in an object's labels.
 pub(super) fn flux_owners(metadata: &ObjectMeta) -> impl Iterator<Item = ObjectId> + use<'_> {
     RECONCILERS.into_iter().filter_map(move |(kind, group)| {
@@ -257,11 +267,7 @@ impl KubernetesPlatform {
             let id = ObjectId::new(RECONCILERS[0].1, HELM_RELEASE, &object.metadata);
             seen.insert(id.clone());
             objects.push((id.clone(), object.metadata.clone()));
-            found.push(Owner {
-                id,
-                object,
-                obstacle: None,
-            });
+            found.push(Owner::new(id, object, None));
         }
         let mut applications: Option<Vec<DynamicObject>> = None;
         while let Some((id, metadata)) = objects.pop() {
@@ -269,7 +275,7 @@ impl KubernetesPlatform {
             if id.kind != KUSTOMIZATION {
                 for owner in flux_owners(&metadata) {
                     if let Some(object) = self.find_object(&owner).await? {
-                        owners.push((owner, object, None));
+                        owners.push(Owner::new(owner, object, None));
                     }
                 }
             }
@@ -288,14 +294,10 @@ impl KubernetesPlatform {
                     owners.push(trace_of_argo_cd(self.cluster.context(), &id, &metadata));
                 }
             }
-            for (id, object, obstacle) in owners {
-                if seen.insert(id.clone()) {
-                    objects.push((id.clone(), object.metadata.clone()));
-                    found.push(Owner {
-                        id,
-                        object,
-                        obstacle,
-                    });
+            for owner in owners {
+                if seen.insert(owner.id.clone()) {
+                    objects.push((owner.id.clone(), owner.object.metadata.clone()));
+                    found.push(owner);
                 }
             }
         }
@@ -304,14 +306,11 @@ impl KubernetesPlatform {
     }
 
     /// Describes an Application, with the obstacle that its `ApplicationSet` is.
-    async fn describe_application(
-        &self,
-        mut application: DynamicObject,
-    ) -> Result<(ObjectId, DynamicObject, Option<String>)> {
+    async fn describe_application(&self, mut application: DynamicObject) -> Result<Owner> {
         let id = ObjectId::new(ARGO_CD, APPLICATION, &application.metadata);
         let mut owners = application.owner_references().iter();
         let Some(owner) = owners.find(|it| it.kind == APPLICATION_SET) else {
-            return Ok((id, application, None));
+            return Ok(Owner::new(id, application, None));
         };
         let set = ObjectId {
             kind: owner.kind.clone(),
@@ -319,31 +318,15 @@ impl KubernetesPlatform {
             ..id.clone()
         };
         let Some(set) = self.find_object(&set).await? else {
-            return Ok((id, application, None));
+            return Ok(Owner::new(id, application, None));
         };
         if has_rolling_sync(&set.data) {
             // The set turns the automated sync off, and does the same itself.
             application.data["spec"]["syncPolicy"]["automated"] = json!({});
         }
         let obstacle = find_set_obstacle(self.cluster.context(), &set, &id.name);
-        Ok((id, application, obstacle))
+        Ok(Owner::new(id, application, obstacle))
     }
-}
-
-async fn list_own_helm_releases(
-    cluster: &Cluster,
-    options: &Options,
-) -> Result<Vec<DynamicObject>> {
-    let (kind, group) = RECONCILERS[0];
-    let Some(resource) = cluster.resource(group, kind).await? else {
-        return Ok(Vec::new());
-    };
-    let api = cluster.dynamic(&options.namespace, &resource);
-    let params = ListParams::default();
-    let listed = call("listing HelmReleases", api.list(&params)).await;
-    Ok(unless_forbidden(listed)?
-        .map(|it| it.items)
-        .unwrap_or_default())
 }
 
 /// Returns the objects of Flux that make the release.
@@ -358,30 +341,25 @@ pub(crate) async fn list_helm_releases(
     let mut all = match unless_forbidden(everywhere)? {
         Some(all) => all.unwrap_or_default(),
         // The labels lead to it until the switch.
-        None => list_own_helm_releases(cluster, options).await?,
+        None => {
+            let Some(resource) = cluster.resource(group, kind).await? else {
+                return Ok(Vec::new());
+            };
+            let api = cluster.dynamic(&options.namespace, &resource);
+            let listed = call("listing HelmReleases", api.list(&ListParams::default())).await;
+            unless_forbidden(listed)?.map_or_else(Vec::new, |it| it.items)
+        }
     };
     all.retain(|it| {
         let own = (&*it.name_any(), it.metadata.namespace.as_deref());
-        makes_release(
-            &it.data["spec"],
-            own,
-            (&options.release, &options.namespace),
-        )
+        let release = (&*options.release, &*options.namespace);
+        makes_release(&it.data["spec"], own, release)
     });
     Ok(all)
 }
 
-/// Returns the namespace in which Flux keeps helm's record; `None` if no `HelmRelease` is found.
-pub(crate) async fn find_helm_namespace(
-    cluster: &Cluster,
-    options: &Options,
-) -> Result<Option<String>> {
-    let releases = list_helm_releases(cluster, options).await?;
-    Ok(releases.first().and_then(helm_namespace))
-}
-
 /// Returns where Flux keeps helm's record of a `HelmRelease`: by default beside it.
-fn helm_namespace(release: &DynamicObject) -> Option<String> {
+pub(crate) fn helm_namespace(release: &DynamicObject) -> Option<String> {
     // That of the installed release counts until Flux moves it.
     let named = [&release.data["status"], &release.data["spec"]];
     let named = named.iter().find_map(|it| it["storageNamespace"].as_str());
@@ -389,11 +367,7 @@ fn helm_namespace(release: &DynamicObject) -> Option<String> {
 }
 
 /// Describes an Argo CD that runs on another cluster, or did once.
-fn trace_of_argo_cd(
-    context: &str,
-    id: &ObjectId,
-    metadata: &ObjectMeta,
-) -> (ObjectId, DynamicObject, Option<String>) {
+fn trace_of_argo_cd(context: &str, id: &ObjectId, metadata: &ObjectMeta) -> Owner {
     let annotation = |name: &str| metadata.annotations.as_ref()?.get(name).cloned();
     let application = find_tracking_name(metadata);
     let owner = ObjectId {
@@ -420,7 +394,7 @@ fn trace_of_argo_cd(
         name = id.name,
         kubectl = kubectl(context, &id.namespace),
     );
-    (owner, object, Some(obstacle))
+    Owner::new(owner, object, Some(obstacle))
 }
 
 /// Returns the command that applies a merge patch by hand.
@@ -479,7 +453,11 @@ mod tests {
         let tracked = metadata(tracked);
         assert!(is_from_argo_cd(&tracked));
         let id = ObjectId::new("apps", "StatefulSet", &tracked);
-        let (owner, _, obstacle) = trace_of_argo_cd("prod", &id, &tracked);
+        let Owner {
+            id: owner,
+            obstacle,
+            ..
+        } = trace_of_argo_cd("prod", &id, &tracked);
         assert_eq!(owner.name, "secrets");
         let confirm =
             "kubectl --context prod -n vault annotate statefulset bao baoctl/argo-cd-sync=off";

@@ -322,26 +322,22 @@ impl KubernetesPlatform {
                 )));
             }
             spec.map(|_| None).or_else(patient)?;
-            let mut failure = None;
-            if ready.is_none() {
-                failure = self.find_failure(resumed).await.or_else(patient)?;
-                ready = failure.is_none().then(Instant::now);
-            }
-            match ready {
-                Some(ready) if ready.elapsed() >= watch => return Ok(()),
-                Some(_) => meter.waiting(&format!(
+            if ready.is_none()
+                && let Some(failure) = self.find_failure(resumed).await.or_else(patient)?
+            {
+                if began.elapsed() >= READY_LIMIT {
+                    return Err(Error::Refused(format!(
+                        "Flux manages the release again, but has not applied all of Git: {failure}. See `flux get all -A`"
+                    )));
+                }
+                meter.waiting(&format!("Flux to apply Git: {failure}"));
+            } else if ready.get_or_insert_with(Instant::now).elapsed() >= watch {
+                return Ok(());
+            } else {
+                meter.waiting(&format!(
                     "changes of the release, of which there should be none for {} s",
                     watch.as_secs()
-                )),
-                None => {
-                    let failure = failure.unwrap_or_default();
-                    if began.elapsed() >= READY_LIMIT {
-                        return Err(Error::Refused(format!(
-                            "Flux manages the release again, but has not applied all of Git: {failure}. See `flux get all -A`"
-                        )));
-                    }
-                    meter.waiting(&format!("Flux to apply Git: {failure}"));
-                }
+                ));
             }
             sleep(PAUSE).await;
         }

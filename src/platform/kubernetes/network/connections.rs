@@ -202,12 +202,7 @@ fn config(port: u16) -> String {
     let listener = |port| {
         format!("listener \"tcp\" {{\n  address = \"[::]:{port}\"\n  tls_disable = true\n}}\n")
     };
-    [
-        listener(port),
-        listener(RAFT_PORT),
-        "storage \"inmem\" {}\n".to_owned(),
-    ]
-    .concat()
+    [port, RAFT_PORT].map(listener).concat() + "storage \"inmem\" {}\n"
 }
 
 /// Builds a test pod: a server to connect to, in which `bao status` connects to the others.

@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 
 use k8s_openapi::api::core::v1::{
-    Capabilities, Container, EnvVar, EnvVarSource, ObjectFieldSelector, Pod, PodSpec,
-    PodTemplateSpec,
+    Capabilities, Container, EnvVar, EnvVarSource, Pod, PodSpec, PodTemplateSpec,
 };
 use serde_json::Value;
 
@@ -83,15 +82,24 @@ pub(crate) fn variable(name: &str, value: &str) -> EnvVar {
 
 /// Returns a variable with a field of its pod, as the API server stores it.
 pub(crate) fn field_variable(name: &str, path: &str) -> EnvVar {
+    let mut source = EnvVarSource::default();
+    let field = source.field_ref.get_or_insert_default();
+    (field.api_version, field.field_path) = (Some("v1".to_owned()), path.to_owned());
+    variable_from(name, source)
+}
+
+/// Returns a variable with the field of its name in a Secret.
+pub(crate) fn secret_variable(name: &str, secret: &str) -> EnvVar {
+    let mut source = EnvVarSource::default();
+    let field = source.secret_key_ref.get_or_insert_default();
+    (field.name, field.key) = (secret.to_owned(), name.to_owned());
+    variable_from(name, source)
+}
+
+fn variable_from(name: &str, source: EnvVarSource) -> EnvVar {
     EnvVar {
         name: name.to_owned(),
         value: None,
-        value_from: Some(EnvVarSource {
-            field_ref: Some(ObjectFieldSelector {
-                api_version: Some("v1".to_owned()),
-                field_path: path.to_owned(),
-            }),
-            ..EnvVarSource::default()
-        }),
+        value_from: Some(source),
     }
 }

@@ -42,7 +42,10 @@ impl KubernetesPlatform {
             return Ok(None);
         }
         for pvc in pvcs_of(&set, member) {
-            self.create_pvc(&pvc, armed).await?;
+            let found: Option<PersistentVolumeClaim> = self.cluster.find(&pvc.name_any()).await?;
+            if found.is_none() {
+                ignore_existing(self.cluster.create(&pvc, armed).await)?;
+            }
         }
         let pod = self.placeholder(&set, member).await?;
         self.volumes.run_helper(member, &pod).await.map(Some)
@@ -61,14 +64,6 @@ impl KubernetesPlatform {
         let data = (template, self.volumes.pvc(member));
         let image = self.options.helper_image.as_deref();
         placeholder(set, member, (data.0, &data.1), image)
-    }
-
-    async fn create_pvc(&self, pvc: &PersistentVolumeClaim, armed: &Armed) -> Result<()> {
-        let found: Option<PersistentVolumeClaim> = self.cluster.find(&pvc.name_any()).await?;
-        if found.is_some() {
-            return Ok(());
-        }
-        ignore_existing(self.cluster.create(pvc, armed).await)
     }
 }
 

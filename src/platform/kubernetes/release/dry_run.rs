@@ -36,12 +36,8 @@ impl KubernetesPlatform {
         }
         for manifest in installed {
             let is_kept = manifest["metadata"]["annotations"]["helm.sh/resource-policy"] == "keep";
-            if !is_kept
-                && !rendered
-                    .objects
-                    .iter()
-                    .any(|it| is_same_object(it, manifest))
-            {
+            let is_same = |it| is_same_object(it, manifest);
+            if !is_kept && !rendered.objects.iter().any(is_same) {
                 let object = ChartObject::locate(cluster, manifest).await?;
                 answers.push(try_delete(&object.api, object.name, &object.title).await);
             }

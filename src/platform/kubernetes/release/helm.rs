@@ -22,6 +22,7 @@ use crate::files::file_error;
 use crate::journal::Armed;
 use crate::model::quote;
 use crate::platform::kubernetes::Options;
+use crate::platform::kubernetes::api::exec::last_lines;
 use crate::platform::{Error, Result};
 
 /// The variable with the path of `helm`, if that is not in the PATH.
@@ -265,10 +266,7 @@ impl Helm {
             let mut command = Command::new(&self.program);
             command.args(["version", "--short"]);
             let version = self.run("version", command, None, QUERY_TIMEOUT).await?;
-            Ok(!version
-                .strip_prefix(b"v")
-                .unwrap_or(&version)
-                .starts_with(b"3."))
+            Ok(!version.starts_with(b"v3.") && !version.starts_with(b"3."))
         };
         self.is_helm_4.get_or_try_init(ask).await.copied()
     }
@@ -353,12 +351,8 @@ impl Helm {
 
     /// Returns the command line of a rollback.
     pub(crate) fn rollback_command(&self, revision: &str) -> String {
-        format!(
-            "helm rollback {} {} {}",
-            self.release,
-            quote(revision),
-            self.describe_flags(true)
-        )
+        let (revision, flags) = (quote(revision), self.describe_flags(true));
+        format!("helm rollback {} {revision} {flags}", self.release)
     }
 
     /// Returns the last flags of a command line.
@@ -370,11 +364,8 @@ impl Helm {
         if let Some(path) = &self.kubeconfig {
             flags.push(format!("--kubeconfig {}", quote(&path.to_string_lossy())));
         }
-        flags.push(format!(
-            "--kube-context {} -n {}",
-            quote(&self.context),
-            self.namespace
-        ));
+        flags.push(format!("--kube-context {}", quote(&self.context)));
+        flags.push(format!("-n {}", self.namespace));
         flags.join(" ")
     }
 
@@ -413,11 +404,8 @@ impl Helm {
 
     /// Returns the command line that lists the release's revisions.
     pub(crate) fn history_command(&self) -> String {
-        format!(
-            "helm history {} {}",
-            self.release,
-            self.describe_flags(false)
-        )
+        let flags = self.describe_flags(false);
+        format!("helm history {} {flags}", self.release)
     }
 
     async fn query<T: DeserializeOwned>(&self, name: &str, options: &[&str]) -> Result<T> {
@@ -429,12 +417,8 @@ impl Helm {
     /// Builds `helm NAME RELEASE` for the release's cluster and namespace.
     fn command(&self, name: &str) -> Command {
         let mut command = Command::new(&self.program);
-        command.args(name.split(' ')).arg(&self.release).args([
-            "--kube-context",
-            &self.context,
-            "-n",
-            &self.namespace,
-        ]);
+        command.args(name.split(' ')).arg(&self.release);
+        command.args(["--kube-context", &self.context, "-n", &self.namespace]);
         if let Some(path) = &self.kubeconfig {
             command.arg("--kubeconfig").arg(path);
         }
@@ -459,11 +443,7 @@ impl Helm {
         deadline: Duration,
     ) -> Result<Vec<u8>> {
         command
-            .stdin(if stdin.is_some() {
-                Stdio::piped()
-            } else {
-                Stdio::null()
-            })
+            .stdin(stdin.as_ref().map_or_else(Stdio::null, |_| Stdio::piped()))
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             // Ctrl-C is for baoctl: helm would leave the release half changed.
@@ -496,7 +476,7 @@ impl Helm {
         if output.status.success() {
             return Ok(output.stdout);
         }
-        let why = last_lines(&String::from_utf8_lossy(&output.stderr));
+        let why = last_lines(&String::from_utf8_lossy(&output.stderr), 3);
         let hint = if why.contains("release: not found") {
             "; its record is not in this namespace. If Flux keeps it in another one, baoctl needs the permission to list \
              HelmReleases in all namespaces (see `baoctl docs rbac`). If it is in ConfigMaps or a database, set HELM_DRIVER; \
@@ -526,19 +506,6 @@ fn parse<T: DeserializeOwned>(name: &str, output: &[u8]) -> Result<T> {
             error.column()
         ))
     })
-}
-
-/// Returns the last lines of an error output.
-fn last_lines(text: &str) -> String {
-    let lines: Vec<&str> = text
-        .lines()
-        .map(str::trim)
-        .filter(|it| !it.is_empty())
-        .collect();
-    if lines.is_empty() {
-        return "it printed no reason".to_owned();
-    }
-    lines[lines.len().saturating_sub(3)..].join("; ")
 }
 
 /// Parses the objects of a manifest as `helm` does: `0440` is octal, and a key may be repeated.

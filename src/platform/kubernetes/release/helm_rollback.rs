@@ -109,12 +109,7 @@ pub(super) fn parse_revision(revision: &str) -> Result<u64> {
 /// True if later revisions removed the object, or changed what it does.
 fn has_changed(object: &Value, applied: &[Value]) -> bool {
     let fields = ["spec", "data", "stringData"];
-    let later: Vec<_> = applied
-        .iter()
-        .filter(|it| is_same_object(it, object))
-        .collect();
-    later.is_empty()
-        || later
-            .iter()
-            .any(|it| fields.iter().any(|field| it[field] != object[field]))
+    let differs = |it: &Value| fields.iter().any(|field| it[field] != object[field]);
+    let later = || applied.iter().filter(|it| is_same_object(it, object));
+    later().next().is_none() || later().any(differs)
 }

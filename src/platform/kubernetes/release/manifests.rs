@@ -34,26 +34,22 @@ impl KubernetesPlatform {
         let applied = changes
             .iter()
             .map(|change| format!("server-side apply as {MANAGER}: {change}"));
-        let taken = conflicts.iter().map(|it| {
-            let FieldConflict { field, manager } = it;
-            format!("take {field} from {manager}")
-        });
+        let taken = conflicts
+            .iter()
+            .map(|it| format!("take {} from {}", it.field, it.manager));
         let calls = applied.chain(taken).collect();
         Ok((ReleaseSpec::new(&tried, objects.config), calls))
     }
 
-    /// Applies the objects.
-    pub(super) async fn apply_manifests(
-        &self,
-        objects: &ReleaseObjects,
-        armed: &Armed,
-    ) -> Result<()> {
+    /// Applies the objects on Raft.
+    pub(super) async fn apply_manifests(&self, switch: &RaftSwitch, armed: &Armed) -> Result<()> {
+        let objects = ReleaseObjects::on_raft(self, switch).await?;
         let mode = if self.options.force_conflicts {
             ApplyMode::Force(armed)
         } else {
             ApplyMode::Apply(armed)
         };
-        self.apply_in_order(objects, mode).await?;
+        self.apply_in_order(&objects, mode).await?;
         self.forget_replicas(armed).await
     }
 

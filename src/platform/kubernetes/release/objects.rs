@@ -20,7 +20,7 @@ use crate::platform::kubernetes::pods::members::spec_replicas;
 use crate::platform::{RaftSwitch, Result};
 
 /// The fields of a release's objects that a change sets.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct ReleaseObjects {
     /// The StatefulSet's name, and its server's container.
     set: String,
@@ -86,12 +86,7 @@ impl ReleaseObjects {
             set: platform.layout.set.clone(),
             container: platform.layout.container.clone(),
             source: platform.config_source.clone(),
-            config: String::new(),
-            values: String::new(),
-            environment: Vec::new(),
-            strategy: None,
-            replicas: 0,
-            budget: None,
+            ..Self::default()
         }
     }
 
@@ -182,21 +177,15 @@ fn missing_variables(container: &Container, config: &ServerConfig, service: &str
     let node_id = field_variable(NODE_ID[0], "metadata.name");
     let scheme = if config.tls { "https" } else { "http" };
     let api = format!("{scheme}://$({pod}).{service}:{}", config.port);
+    let api = variable(API_ADDRESS[0], &api);
     let cluster = format!("https://$({pod}).{service}:8201");
+    let cluster = variable(CLUSTER_ADDRESS[0], &cluster);
     let cluster_addr = first_env(container, &CLUSTER_ADDRESS).or(config.cluster_addr.clone());
     let is_clustered = cluster_addr.is_some_and(|address| is_member_address(&address));
     [
         (&NODE_ID, false, node_id),
-        (
-            &API_ADDRESS,
-            config.api_addr.is_some(),
-            variable(API_ADDRESS[0], &api),
-        ),
-        (
-            &CLUSTER_ADDRESS,
-            is_clustered,
-            variable(CLUSTER_ADDRESS[0], &cluster),
-        ),
+        (&API_ADDRESS, config.api_addr.is_some(), api),
+        (&CLUSTER_ADDRESS, is_clustered, cluster),
     ]
     .into_iter()
     .filter(|(names, is_configured, wanted)| {

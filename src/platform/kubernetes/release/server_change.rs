@@ -1,8 +1,6 @@
 //! Computes what another version or seal changes: in the server's container, and in the chart's values.
 
-use k8s_openapi::api::core::v1::{
-    Container, EnvVar, EnvVarSource, HTTPGetAction, SecretKeySelector,
-};
+use k8s_openapi::api::core::v1::{Container, HTTPGetAction};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -11,6 +9,7 @@ use super::change::{CONFIG, IMAGE_TAG, config_value, find_config, is_on};
 use crate::platform::config::{ServerConfig, change_seals, has_raw_endpoint, list_seals};
 use crate::platform::image::{change_image, is_image, split_image, tag_of_version};
 use crate::platform::kubernetes::api::fields::list;
+use crate::platform::kubernetes::pods::builder::secret_variable;
 use crate::platform::{Error, Result, ServerChange};
 
 /// Answers 200 on every unsealed member, while `sys/health` and `bao status` fail in a migration.
@@ -31,10 +30,8 @@ fn is_unseal_hook(command: &Value) -> bool {
 impl PodSettings {
     /// Returns the settings `now` with what a change makes of these, which are from before the run.
     pub(crate) fn change(&self, now: &Self, change: &ServerChange) -> Result<Self> {
-        let (before, image) = (
-            self.server.clone(),
-            self.server.image.as_deref().unwrap_or_default(),
-        );
+        let before = self.server.clone();
+        let image = self.server.image.as_deref().unwrap_or_default();
         let mut server = Container {
             image: Some(change_image(image, change.version.as_deref())),
             lifecycle: before.lifecycle,
@@ -51,10 +48,7 @@ impl PodSettings {
             for name in &seal.variables {
                 let variables = server.env.get_or_insert_default();
                 variables.retain(|it| it.name != *name);
-                variables.push(read_secret_field(
-                    seal.secret.clone().unwrap_or_default(),
-                    name,
-                ));
+                variables.push(secret_variable(name, seal.secret.as_deref().unwrap_or("")));
             }
         }
         if change.is_migrating() {
@@ -97,31 +91,22 @@ impl PodSettings {
             }
         };
         let seals = list_seals(&self.config)?.into_iter();
-        let seals = seals.map(|(kind, is_active)| {
-            if is_active {
-                kind
-            } else {
-                format!("{kind} (disabled)")
-            }
-        });
+        let seals =
+            seals.map(|(kind, is_active)| kind + if is_active { "" } else { " (disabled)" });
         let variables = self.server.env.iter().flatten().filter_map(|it| {
             let from = it.value_from.as_ref()?.secret_key_ref.as_ref()?;
             Some(format!("{} of {}", it.name, from.name))
         });
         let mut variables: Vec<String> = variables.collect();
         variables.sort();
+        let has_raw = has_raw_endpoint(&self.config)?;
+        let hook = if self.has_hook() { "postStart" } else { "none" };
         Ok([
             ("image", self.server.image.clone().unwrap_or_default()),
             ("seal", join(seals.collect())),
-            (
-                "raw_storage_endpoint",
-                has_raw_endpoint(&self.config)?.to_string(),
-            ),
+            ("raw_storage_endpoint", has_raw.to_string()),
             ("variables from Secrets", join(variables)),
-            (
-                "unseal hook",
-                if self.has_hook() { "postStart" } else { "none" }.to_owned(),
-            ),
+            ("unseal hook", hook.to_owned()),
             ("readiness probe", probe("readinessProbe")),
             ("liveness probe", probe("livenessProbe")),
             ("startup probe", probe("startupProbe")),
@@ -135,21 +120,6 @@ impl PodSettings {
         Ok(changed
             .map(|((name, now), (_, then))| format!("{name}: {then}, in place of {now}"))
             .collect())
-    }
-}
-
-fn read_secret_field(secret: String, field: &str) -> EnvVar {
-    EnvVar {
-        name: field.to_owned(),
-        value: None,
-        value_from: Some(EnvVarSource {
-            secret_key_ref: Some(SecretKeySelector {
-                name: secret,
-                key: field.to_owned(),
-                optional: None,
-            }),
-            ..EnvVarSource::default()
-        }),
     }
 }
 

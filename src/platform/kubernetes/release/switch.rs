@@ -10,7 +10,6 @@ use super::change::{
 use super::driver::DriverKind;
 use super::helm_driver::WantedServers;
 use super::isolation::is_isolated;
-use super::objects::ReleaseObjects;
 use super::spec::{ReleaseSpec, fingerprint, is_rolling};
 use crate::journal::Armed;
 use crate::model::{Finding, Meter, StorageKind};
@@ -146,10 +145,7 @@ impl ReleaseControl for KubernetesPlatform {
                 self.forget_replicas(armed).await
             }
             _ if self.is_switched(switch, previous).await? => Ok(()),
-            DriverKind::Manifests => {
-                let objects = ReleaseObjects::on_raft(self, switch).await?;
-                self.apply_manifests(&objects, armed).await
-            }
+            DriverKind::Manifests => self.apply_manifests(switch, armed).await,
             DriverKind::Manual => {
                 let previous = self.previous_spec(previous).await?;
                 let change = ReleaseChange::SwitchToRaft(switch);
@@ -181,10 +177,8 @@ impl ReleaseControl for KubernetesPlatform {
                 self.apply_previous_manifests(&previous, armed).await?;
             }
             DriverKind::Manual => {
-                let (previous, change) = (
-                    self.previous_spec(previous).await?,
-                    ReleaseChange::SwitchBack,
-                );
+                let previous = self.previous_spec(previous).await?;
+                let change = ReleaseChange::SwitchBack;
                 let now = self.release_spec().await?;
                 if previous.problems_after(change, &now).is_empty() {
                     // It was switched back before members were scaled away, so they have to be

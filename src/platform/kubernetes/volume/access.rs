@@ -6,8 +6,7 @@
 use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
 
-use futures_util::future::BoxFuture;
-use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, PodTemplateSpec};
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::ResourceExt;
 use kube::api::DeleteParams;
 
@@ -110,20 +109,14 @@ impl VolumeAccess {
     ///
     /// Creates a helper pod if the server's container cannot be used, except in a dry run. An
     /// existing one is used again.
-    pub(crate) fn open<'a>(
-        &'a self,
-        member: &'a str,
-    ) -> BoxFuture<'a, Result<Option<DataDirectory>>> {
+    pub(crate) async fn open(&self, member: &str) -> Result<Option<DataDirectory>> {
         // Pods are large, and so is a future that holds some.
-        Box::pin(self.open_shell(member, false))
+        Box::pin(self.open_shell(member, false)).await
     }
 
     /// Opens a shell in the member's helper pod, which has a work directory.
-    pub(crate) fn open_in_helper<'a>(
-        &'a self,
-        member: &'a str,
-    ) -> BoxFuture<'a, Result<Option<DataDirectory>>> {
-        Box::pin(self.open_shell(member, true))
+    pub(crate) async fn open_in_helper(&self, member: &str) -> Result<Option<DataDirectory>> {
+        Box::pin(self.open_shell(member, true)).await
     }
 
     async fn open_shell(&self, member: &str, in_helper: bool) -> Result<Option<DataDirectory>> {
@@ -216,13 +209,10 @@ impl VolumeAccess {
     ///
     /// An existing one is that of the first member alone: the files of others are moved and removed.
     pub(crate) fn pvc(&self, member: &str) -> String {
-        let existing = self
-            .existing_pvc()
-            .filter(|_| member == format!("{}-0", self.statefulset));
-        existing.map_or_else(
-            || format!("{}-{member}", self.options.pvc_template),
-            str::to_owned,
-        )
+        match self.existing_pvc() {
+            Some(pvc) if member == format!("{}-0", self.statefulset) => pvc.to_owned(),
+            _ => format!("{}-{member}", self.options.pvc_template),
+        }
     }
 
     /// Returns the UID of a member's PVC.
@@ -353,8 +343,9 @@ impl VolumeAccess {
     }
 
     async fn build_helper(&self, member: &str, node: Option<&str>) -> Result<Pod> {
+        let set = self.cluster.workload(&self.statefulset).await?;
         let mut pod = helper_pod::build(
-            &self.template().await?,
+            &set.spec.unwrap_or_default().template,
             &Self::helper_name(member),
             &self.options.pvc_template,
             &self.pvc(member),
@@ -382,11 +373,6 @@ impl VolumeAccess {
         self.cluster
             .create_pod(pod, &self.statefulset, dry_run)
             .await
-    }
-
-    async fn template(&self) -> Result<PodTemplateSpec> {
-        let set = self.cluster.workload(&self.statefulset).await?;
-        Ok(set.spec.unwrap_or_default().template)
     }
 
     /// Waits for the pod's container to run; the inner error says why it does not.

@@ -212,16 +212,14 @@ impl<'out> Cursor<'out> {
             let digits = cursor.rest.get(..64)?;
             hex::decode_to_slice(digits, &mut sha256).ok()?;
             cursor.rest = &cursor.rest[64..];
-            let spelt = if escaped {
+            cursor.take(b"  ").then_some(())?;
+            let is_named = if escaped {
                 // Some programs escape carriage returns as well, some do not.
-                let with_returns = escape(name, true);
-                let found = cursor.take(b"  ")
-                    && (cursor.take(&with_returns) || cursor.take(&escape(name, false)));
-                found && cursor.take(b"\n")
+                cursor.take(&escape(name, true)) || cursor.take(&escape(name, false))
             } else {
-                cursor.take(b"  ") && cursor.take(name) && cursor.take(b"\n")
+                cursor.take(name)
             };
-            spelt.then_some(sha256)
+            (is_named && cursor.take(b"\n")).then_some(sha256)
         })
     }
 

@@ -427,15 +427,9 @@ async fn convert_store(
         }
     };
     let args = [data.path.as_str(), WORK, &name, PARALLEL];
-    let exit = data
-        .shell
-        .stream(
-            CONVERT_STORE,
-            &args,
-            b"",
-            &mut tokio::io::sink(),
-            &mut on_bytes,
-        )
+    let (shell, mut sink) = (&data.shell, tokio::io::sink());
+    let exit = shell
+        .stream(CONVERT_STORE, &args, b"", &mut sink, &mut on_bytes)
         .await?;
     match converted {
         Some(path) if exit.code == 0 => Ok(DataDirectory { path, ..data }),
