@@ -50,11 +50,8 @@ pub struct Forwards {
     sockets: Mutex<HashMap<(String, u16), Socket>>,
 }
 
-#[derive(Debug)]
-struct Socket {
-    path: PathBuf,
-    _accepting: AbortOnDropHandle<()>,
-}
+/// The path of a socket, and the task that accepts its connections.
+type Socket = (PathBuf, AbortOnDropHandle<()>);
 
 impl Forwards {
     /// Creates the private directory for the sockets.
@@ -75,8 +72,8 @@ impl Forwards {
     pub fn socket(&self, pod: &str, port: u16) -> Result<PathBuf> {
         let mut sockets = self.sockets.lock().unwrap_or_else(PoisonError::into_inner);
         let number = sockets.len();
-        if let Some(known) = sockets.get(&(pod.to_owned(), port)) {
-            return Ok(known.path.clone());
+        if let Some((known, _)) = sockets.get(&(pod.to_owned(), port)) {
+            return Ok(known.clone());
         }
         let path = self.directory.path().join(number.to_string());
         let listener = {
@@ -89,10 +86,7 @@ impl Forwards {
             port,
         };
         let accepting = self.runtime.spawn(accept(listener, target));
-        let socket = Socket {
-            path: path.clone(),
-            _accepting: AbortOnDropHandle::new(accepting),
-        };
+        let socket = (path.clone(), AbortOnDropHandle::new(accepting));
         sockets.insert((pod.to_owned(), port), socket);
         Ok(path)
     }
@@ -189,16 +183,11 @@ async fn relay(
     {
         let up = async {
             let mut piece = vec![0; 1 << 16];
-            loop {
-                match from_client.read(&mut piece).await {
-                    Ok(0) | Err(_) => return,
-                    Ok(length) => {
-                        first.get_or_insert(piece[0]);
-                        if write(&mut to_pod, &piece[..length]).await.is_err() {
-                            // The other direction ends as well and has the reason.
-                            std::future::pending::<()>().await;
-                        }
-                    }
+            while let Ok(length @ 1..) = from_client.read(&mut piece).await {
+                first.get_or_insert(piece[0]);
+                if write(&mut to_pod, &piece[..length]).await.is_err() {
+                    // The other direction ends as well and has the reason.
+                    std::future::pending::<()>().await;
                 }
             }
         };
@@ -223,7 +212,7 @@ async fn relay(
         return None;
     }
     let why = timeout(REASON, reason).await.ok().flatten();
-    Some((first, failure(why)))
+    Some((first, failure(why.as_deref())))
 }
 
 async fn write(to: &mut (impl AsyncWrite + Unpin), piece: &[u8]) -> io::Result<()> {
@@ -234,21 +223,17 @@ async fn write(to: &mut (impl AsyncWrite + Unpin), piece: &[u8]) -> io::Result<(
 /// Returns the failure for the reason that the port-forward gives.
 ///
 /// A closed port received nothing. After any other failure the server may have received the call.
-fn failure(why: Option<String>) -> Failure {
-    match why {
-        Some(why) if why.contains("connection refused") => Failure {
-            kind: FORWARD_UNREACHABLE,
-            why: format!("no server listens there: {}", why.trim()),
-        },
-        Some(why) => Failure {
-            kind: FORWARD_BROKEN,
-            why: format!("the port-forward broke: {}", why.trim()),
-        },
-        None => Failure {
-            kind: FORWARD_BROKEN,
-            why: "the port-forward ended without an answer".to_owned(),
-        },
-    }
+fn failure(why: Option<&str>) -> Failure {
+    let mut kind = FORWARD_BROKEN;
+    let why = match why.map(str::trim) {
+        Some(why) if why.contains("connection refused") => {
+            kind = FORWARD_UNREACHABLE;
+            format!("no server listens there: {why}")
+        }
+        Some(why) => format!("the port-forward broke: {why}"),
+        None => "the port-forward ended without an answer".to_owned(),
+    };
+    Failure { kind, why }
 }
 
 /// Answers with the failure once the client has sent something.

@@ -4,7 +4,7 @@ use k8s_openapi::api::core::v1::Secret;
 use serde_json::Value;
 
 use super::owners::{APPLICATION, KUSTOMIZATION, ObjectId, Owner, find_resource, flux_owners};
-use super::source::{SOURCES, find_commit, find_commit_of_values, is_same};
+use super::source::{find_commit, find_commit_of_values, is_same};
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::client::{call, ignore_missing, unless_forbidden};
 use crate::platform::{Automation, AutomationControl, Result};
@@ -45,14 +45,7 @@ impl KubernetesPlatform {
             let single = commit(&object["status"]["sync"]["revision"]);
             return Ok(single.or_else(|| find_commit_of_values(object)));
         }
-        let source = &object["spec"]["sourceRef"];
-        let text = |name: &str| source[name].as_str().map(str::to_owned);
-        let id = ObjectId {
-            group: SOURCES.to_owned(),
-            kind: text("kind").unwrap_or_default(),
-            namespace: text("namespace").unwrap_or_else(|| owner.id.namespace.clone()),
-            name: text("name").unwrap_or_default(),
-        };
+        let id = ObjectId::source_of(&owner.object, &owner.id.namespace);
         let source = unless_forbidden(self.find_object(&id).await)?.flatten();
         Ok(source.and_then(|it| {
             let artifact = &it.data["status"]["artifact"];

@@ -17,6 +17,7 @@ use crate::platform::kubernetes::{KubernetesPlatform, Options};
 pub(super) const APPLICATION: &str = "Application";
 const ARGO_CD: &str = "argoproj.io";
 const APPLICATION_SET: &str = "ApplicationSet";
+const SOURCES: &str = "source.toolkit.fluxcd.io";
 pub(super) const KUSTOMIZATION: &str = "Kustomization";
 pub(super) const HELM_RELEASE: &str = "HelmRelease";
 /// Kind and API group of each reconciler. Flux puts labels with its groups on what it manages.
@@ -50,12 +51,26 @@ pub(super) struct ObjectId {
 
 impl ObjectId {
     pub fn new(group: &str, kind: &str, metadata: &ObjectMeta) -> Self {
+        let namespace = metadata.namespace.as_deref().unwrap_or_default();
+        let name = metadata.name.as_deref().unwrap_or_default();
+        Self::named(group, kind, namespace, name)
+    }
+
+    pub fn named(group: &str, kind: &str, namespace: &str, name: &str) -> Self {
         Self {
             group: group.to_owned(),
             kind: kind.to_owned(),
-            namespace: metadata.namespace.clone().unwrap_or_default(),
-            name: metadata.name.clone().unwrap_or_default(),
+            namespace: namespace.to_owned(),
+            name: name.to_owned(),
         }
+    }
+
+    /// Returns the source of a Kustomization, which by default is in its `namespace`.
+    pub fn source_of(kustomization: &DynamicObject, namespace: &str) -> Self {
+        let source = &kustomization.data["spec"]["sourceRef"];
+        let (kind, name) = (text(&source["kind"]), text(&source["name"]));
+        let namespace = source["namespace"].as_str().unwrap_or(namespace);
+        Self::named(SOURCES, kind, namespace, name)
     }
 }
 
@@ -80,16 +95,9 @@ impl Owner {
 /// Returns the Flux reconcilers in an object's labels.
 pub(super) fn flux_owners(metadata: &ObjectMeta) -> impl Iterator<Item = ObjectId> + use<'_> {
     RECONCILERS.into_iter().filter_map(move |(kind, group)| {
-        let label = |field: &str| {
-            let labels = metadata.labels.as_ref()?;
-            labels.get(&format!("{group}/{field}")).cloned()
-        };
-        Some(ObjectId {
-            group: group.to_owned(),
-            kind: kind.to_owned(),
-            namespace: label("namespace")?,
-            name: label("name")?,
-        })
+        let label = |field: &str| metadata.labels.as_ref()?.get(&format!("{group}/{field}"));
+        let (namespace, name) = (label("namespace")?, label("name")?);
+        Some(ObjectId::named(group, kind, namespace, name))
     })
 }
 
@@ -312,11 +320,7 @@ impl KubernetesPlatform {
         let Some(owner) = owners.find(|it| it.kind == APPLICATION_SET) else {
             return Ok(Owner::new(id, application, None));
         };
-        let set = ObjectId {
-            kind: owner.kind.clone(),
-            name: owner.name.clone(),
-            ..id.clone()
-        };
+        let set = ObjectId::named(ARGO_CD, APPLICATION_SET, &id.namespace, &owner.name);
         let Some(set) = self.find_object(&set).await? else {
             return Ok(Owner::new(id, application, None));
         };
@@ -338,17 +342,16 @@ pub(crate) async fn list_helm_releases(
 ) -> Result<Vec<DynamicObject>> {
     let (kind, group) = RECONCILERS[0];
     let everywhere = cluster.list_everywhere(group, kind).await;
-    let mut all = match unless_forbidden(everywhere)? {
-        Some(all) => all.unwrap_or_default(),
+    let mut all = if let Some(all) = unless_forbidden(everywhere)? {
+        all.unwrap_or_default()
+    } else {
         // The labels lead to it until the switch.
-        None => {
-            let Some(resource) = cluster.resource(group, kind).await? else {
-                return Ok(Vec::new());
-            };
-            let api = cluster.dynamic(&options.namespace, &resource);
-            let listed = call("listing HelmReleases", api.list(&ListParams::default())).await;
-            unless_forbidden(listed)?.map_or_else(Vec::new, |it| it.items)
-        }
+        let Some(resource) = cluster.resource(group, kind).await? else {
+            return Ok(Vec::new());
+        };
+        let api = cluster.dynamic(&options.namespace, &resource);
+        let listed = call("listing HelmReleases", api.list(&ListParams::default())).await;
+        unless_forbidden(listed)?.map_or_else(Vec::new, |it| it.items)
     };
     all.retain(|it| {
         let own = (&*it.name_any(), it.metadata.namespace.as_deref());
@@ -369,13 +372,8 @@ pub(crate) fn helm_namespace(release: &DynamicObject) -> Option<String> {
 /// Describes an Argo CD that runs on another cluster, or did once.
 fn trace_of_argo_cd(context: &str, id: &ObjectId, metadata: &ObjectMeta) -> Owner {
     let annotation = |name: &str| metadata.annotations.as_ref()?.get(name).cloned();
-    let application = find_tracking_name(metadata);
-    let owner = ObjectId {
-        group: ARGO_CD.to_owned(),
-        kind: APPLICATION.to_owned(),
-        namespace: String::new(),
-        name: application.unwrap_or("of another cluster").to_owned(),
-    };
+    let application = find_tracking_name(metadata).unwrap_or("of another cluster");
+    let owner = ObjectId::named(ARGO_CD, APPLICATION, "", application);
     let is_off = annotation(SYNC_IS_OFF).as_deref() == Some("off");
     let automated = if is_off { Value::Null } else { json!({}) };
     let object = DynamicObject {

@@ -31,7 +31,6 @@ use crate::platform::{
 const SOURCE_LIMIT: Duration = Duration::from_mins(10);
 const READY_LIMIT: Duration = Duration::from_mins(5);
 const PAUSE: Duration = Duration::from_secs(2);
-pub(super) const SOURCES: &str = "source.toolkit.fluxcd.io";
 /// The annotations by which Flux and Argo CD look at their source at once. Argo CD removes its own
 /// when it has.
 const REQUEST: &str = "reconcile.fluxcd.io/requestedAt";
@@ -205,15 +204,13 @@ impl KubernetesPlatform {
                 return Ok(());
             };
             let object = call(format!("reading {it}"), api.get(&it.name)).await?;
-            let source = &object.data["spec"]["sourceRef"];
-            let text = |name: &str| source[name].as_str().unwrap_or_default();
-            let namespace = source["namespace"].as_str().unwrap_or(&it.namespace);
-            let Some(resource) = self.cluster.resource(SOURCES, text("kind")).await? else {
+            let source = ObjectId::source_of(&object, &it.namespace);
+            let Some(resource) = self.cluster.resource(&source.group, &source.kind).await? else {
                 return Ok(());
             };
             let patch = json!({"metadata": {"annotations": {REQUEST: now()}}});
-            let api = self.cluster.dynamic(namespace, &resource);
-            merge_patch(&api, text("name"), &patch, "asking for the source", armed).await
+            let api = self.cluster.dynamic(&source.namespace, &resource);
+            merge_patch(&api, &source.name, &patch, "asking for the source", armed).await
         };
         let _: Result<()> = request.await;
     }
@@ -265,12 +262,8 @@ impl KubernetesPlatform {
     ) -> Result<Vec<String>> {
         let name = format!("{} {}", maker.id.kind, maker.id.name);
         if maker.id.kind == APPLICATION {
-            let config = ObjectId {
-                group: String::new(),
-                kind: "ConfigMap".to_owned(),
-                name: self.config_source.object.clone(),
-                ..set.clone()
-            };
+            let map = &self.config_source.object;
+            let config = ObjectId::named("", "ConfigMap", &set.namespace, map);
             let listed = [set, &config].map(|it| find_resource(&maker.object, it));
             let is_synced = !maker.object.annotations().contains_key(REFRESH)
                 && listed.iter().flatten().all(|it| it["status"] == "Synced");

@@ -163,11 +163,7 @@ impl LeaseClient {
                     Some(_) if holder_of(lease).is_some() => {
                         return Err(ReleaseLockError::Held(Box::new(self.holder(lease))));
                     }
-                    _ => {
-                        let now = Instant::now();
-                        seen = Some((version, now));
-                        now
-                    }
+                    _ => seen.insert((version, Instant::now())).1,
                 };
                 let this = self.owner.process.as_ref();
                 match holder_state(lease, this, since.elapsed(), Timestamp::now(), start_of) {

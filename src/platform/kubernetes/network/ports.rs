@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use async_trait::async_trait;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{Namespace, Service};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
@@ -17,7 +18,7 @@ use crate::platform::kubernetes::api::client::{call, ignore_existing, unless_for
 use crate::platform::kubernetes::api::fields::{Labels, pod_labels, pod_of, selector_of, text};
 use crate::platform::kubernetes::api::labels::{MANAGED_BY, OURS, labels};
 use crate::platform::kubernetes::api::objects::from_json;
-use crate::platform::{Error, Result};
+use crate::platform::{Error, Network, Result};
 
 /// Raft's port in the chart.
 pub(super) const RAFT_PORT: u16 = 8201;
@@ -247,8 +248,42 @@ impl KubernetesPlatform {
         Ok(test_labels(members, &services, policies))
     }
 
+    /// Returns the name of a run's policy that the members no longer need.
+    pub(crate) async fn find_needless_policy(&self) -> Result<Option<String>> {
+        let name = self.policy_name();
+        let found: Option<NetworkPolicy> = self.cluster.find(&name).await?;
+        if found.is_none() {
+            return Ok(None);
+        }
+        let mut policies = self.policies().await?;
+        policies.all.retain(|it| !is_own(it));
+        let members = self.policy_members(&self.stateful_set().await?).await?;
+        let closed = find_closed(&members, &policies.all, [self.port, RAFT_PORT]);
+        Ok((policies.is_complete && closed.is_empty()).then_some(name))
+    }
+
+    /// Removes a run's policy once the policies of others allow what it allows.
+    pub(crate) async fn remove_needless_policy(&self, armed: &Armed) -> Result<()> {
+        match self.find_needless_policy().await? {
+            Some(name) => self.cluster.discard::<NetworkPolicy>(&name, 0, armed).await,
+            None => Ok(()),
+        }
+    }
+}
+
+#[async_trait]
+impl Network for KubernetesPlatform {
+    fn has_network(&self) -> bool {
+        true
+    }
+
+    async fn closed_ports(&self) -> Result<Vec<String>> {
+        let (found, _) = self.find_closed_ports().await?;
+        Ok(found.iter().map(ToString::to_string).collect())
+    }
+
     /// Creates the run's policy if others close a port.
-    pub(super) async fn create_policy(&self, run: Uuid, armed: &Armed) -> Result<Option<String>> {
+    async fn open_ports(&self, run: Uuid, armed: &Armed) -> Result<Option<String>> {
         let set = self.stateful_set().await?;
         let members = self.policy_members(&set).await?;
         // What those do that cannot be read, the connections show.
@@ -284,8 +319,10 @@ impl KubernetesPlatform {
         Ok(Some(name))
     }
 
-    /// Removes the policy that this run created.
-    pub(super) async fn remove_policy_of(&self, run: Uuid, armed: &Armed) -> Result<()> {
+    /// Removes the test pods, and the policy that this run created.
+    async fn close_ports(&self, run: Uuid, armed: &Armed) -> Result<()> {
+        self.remove_test_pods(armed).await?;
+        self.remove_trial(armed).await?;
         let name = self.policy_name();
         let found: Option<NetworkPolicy> = self.cluster.find(&name).await?;
         if found.is_some_and(|it| it.annotations().get(RUN) == Some(&run.to_string())) {
@@ -296,26 +333,12 @@ impl KubernetesPlatform {
         Ok(())
     }
 
-    /// Returns the name of a run's policy that the members no longer need.
-    pub(crate) async fn find_needless_policy(&self) -> Result<Option<String>> {
-        let name = self.policy_name();
-        let found: Option<NetworkPolicy> = self.cluster.find(&name).await?;
-        if found.is_none() {
-            return Ok(None);
-        }
-        let mut policies = self.policies().await?;
-        policies.all.retain(|it| !is_own(it));
-        let members = self.policy_members(&self.stateful_set().await?).await?;
-        let closed = find_closed(&members, &policies.all, [self.port, RAFT_PORT]);
-        Ok((policies.is_complete && closed.is_empty()).then_some(name))
-    }
-
-    /// Removes a run's policy once the policies of others allow what it allows.
-    pub(crate) async fn remove_needless_policy(&self, armed: &Armed) -> Result<()> {
-        match self.find_needless_policy().await? {
-            Some(name) => self.cluster.discard::<NetworkPolicy>(&name, 0, armed).await,
-            None => Ok(()),
-        }
+    async fn test_connections(
+        &self,
+        placed: &BTreeMap<String, String>,
+        armed: &Armed,
+    ) -> Result<Vec<String>> {
+        Box::pin(self.connect_nodes(placed, armed)).await
     }
 }
 

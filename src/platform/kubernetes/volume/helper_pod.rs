@@ -9,7 +9,7 @@ use serde_json::json;
 
 use crate::platform::kubernetes::api::labels::{MANAGED_BY, OURS, is_ours};
 use crate::platform::kubernetes::pods::builder::TemporaryPod;
-use crate::platform::kubernetes::pods::status::{check_start, instance_of};
+use crate::platform::kubernetes::pods::status::{check_start, container_status, instance_of};
 use crate::platform::kubernetes::release::layout::server_in;
 use crate::platform::{Error, Result};
 
@@ -209,9 +209,7 @@ pub(crate) fn container_with(pod: &Pod, pvc: &str) -> Option<RunningContainer> {
 /// True if the container's last process failed and the present one has just started. It may do the
 /// same: OpenBao 2.7 ends at once on file storage.
 fn may_fail_again(pod: &Pod, container: &str) -> bool {
-    let statuses = pod.status.iter().flat_map(|it| &it.container_statuses);
-    let mut own = statuses.flatten().filter(|it| it.name == container);
-    own.any(|it| {
+    container_status(pod, container).is_some_and(|it| {
         let last = it.last_state.as_ref().and_then(|it| it.terminated.as_ref());
         let running = it.state.as_ref().and_then(|it| it.running.as_ref());
         let started = running.and_then(|it| it.started_at.as_ref());
