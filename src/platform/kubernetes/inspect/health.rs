@@ -8,7 +8,7 @@ use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 
 use super::template::has_hook;
-use super::{failed_check, pass, warn, with_id};
+use super::{Findings, pass, warn};
 use crate::model::Finding;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::prelude::*;
@@ -20,16 +20,13 @@ const BACKUP_AGE: SignedDuration = SignedDuration::from_hours(26);
 impl KubernetesPlatform {
     /// Checks the objects around a cluster. `land` is the command that brings a change to Git.
     pub(crate) async fn inspect_health(&self, land: &str) -> Result<Vec<Finding>> {
-        let own = [
-            ("raft-nodes", self.check_spread().await),
-            ("raft-backup", self.check_backup().await),
-            ("raft-automation", self.check_suspended(land).await),
-        ];
-        let mut all = self.inspect_guard_rails(&[]).await?;
+        let mut found = Findings(self.inspect_guard_rails(&[]).await?);
         // It tries a change, for which a reader has no right.
-        all.retain(|it| it.id != "raft-policies");
-        all.extend(own.map(|(id, it)| with_id(id, it.unwrap_or_else(|it| failed_check(&it)))));
-        Ok(all)
+        found.0.retain(|it| it.id != "raft-policies");
+        found.add_result("raft-nodes", self.check_spread().await);
+        found.add_result("raft-backup", self.check_backup().await);
+        found.add_result("raft-automation", self.check_suspended(land).await);
+        Ok(found.0)
     }
 
     /// Names what gives the shares to a member that restarts.
