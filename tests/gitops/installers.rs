@@ -616,3 +616,36 @@ fn comments_on_other_values_stay_and_are_no_task() {
     let diff = repository.assert_moves(&["vault/release.yaml"], &[]);
     assert!(!diff.contains("-      #"), "{diff}");
 }
+
+#[test]
+fn script_of_another_cluster_keeps_its_address() {
+    let repository = Repository::case("allowed-in-another-cluster");
+    for file in ["clusters/lab/read.sh", "clusters/prod/prüfe.sh"] {
+        repository.add(file, "curl http://openbao.vault.svc:8200/v1/kv/a\n");
+    }
+    let diff = repository.preview(&[], 0, &["+curl http://openbao-active.vault.svc"]);
+    assert!(!diff.contains("clusters/lab"), "{diff}");
+}
+
+#[test]
+fn variable_of_flux_is_a_number_for_the_schema_of_the_chart() {
+    let repository = Repository::case("allowed-in-another-cluster");
+    repository.change(
+        "vault/release.yaml",
+        "    server:\n",
+        "    count: ${count:=2}\n    server:\n",
+    );
+    let directory = tempfile::tempdir().unwrap();
+    let chart = directory.path().join("chart").display().to_string();
+    assert!(
+        Command::new("cp")
+            .args(["-r", CHART, &chart])
+            .status()
+            .unwrap()
+            .success()
+    );
+    let schema = r#"{"properties": {"count": {"type": "integer"}}}"#;
+    std::fs::write(format!("{chart}/values.schema.json"), schema).unwrap();
+    let said = repository.preview(&["--json", "--render-chart", &chart], 0, &[]);
+    assert!(!said.contains("not verified"), "{said}");
+}

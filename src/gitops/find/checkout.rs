@@ -123,7 +123,7 @@ impl Checkout {
     fn set_documents(&mut self, mut documents: Vec<Document>) {
         self.variables = Variables::find(&documents);
         for document in &mut documents {
-            self.variables.resolve_all(&mut document.value);
+            self.variables.resolve_all(&mut document.value, Into::into);
         }
         add_namespaces(&mut documents);
         self.templates = documents
@@ -212,10 +212,13 @@ impl Checkout {
     /// Returns the tracked files with this text that are neither YAML nor documentation.
     pub fn other_files_with(&self, text: &str) -> Vec<String> {
         let others = ["--", ":!*.yaml", ":!*.yml", ":!*.md"];
-        let search = ["grep", "--files-with-matches", "--fixed-strings", text];
+        let search = ["grep", "-lz", "--fixed-strings", text];
         // It fails if there is none.
         let found = git(&self.root, &[search, others].concat()).unwrap_or_default();
-        found.lines().map(str::to_owned).collect()
+        let found = found.split_terminator('\0').map(str::to_owned);
+        found
+            .filter(|it| !self.clusters.is_of_other(it.as_ref()))
+            .collect()
     }
 
     /// Reads a file of the checkout that may be no YAML, such as a script. Its lines end with `\n`.

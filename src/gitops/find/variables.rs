@@ -48,12 +48,13 @@ impl Variables {
         self.0.contains_key(variable.name)
     }
 
-    /// Resolves the texts within a value.
-    pub fn resolve_all(&self, value: &mut Value) {
+    /// Resolves the texts within a value. `read` makes a value of each result.
+    pub fn resolve_all(&self, value: &mut Value, read: fn(String) -> Value) {
+        let resolve = |it| self.resolve_all(it, read);
         match value {
-            Value::String(text) if text.contains("${") => *text = self.resolve(text),
-            Value::Array(items) => items.iter_mut().for_each(|it| self.resolve_all(it)),
-            Value::Object(fields) => fields.values_mut().for_each(|it| self.resolve_all(it)),
+            Value::String(text) if text.contains("${") => *value = read(self.resolve(text)),
+            Value::Array(items) => items.iter_mut().for_each(resolve),
+            Value::Object(fields) => fields.values_mut().for_each(resolve),
             _ => {}
         }
     }

@@ -21,7 +21,13 @@ const RAFT: &str = r#"storage"?\s*:?\s*\{?\s*"raft""#;
 pub fn check_chart(changed: &Values<'_>, given: Option<&str>) -> Result<Option<String>> {
     let (checkout, release) = (changed.checkout, changed.release);
     let (own, mut values) = (&changed.installer.chart, changed.merged.clone());
-    checkout.variables.resolve_all(&mut values);
+    // Flux substitutes in the text of the YAML, and the chart's schema demands numbers.
+    checkout
+        .variables
+        .resolve_all(&mut values, |text| match text.parse() {
+            Ok(plain @ (Value::Number(_) | Value::Bool(_))) => plain,
+            _ => text.into(),
+        });
     let directory = own.directory.as_ref().map(|it| checkout.root().join(it));
     let directory = directory.filter(|it| own.key.is_none() || it.join("charts").is_dir());
     let chart = match (given, directory) {
