@@ -174,13 +174,16 @@ impl EntryStatistics {
         }
     }
 
+    /// Returns the `max_entry_size` with which each value can be written again, unless the default does.
+    pub(super) fn find_entry_limit(&self) -> Option<u64> {
+        (self.largest > 0).then(|| (self.largest * 2).next_power_of_two())
+    }
+
     /// Checks origin, large values and leases. The returned [`Source`] has only the numbers and sizes.
     pub(super) fn check_sizes(self, findings: &mut Findings) -> Source {
         self.origin.check(findings);
-        let mut max_entry_size = None;
-        if let Some(example) = self.oversized.first() {
-            let size = (self.largest * 2).next_power_of_two();
-            max_entry_size = Some(size);
+        let max_entry_size = self.find_entry_limit();
+        if let Some((example, size)) = self.oversized.first().zip(max_entry_size) {
             findings.warn(
                 "data-entry-sizes",
                 format!(

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 
-use super::cluster::read_data;
+use super::cluster::read_snapshot;
 use super::keys::{TOKEN, check_has_token, check_policy, check_shares};
 use super::server::audit::{has_audit_stanzas, warn_of_api_devices};
 use super::{Findings, release};
@@ -75,9 +75,9 @@ pub(super) async fn check(
     }
     if status.storage_type == StorageKind::Raft.name() {
         check_members(&node, &keys, &joining.node_id, findings).await?;
-        joining.max_entry_size = read_data(ctx, &node, &keys.token, findings)
-            .await?
-            .max_entry_size;
+        let snapshot = read_snapshot(ctx, &node, &keys.token).await?;
+        super::snapshot_keys::check_cluster_keys(ctx, &snapshot, findings).await?;
+        joining.max_entry_size = snapshot.statistics.find_entry_limit();
     } else {
         let why = format!("{at} is on {} storage", status.storage_type);
         findings.warn(
