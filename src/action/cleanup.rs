@@ -49,7 +49,14 @@ pub const COPIES: [&str; 11] = [
     JOB_SNAPSHOT,
 ];
 /// Copies that only a killed process leaves.
-const STORES: [&str; 3] = [STORE_SNAPSHOT, "trial-store.snap.db", WRITTEN_STORE];
+const STORES: [&str; 6] = [
+    STORE_SNAPSHOT,
+    "trial-store.snap.db",
+    WRITTEN_STORE,
+    "trial.snap",
+    "lost.snap",
+    "backup-again.tar",
+];
 /// Files of a run that changes a cluster on Raft.
 const OF_REQUESTS: [&str; 4] = [
     RETURN_POINT,
