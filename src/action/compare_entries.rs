@@ -131,6 +131,9 @@ impl Action for CompareEntries {
     }
 }
 
+/// Times that a restarted follower is asked for its snapshot, once a second.
+const STANDBY_TRIES: usize = 15;
+
 /// Takes the snapshot of a follower; `None` if it gives none as a standby.
 async fn read_follower(
     ctx: &Context,
@@ -152,7 +155,14 @@ async fn read_follower(
     ctx.platform.restart_server(member, armed).await?;
     start_and_unseal(ctx, std::slice::from_ref(member), keys, armed).await?;
     advance_index(leader, &keys.token, armed).await?;
-    read().await
+    // It follows the log before it has set up its mounts, and redirects until then.
+    for _ in 0..STANDBY_TRIES {
+        if let Some(store) = read().await? {
+            return Ok(Some(store));
+        }
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
+    Ok(None)
 }
 
 /// True unless the member's version or its log says that it answers no reads as a standby.

@@ -392,8 +392,7 @@ async fn await_restored_line(ctx: &Context, member: &str, lines: usize) {
 /// Counts the restores in the last lines of the member's log.
 async fn count_restored_lines(ctx: &Context, member: &str) -> usize {
     // Without a log, the run waits until the server seals itself.
-    let log = ctx.platform.log_tail(member, LOG_LINES).await;
-    let log = log.unwrap_or_default();
+    let log = ctx.read_log(member, LOG_LINES).await;
     log.iter()
         .filter(|line| line.contains(RESTORED_LINE))
         .count()
