@@ -79,14 +79,8 @@ impl Barrier {
     ) -> Result<Self, BarrierError> {
         let stored = decrypt_sealed(shares, threshold, unseal_keys, UNSEAL_KEYS)?;
         let root = serde_json::from_slice::<Vec<&str>>(&stored).ok();
-        let root = root
-            .and_then(|keys| {
-                base64_simd::STANDARD
-                    .decode_to_vec(keys.first()?.as_bytes())
-                    .ok()
-            })
-            .map(Zeroizing::new)
-            .ok_or_else(|| BarrierError::UnknownFormat(UNSEAL_KEYS.into()))?;
+        let root = root.and_then(|keys| decode_key(keys.first()?.as_bytes()));
+        let root = root.ok_or_else(|| BarrierError::UnknownFormat(UNSEAL_KEYS.into()))?;
         let keyring = decrypt_bound(&root, keyring, KEYRING)?;
         let keyring: Keyring = serde_json::from_slice(&keyring)
             .map_err(|_| BarrierError::UnknownFormat(KEYRING.into()))?;
@@ -99,12 +93,8 @@ impl Barrier {
 
     /// Returns a salted fingerprint of each data key by its term.
     pub fn fingerprints(&self, salt: &[u8]) -> BTreeMap<u32, String> {
-        let fingerprint = |key: &Secret| {
-            let mut hash = Sha256::new();
-            hash.update(salt);
-            hash.update(key);
-            hex::encode(hash.finalize())
-        };
+        let salted = Sha256::new_with_prefix(salt);
+        let fingerprint = |key: &Secret| hex::encode(salted.clone().chain_update(key).finalize());
         let keys = self.0.iter();
         keys.map(|(term, key)| (*term, fingerprint(key))).collect()
     }
@@ -117,7 +107,7 @@ impl Barrier {
     ) -> Result<Vec<u8>, BarrierError> {
         let mut encrypt = || {
             let (term, key) = self.0.last_key_value()?;
-            let key = Zeroizing::new(base64_simd::STANDARD.decode_to_vec(key).ok()?);
+            let key = decode_key(key)?;
             let key = LessSafeKey::new(UnboundKey::new(&AES_256_GCM, &key).ok()?);
             let nonce: [u8; NONCE_LEN] = generate(&SystemRandom::new()).ok()?.expose();
             let unique = Nonce::assume_unique_for_key(nonce);
@@ -130,14 +120,15 @@ impl Barrier {
 
     /// Decrypts the value of the entry `name`.
     pub fn decrypt_entry(&self, name: &str, value: &[u8]) -> Result<Secret, BarrierError> {
-        let key = value
-            .first_chunk()
-            .and_then(|term| self.0.get(&u32::from_be_bytes(*term)))
-            .and_then(|key| base64_simd::STANDARD.decode_to_vec(key).ok())
-            .map(Zeroizing::new)
-            .ok_or_else(|| BarrierError::UnknownFormat(name.into()))?;
+        let term = value.first_chunk().map(|it| u32::from_be_bytes(*it));
+        let key = term.and_then(|term| decode_key(self.0.get(&term)?));
+        let key = key.ok_or_else(|| BarrierError::UnknownFormat(name.into()))?;
         decrypt_bound(&key, value, name)
     }
+}
+
+fn decode_key(base64: &[u8]) -> Option<Secret> {
+    Some(base64_simd::STANDARD.decode_to_vec(base64).ok()?.into())
 }
 
 /// Decrypts a value that the seal itself encrypted: the root key, or the sealed checksums of a
@@ -148,11 +139,10 @@ pub fn decrypt_sealed(
     sealed: &[u8],
     name: &str,
 ) -> Result<Secret, BarrierError> {
-    let shares = shares
-        .get(..threshold)
-        .ok_or_else(|| BarrierError::WrongShares(name.into()))?;
+    let wrong = || BarrierError::WrongShares(name.into());
+    let shares = shares.get(..threshold).ok_or_else(wrong)?;
     let sealed = read_blob(sealed).ok_or_else(|| BarrierError::UnknownFormat(name.into()))?;
-    let key = combine_shares(shares).ok_or_else(|| BarrierError::WrongShares(name.into()))?;
+    let key = combine_shares(shares).ok_or_else(wrong)?;
     decrypt(&key, &sealed, &[], name)
 }
 
@@ -186,20 +176,15 @@ fn decrypt(
     bound_to: &[u8],
     entry: &str,
 ) -> Result<Secret, BarrierError> {
-    let key =
-        UnboundKey::new(&AES_256_GCM, key).map_err(|_| BarrierError::WrongShares(entry.into()))?;
+    let wrong = |_| BarrierError::WrongShares(entry.into());
+    let key = LessSafeKey::new(UnboundKey::new(&AES_256_GCM, key).map_err(wrong)?);
     let (nonce, sealed) = sealed
         .split_first_chunk::<NONCE_LEN>()
         .ok_or_else(|| BarrierError::UnknownFormat(entry.into()))?;
     let mut opened = Zeroizing::new(sealed.to_vec());
-    let length = LessSafeKey::new(key)
-        .open_in_place(
-            Nonce::assume_unique_for_key(*nonce),
-            Aad::from(bound_to),
-            &mut opened,
-        )
-        .map_err(|_| BarrierError::WrongShares(entry.into()))?
-        .len();
+    let nonce = Nonce::assume_unique_for_key(*nonce);
+    let plain = key.open_in_place(nonce, Aad::from(bound_to), &mut opened);
+    let length = plain.map_err(wrong)?.len();
     opened.truncate(length);
     Ok(opened)
 }

@@ -6,7 +6,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::digests::DigestSource;
-use super::error::StorageError;
+use super::error::Result;
 use super::snapshot::{merge_digests, prefix_of};
 
 /// Entries and mounts that a message names.
@@ -43,7 +43,7 @@ impl Changes {
         newer: &mut dyn DigestSource,
         mounts: &MountPaths,
         compared: &dyn Fn(&str) -> bool,
-    ) -> Result<Self, StorageError> {
+    ) -> Result<Self> {
         let mut found = Self::default();
         merge_digests(older, newer, &mut |key, was, is| {
             if was == is {

@@ -8,7 +8,7 @@ use super::barrier::KEYRING;
 use super::barrier::offline::EntryEdits;
 use super::data_dir::{DataSource, DataSummary, ReadOptions, read};
 use super::digests::{Digest, DigestList, DigestWriter};
-use super::error::StorageError;
+use super::error::{Result, StorageError};
 use super::external_sort::ExternalSorter;
 use super::snapshot::{Meta, RAFT_TLS, SnapshotReader, Written, entry_length, write};
 use crate::files::{PrivateFile, file_error};
@@ -144,7 +144,7 @@ pub fn convert_data(
     out: &Path,
     options: &ConvertOptions<'_>,
     meter: &dyn Meter,
-) -> Result<Conversion, StorageError> {
+) -> Result<Conversion> {
     let mut converter = Converter::new(options)?;
     let mut check = options.manifest.map(ManifestCheck::new);
     let hash = check.is_some();
@@ -172,7 +172,7 @@ pub fn rewrite_snapshot(
     out: &Path,
     options: &ConvertOptions<'_>,
     meter: &dyn Meter,
-) -> Result<Conversion, StorageError> {
+) -> Result<Conversion> {
     let mut converter = Converter::new(options)?;
     let mut data = DataSummary::default();
     while let Some((key, value)) = archive.next_entry()? {
@@ -190,7 +190,7 @@ pub(crate) fn edit_snapshot(
     out: &Path,
     options: &ConvertOptions<'_>,
     meter: &dyn Meter,
-) -> Result<Conversion, StorageError> {
+) -> Result<Conversion> {
     let mut converter = Converter::new(options)?;
     archive.for_each(|key, value| {
         let value = edits.get(key).map_or(Some(value), Option::as_deref);
@@ -221,7 +221,7 @@ impl<'a> ManifestCheck<'a> {
         }
     }
 
-    fn add(&mut self, key: &str, digest: Digest) -> Result<(), StorageError> {
+    fn add(&mut self, key: &str, digest: Digest) -> Result<()> {
         match self.manifest.find_from(self.next, key) {
             Some((index, listed)) if listed == digest && !self.matched[index] => {
                 (self.matched[index], self.next) = (true, index + 1);
@@ -232,7 +232,7 @@ impl<'a> ManifestCheck<'a> {
     }
 
     /// Fails with the first differences, if there are any.
-    fn finish(self) -> Result<(), StorageError> {
+    fn finish(self) -> Result<()> {
         if self.others.is_empty() && self.matched.iter().all(|matched| *matched) {
             return Ok(());
         }
@@ -257,7 +257,7 @@ struct Converter<'a> {
 }
 
 impl<'a> Converter<'a> {
-    fn new(options: &'a ConvertOptions<'a>) -> Result<Self, StorageError> {
+    fn new(options: &'a ConvertOptions<'a>) -> Result<Self> {
         Ok(Self {
             options,
             entries: ExternalSorter::create(&options.scratch)?,
@@ -267,7 +267,7 @@ impl<'a> Converter<'a> {
     }
 
     /// Adds an entry of the source, unless it is filtered or replaced.
-    fn add(&mut self, key: &str, value: &[u8], digest: Digest) -> Result<(), StorageError> {
+    fn add(&mut self, key: &str, value: &[u8], digest: Digest) -> Result<()> {
         if SEAL_MATERIAL.contains(&key) {
             self.seal_material
                 .insert(key.to_owned(), hex::encode(digest.sha256));
@@ -279,18 +279,13 @@ impl<'a> Converter<'a> {
         self.push(key, value, digest)
     }
 
-    fn push(&mut self, key: &str, value: &[u8], digest: Digest) -> Result<(), StorageError> {
+    fn push(&mut self, key: &str, value: &[u8], digest: Digest) -> Result<()> {
         self.state_bytes += entry_length(key.len(), value.len()) as u64;
         self.entries.push(key, value, digest)
     }
 
-    /// Writes the collected entries as a snapshot.
-    fn finish(
-        mut self,
-        data: DataSummary,
-        out: &Path,
-        meter: &dyn Meter,
-    ) -> Result<Conversion, StorageError> {
+    /// Writes the collected entries as a snapshot and, if requested, the digests of its values.
+    fn finish(mut self, data: DataSummary, out: &Path, meter: &dyn Meter) -> Result<Conversion> {
         let options = self.options;
         if let Some(value) = &options.raft_tls {
             self.push(RAFT_TLS, value, Digest::of(value))?;
@@ -298,55 +293,39 @@ impl<'a> Converter<'a> {
         let entries = self.entries.len() as u64;
         meter.waiting("the snapshot to be written");
         let meta = Meta::converted(self.state_bytes);
-        let (archive, values) = write_sorted(self.entries, out, options, &meta)?;
+        let mut sorted = self.entries.sorted()?;
+        let path = &digests_path(out);
+        let file = options.write_values.then(|| PrivateFile::create(path));
+        let mut file = file.transpose()?;
+        let mut lines = file.as_mut().map(DigestWriter::new);
+        let lines_now = &mut lines;
+        let mut key = String::new();
+        let grafted = options.raft_tls.is_some();
+        let archive = write(out, &meta, move |put| {
+            let Some((digest, value)) = sorted.next(&mut key)? else {
+                return Ok(false);
+            };
+            put(&key, value);
+            if let Some(lines) = lines_now
+                && !(grafted && key == RAFT_TLS)
+            {
+                let line = lines.write_line(&key, digest);
+                line.map_err(file_error("write", path))?;
+            }
+            Ok(true)
+        })?;
+        let sha256 = lines.map(DigestWriter::finish).transpose();
+        let sha256 = sha256.map_err(file_error("write", path))?;
+        file.map_or(Ok(()), PrivateFile::publish)?;
         Ok(Conversion {
             data,
             entries,
-            grafted: options.raft_tls.is_some(),
+            grafted,
             archive,
-            values,
+            values: sha256.map(|sha256| (path.clone(), sha256)),
             seal_material: self.seal_material,
         })
     }
-}
-
-type WrittenWithValues = (Written, Option<(PathBuf, String)>);
-
-/// Writes the snapshot and, if requested, the digests of its values.
-fn write_sorted(
-    entries: ExternalSorter,
-    out: &Path,
-    options: &ConvertOptions<'_>,
-    meta: &Meta,
-) -> Result<WrittenWithValues, StorageError> {
-    let mut sorted = entries.sorted()?;
-    let path = &digests_path(out);
-    let mut file = if options.write_values {
-        Some(PrivateFile::create(path)?)
-    } else {
-        None
-    };
-    let mut lines = file.as_mut().map(DigestWriter::new);
-    let lines_now = &mut lines;
-    let mut key = String::new();
-    let grafted = options.raft_tls.is_some();
-    let written = write(out, meta, move |put| {
-        let Some((digest, value)) = sorted.next(&mut key)? else {
-            return Ok(false);
-        };
-        put(&key, value);
-        if let Some(lines) = lines_now
-            && !(grafted && key == RAFT_TLS)
-        {
-            let line = lines.write_line(&key, digest);
-            line.map_err(file_error("write", path))?;
-        }
-        Ok(true)
-    })?;
-    let sha256 = lines.map(DigestWriter::finish).transpose();
-    let sha256 = sha256.map_err(file_error("write", path))?;
-    file.map_or(Ok(()), PrivateFile::publish)?;
-    Ok((written, sha256.map(|sha256| (path.clone(), sha256))))
 }
 
 #[cfg(test)]

@@ -11,8 +11,9 @@ use std::path::Path;
 
 use ring::digest::SHA256;
 
-use super::error::StorageError;
+use super::error::{Result, StorageError};
 use super::key_index::KeyIndex;
+use super::snapshot::merge_digests;
 use crate::files::{HashingWriter, PrivateFile, file_error};
 
 /// Length and SHA-256 of a file or a value.
@@ -40,7 +41,7 @@ impl Digest {
 /// A source of keys and digests in ascending order.
 pub trait DigestSource {
     /// Stores the next key in `key` and returns its digest, or `None` at the end.
-    fn next_digest(&mut self, key: &mut String) -> Result<Option<Digest>, StorageError>;
+    fn next_digest(&mut self, key: &mut String) -> Result<Option<Digest>>;
 }
 
 /// A list in memory.
@@ -70,7 +71,7 @@ impl DigestList {
     }
 
     /// Writes the text form to a private file and returns its SHA-256 in hex.
-    pub fn save(&self, path: &Path) -> Result<String, StorageError> {
+    pub fn save(&self, path: &Path) -> Result<String> {
         let mut file = PrivateFile::create(path)?;
         let digest = self
             .write_to(&mut file)
@@ -80,18 +81,22 @@ impl DigestList {
     }
 
     /// Reads the text form.
-    pub fn read_from(text: impl BufRead) -> Result<Self, StorageError> {
-        let mut lines = DigestReader::new(text);
+    pub fn read_from(text: impl BufRead) -> Result<Self> {
+        Self::collect(&mut DigestReader::new(text))
+    }
+
+    /// Reads a source to its end.
+    pub(super) fn collect(source: &mut dyn DigestSource) -> Result<Self> {
         let mut list = Self::default();
         let mut key = String::new();
-        while let Some(digest) = lines.next_digest(&mut key)? {
+        while let Some(digest) = source.next_digest(&mut key)? {
             list.push(&key, digest)?;
         }
         Ok(list)
     }
 
     /// Reads a file that [`save`](Self::save) wrote.
-    pub fn load(path: &Path) -> Result<Self, StorageError> {
+    pub fn load(path: &Path) -> Result<Self> {
         let file = File::open(path).map_err(file_error("open", path))?;
         Self::read_from(BufReader::with_capacity(1 << 18, file))
     }
@@ -103,28 +108,20 @@ impl DigestList {
     }
 
     /// Describes the first differences between this list and a newer one of the same source.
-    pub fn differences(&self, now: &Self, most: usize) -> Result<Vec<String>, StorageError> {
+    pub fn differences(&self, now: &Self, most: usize) -> Result<Vec<String>> {
         let mut found = Vec::new();
-        super::snapshot::merge_digests(
-            &mut self.digests(),
-            &mut now.digests(),
-            &mut |key, was, is| {
-                if found.len() >= most {
-                    return;
+        let (mut older, mut newer) = (self.digests(), now.digests());
+        merge_digests(&mut older, &mut newer, &mut |key, was, is| {
+            found.push(match (was, is) {
+                _ if was == is || found.len() >= most => return,
+                (_, None) => format!("{key} is gone"),
+                (None, _) => format!("{key} is new"),
+                (Some(was), Some(is)) if was.bytes != is.bytes => {
+                    format!("{key} had {} bytes, has {}", was.bytes, is.bytes)
                 }
-                match (was, is) {
-                    (Some(_), None) => found.push(format!("{key} is gone")),
-                    (None, Some(_)) => found.push(format!("{key} is new")),
-                    (Some(was), Some(is)) if was.bytes != is.bytes => {
-                        found.push(format!("{key} had {} bytes, has {}", was.bytes, is.bytes));
-                    }
-                    (Some(was), Some(is)) if was != is => {
-                        found.push(format!("{key} has other contents"));
-                    }
-                    _ => {}
-                }
-            },
-        )?;
+                _ => format!("{key} has other contents"),
+            });
+        })?;
         Ok(found)
     }
 }
@@ -148,7 +145,7 @@ pub struct DigestIter<'a> {
 }
 
 impl DigestSource for DigestIter<'_> {
-    fn next_digest(&mut self, key: &mut String) -> Result<Option<Digest>, StorageError> {
+    fn next_digest(&mut self, key: &mut String) -> Result<Option<Digest>> {
         self.next += 1;
         Ok(self.list.at(self.next - 1, key))
     }
@@ -227,7 +224,7 @@ impl<R: BufRead> DigestReader<R> {
         }
     }
 
-    fn read_line(&mut self) -> Result<bool, StorageError> {
+    fn read_line(&mut self) -> Result<bool> {
         self.number += 1;
         self.line.clear();
         match self.text.read_line(&mut self.line) {
@@ -240,7 +237,7 @@ impl<R: BufRead> DigestReader<R> {
 }
 
 impl<R: BufRead> DigestSource for DigestReader<R> {
-    fn next_digest(&mut self, key: &mut String) -> Result<Option<Digest>, StorageError> {
+    fn next_digest(&mut self, key: &mut String) -> Result<Option<Digest>> {
         if self.finished {
             return Ok(None);
         }

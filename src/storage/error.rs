@@ -5,6 +5,9 @@ use std::path::PathBuf;
 use crate::files::FileError;
 use thiserror::Error;
 
+/// The result of a call of the storage layer.
+pub(crate) type Result<T, E = StorageError> = std::result::Result<T, E>;
+
 /// An error of the storage layer. It names the file or entry and, in streams, the byte offset.
 #[derive(Debug, Error)]
 pub enum StorageError {
@@ -137,6 +140,15 @@ impl StorageError {
     pub(crate) fn cancelled() -> Self {
         let source = std::io::Error::other("the operation was cancelled");
         crate::files::file_error("read", "the data directory".as_ref())(source).into()
+    }
+
+    /// Returns the error of an archive that is damaged at this offset, after so many files.
+    pub(crate) fn broken(problem: impl std::fmt::Display, offset: u64, files: u64) -> Self {
+        Self::TarStream {
+            problem: problem.to_string(),
+            offset,
+            files,
+        }
     }
 
     pub(crate) fn data_file(path: impl Into<String>, problem: DataFileProblem) -> Self {

@@ -6,7 +6,7 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
 use super::digests::Digest;
-use super::error::StorageError;
+use super::error::{Result, StorageError};
 use super::key_index::KeyIndex;
 use crate::files::file_error;
 
@@ -25,7 +25,7 @@ pub(crate) struct ExternalSorter {
 }
 
 impl ExternalSorter {
-    pub(crate) fn create(directory: &Path) -> Result<Self, StorageError> {
+    pub(crate) fn create(directory: &Path) -> Result<Self> {
         let file = tempfile::tempfile_in(directory)
             .map_err(file_error("make a temporary file in", directory))?;
         Ok(Self {
@@ -36,12 +36,7 @@ impl ExternalSorter {
         })
     }
 
-    pub(crate) fn push(
-        &mut self,
-        key: &str,
-        value: &[u8],
-        digest: Digest,
-    ) -> Result<(), StorageError> {
+    pub(crate) fn push(&mut self, key: &str, value: &[u8], digest: Digest) -> Result<()> {
         self.keys.push(key, self.offset)?;
         self.file
             .write_all(&digest.bytes.to_le_bytes())
@@ -57,7 +52,7 @@ impl ExternalSorter {
     }
 
     /// Sorts the entries and makes them readable.
-    pub(crate) fn sorted(mut self) -> Result<Sorted, StorageError> {
+    pub(crate) fn sorted(mut self) -> Result<Sorted> {
         let read_ahead = if self.keys.is_sorted() {
             READ_AHEAD
         } else {
@@ -97,10 +92,7 @@ pub(crate) struct Sorted {
 
 impl Sorted {
     /// Stores the next key in `key` and returns its digest and value.
-    pub(crate) fn next(
-        &mut self,
-        key: &mut String,
-    ) -> Result<Option<(Digest, &[u8])>, StorageError> {
+    pub(crate) fn next(&mut self, key: &mut String) -> Result<Option<(Digest, &[u8])>> {
         let Some(offset) = self.keys.at(self.next, key) else {
             return Ok(None);
         };
@@ -118,7 +110,7 @@ impl Sorted {
     }
 
     /// Buffers `length` bytes at `offset` and returns their position in the buffer.
-    fn fill(&mut self, offset: u64, length: usize) -> Result<usize, StorageError> {
+    fn fill(&mut self, offset: u64, length: usize) -> Result<usize> {
         let within = offset
             .checked_sub(self.window_at)
             .and_then(|within| usize::try_from(within).ok());

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use super::error::{DataFileProblem, StorageError};
+use super::error::{DataFileProblem, Result, StorageError};
 
 /// The longest key, in bytes, that Raft storage accepts (`MaxKeySize` of bbolt).
 pub const MAX_KEY_BYTES: usize = 32_768;
@@ -23,7 +23,7 @@ pub const TEMP_SUFFIX: &str = ".temp";
 /// Returns the key of a file, given its path relative to the data directory.
 ///
 /// `None` if no server wrote it: file storage begins each file name with an underscore.
-pub fn path_to_key(path: &str) -> Result<Option<String>, StorageError> {
+pub fn path_to_key(path: &str) -> Result<Option<String>> {
     let (directory, name) = split(path);
     let Some(last) = name.strip_prefix('_') else {
         return Ok(None);
@@ -34,7 +34,7 @@ pub fn path_to_key(path: &str) -> Result<Option<String>, StorageError> {
 }
 
 /// Returns the path, relative to the data directory, of the file that holds `key`.
-pub fn key_to_path(key: &str) -> Result<String, StorageError> {
+pub fn key_to_path(key: &str) -> Result<String> {
     check(key).map_err(|problem| StorageError::data_file(key, problem))?;
     let (directory, last) = split(key);
     Ok(format!("{directory}_{last}"))

@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use super::error::StorageError;
+use super::error::{Result, StorageError};
 use super::key::split;
 
 /// Keys from which an index reserves [`MAPPED`] bytes for each large buffer.
@@ -64,7 +64,7 @@ impl<T: Copy> KeyIndex<T> {
     }
 
     /// Adds a key. Call [`sort`](Self::sort) after the last one.
-    pub fn push(&mut self, key: &str, payload: T) -> Result<(), StorageError> {
+    pub fn push(&mut self, key: &str, payload: T) -> Result<()> {
         if self.rows.len() == LONG {
             // Without the address space, the buffers grow as usual.
             let _ = self.rows.try_reserve(MAPPED / size_of::<Row<T>>());
@@ -92,7 +92,7 @@ impl<T: Copy> KeyIndex<T> {
     }
 
     /// Sorts by the bytes of the keys; fails if a key occurs twice.
-    pub fn sort(&mut self) -> Result<(), StorageError> {
+    pub fn sort(&mut self) -> Result<()> {
         if self.sorted {
             return Ok(());
         }
@@ -173,7 +173,7 @@ fn compare(a: (&str, &str), b: (&str, &str)) -> Ordering {
         .cmp(b.0.bytes().chain(b.1.bytes()))
 }
 
-fn narrow(length: usize) -> Result<u32, StorageError> {
+fn narrow(length: usize) -> Result<u32> {
     u32::try_from(length).map_err(|_| StorageError::TooManyKeys)
 }
 

@@ -43,6 +43,7 @@ pub use data_dir::{
     DataSource, DataSummary, ReadOptions, SkipReason, Skipped, SourceState, create_manifest,
 };
 pub use digests::{Digest, DigestList, DigestReader, DigestSource};
+pub(crate) use error::Result;
 pub use error::{DataFileProblem, StorageError, StorageError as Error};
 pub use parity::{Parity, ParityOptions, parity};
 pub use raft_store::{SavedStore, save_store};
@@ -53,3 +54,9 @@ pub use snapshot::{
 pub(crate) use store_writer::write_edited_store;
 #[doc(hidden)]
 pub use store_writer::{StoreVoter, write_store};
+
+/// Waits for a thread, and passes its panic on.
+fn join<T>(thread: std::thread::ScopedJoinHandle<'_, T>) -> T {
+    let ended = thread.join();
+    ended.unwrap_or_else(|it| std::panic::resume_unwind(it))
+}

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, HashSet};
 
 use super::bounded::TruncatedList;
 use super::digests::DigestSource;
-use super::error::StorageError;
+use super::error::Result;
 use super::snapshot::{RAFT_TLS, merge_digests, prefix_of};
 
 /// The tables of file storage; true if the table may be empty.
@@ -99,7 +99,7 @@ pub fn parity(
     reference: &mut dyn DigestSource,
     snapshot: &mut dyn DigestSource,
     options: &ParityOptions,
-) -> Result<Parity, StorageError> {
+) -> Result<Parity> {
     let mut classifier = Classifier {
         options,
         found: Parity::default(),

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use prost::Message;
 
 use super::digests::{Digest, DigestList, DigestSource};
-use super::error::StorageError;
+use super::error::{Result, StorageError};
 use super::snapshot::{Meta, Written, entry_length, write};
 use crate::files::file_error;
 
@@ -50,16 +50,14 @@ pub struct SavedStore {
 /// Saves the entries of a store as a snapshot. `None` if its server was never initialised.
 ///
 /// No server has sealed its checksums, and only [`Meta::is_of_store`] says so.
-pub fn save_store(store: &Path, out: &Path) -> Result<Option<SavedStore>, StorageError> {
+pub fn save_store(store: &Path, out: &Path) -> Result<Option<SavedStore>> {
     let store = Store::open(store)?;
-    let (mut saved, mut size) = (
-        SavedStore {
-            index: 0,
-            entries: 0,
-            members: Vec::new(),
-        },
-        0,
-    );
+    let mut saved = SavedStore {
+        index: 0,
+        entries: 0,
+        members: Vec::new(),
+    };
+    let mut size = 0;
     let mut entries = store.bucket(DATA)?;
     while let Some(entry) = entries.next()? {
         saved.entries += 1;
@@ -97,14 +95,8 @@ pub fn save_store(store: &Path, out: &Path) -> Result<Option<SavedStore>, Storag
 
 /// Lists the digests of a store's values.
 #[doc(hidden)]
-pub fn list_store(store: &Path) -> Result<DigestList, StorageError> {
-    read_store(store, |entries| {
-        let (mut list, mut key) = (DigestList::default(), String::new());
-        while let Some(digest) = entries.next_digest(&mut key)? {
-            list.push(&key, digest)?;
-        }
-        Ok(list)
-    })
+pub fn list_store(store: &Path) -> Result<DigestList> {
+    read_store(store, DigestList::collect)
 }
 
 /// Passes the digests of a store's values to `read`, and keeps none in memory.
@@ -162,7 +154,7 @@ struct Element<'page> {
 
 impl Store {
     /// Opens the store as its last complete transaction left it.
-    fn open(path: &Path) -> Result<Self, StorageError> {
+    fn open(path: &Path) -> Result<Self> {
         let file = File::open(path).map_err(file_error("open", path))?;
         let mut store = Self {
             size: file.metadata().map_err(file_error("examine", path))?.len(),
@@ -192,7 +184,7 @@ impl Store {
     }
 
     /// Reads a page with those that continue it.
-    fn page(&self, id: u64) -> Result<Vec<u8>, StorageError> {
+    fn page(&self, id: u64) -> Result<Vec<u8>> {
         let read = |pages: u64| {
             let damaged = || self.damaged("a page");
             let at = id.checked_mul(self.page_size).ok_or_else(damaged)?;
@@ -213,7 +205,7 @@ impl Store {
     }
 
     /// Returns the elements of a bucket; none if it does not exist.
-    fn bucket(&self, name: &[u8]) -> Result<Elements<'_>, StorageError> {
+    fn bucket(&self, name: &[u8]) -> Result<Elements<'_>> {
         let mut buckets = Elements {
             store: self,
             pages: vec![(self.page(self.root)?, 0)],
@@ -245,7 +237,7 @@ struct Elements<'store> {
 }
 
 impl Elements<'_> {
-    fn next(&mut self) -> Result<Option<Element<'_>>, StorageError> {
+    fn next(&mut self) -> Result<Option<Element<'_>>> {
         loop {
             let Some((page, next)) = self.pages.last_mut() else {
                 return Ok(None);
@@ -276,7 +268,7 @@ impl Elements<'_> {
 }
 
 impl DigestSource for Elements<'_> {
-    fn next_digest(&mut self, key: &mut String) -> Result<Option<Digest>, StorageError> {
+    fn next_digest(&mut self, key: &mut String) -> Result<Option<Digest>> {
         let store = self.store;
         let Some(entry) = self.next()? else {
             return Ok(None);
@@ -319,12 +311,9 @@ pub(super) fn checksum(bytes: &[u8]) -> u64 {
 /// Reads a little-endian number of up to 8 bytes.
 fn number(bytes: &[u8], at: usize, length: usize) -> Option<u64> {
     let bytes = bytes.get(at..at.checked_add(length)?)?;
-    Some(
-        bytes
-            .iter()
-            .rev()
-            .fold(0, |number, byte| number << 8 | u64::from(*byte)),
-    )
+    let mut word = [0; 8];
+    word[..length].copy_from_slice(bytes);
+    Some(u64::from_le_bytes(word))
 }
 
 #[cfg(test)]
@@ -399,7 +388,7 @@ mod tests {
     }
 
     /// Saves a store, and returns the keys in the snapshot with the sizes of their values.
-    fn save(file: &[u8]) -> Result<Option<Saved>, StorageError> {
+    fn save(file: &[u8]) -> Result<Option<Saved>> {
         let directory = tempfile::tempdir().unwrap();
         let [store, out] = ["vault.db", "out.snap"].map(|name| directory.path().join(name));
         std::fs::write(&store, file).unwrap();

@@ -11,7 +11,7 @@ use std::path::Path;
 use prost::Message;
 
 use super::barrier::offline::EntryEdits;
-use super::error::StorageError;
+use super::error::{Result, StorageError};
 use super::raft_store::{
     BRANCH, BUCKET, CONFIG, ConfigurationValue, DATA, HEADER, IndexValue, LAST_INDEX, LEAF, MAGIC,
     MEMBERS, Server, VERSION, checksum,
@@ -40,7 +40,7 @@ pub struct StoreVoter {
 
 /// Writes the entries of a snapshot as a store, which appears whole or not at all.
 #[doc(hidden)]
-pub fn write_store(snapshot: &Path, voter: &StoreVoter, out: &Path) -> Result<(), StorageError> {
+pub fn write_store(snapshot: &Path, voter: &StoreVoter, out: &Path) -> Result<()> {
     write_edited_store(
         snapshot,
         &EntryEdits::new(),
@@ -55,7 +55,7 @@ pub(crate) fn write_edited_store(
     edits: &EntryEdits,
     voters: &[StoreVoter],
     out: &Path,
-) -> Result<(), StorageError> {
+) -> Result<()> {
     let failed = |error: io::Error| StorageError::from(file_error("write", out)(error));
     let mut pages = Pages {
         file: PrivateFile::create(out)?,

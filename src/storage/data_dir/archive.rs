@@ -8,7 +8,7 @@ use rawzip::{CompressionMethod, ZipArchive};
 
 use super::members::{Member, MemberVisitor, strip_start};
 use super::tarball::{self, TarInput};
-use crate::storage::error::StorageError;
+use crate::storage::error::{Result, StorageError};
 
 /// The first bytes of formats that are not read, with what makes a readable file of them.
 const OTHER_FORMATS: [(&[u8], &str, &str); 9] = [
@@ -98,11 +98,7 @@ impl Archive {
     /// True unless it begins as a Raft snapshot does; `None` if it cannot be read.
     pub(super) fn is_no_snapshot(&self) -> Option<bool> {
         let head = self.read_head().ok()?;
-        Some(
-            ![&b"meta.json\0"[..], b"state.bin\0"]
-                .iter()
-                .any(|it| head.starts_with(it)),
-        )
+        Some(!head.starts_with(b"meta.json\0") && !head.starts_with(b"state.bin\0"))
     }
 
     fn rewind(&self) -> io::Result<File> {
@@ -121,8 +117,8 @@ impl Archive {
     }
 
     /// Calls `each` with every member that is no directory.
-    pub(super) fn for_each(&self, each: MemberVisitor<'_>) -> Result<(), StorageError> {
-        let unreadable = |error: io::Error| broken(&error, 0, 0);
+    pub(super) fn for_each(&self, each: MemberVisitor<'_>) -> Result<()> {
+        let unreadable = |error: io::Error| StorageError::broken(error, 0, 0);
         match self.format {
             Format::Zip => for_each_in_zip(self.rewind().map_err(unreadable)?, each),
             _ => tarball::for_each(self.open_tar().map_err(unreadable)?, each),
@@ -130,21 +126,14 @@ impl Archive {
     }
 }
 
-fn broken(error: &dyn std::fmt::Display, offset: u64, files: u64) -> StorageError {
-    StorageError::TarStream {
-        problem: error.to_string(),
-        offset,
-        files,
-    }
-}
-
-fn for_each_in_zip(file: File, each: MemberVisitor<'_>) -> Result<(), StorageError> {
+fn for_each_in_zip(file: File, each: MemberVisitor<'_>) -> Result<()> {
     let mut buffer = vec![0; rawzip::MAX_CENTRAL_DIRECTORY_RECORD_SIZE];
-    let archive = ZipArchive::from_file(file, &mut buffer).map_err(|it| broken(&it, 0, 0))?;
+    let archive =
+        ZipArchive::from_file(file, &mut buffer).map_err(|it| StorageError::broken(it, 0, 0))?;
     let (mut records, mut files, mut offset) = (archive.entries(&mut buffer), 0, 0);
     while let Some(record) = records
         .next_entry()
-        .map_err(|it| broken(&it, offset, files))?
+        .map_err(|it| StorageError::broken(it, offset, files))?
     {
         (files, offset) = (files + 1, record.local_header_offset());
         let mut path = record.file_path().as_bytes().to_vec();
@@ -183,7 +172,8 @@ fn for_each_in_zip(file: File, each: MemberVisitor<'_>) -> Result<(), StorageErr
     }
     // Archives without Zip64 count in 16 bits.
     if files < archive.entries_hint() {
-        return Err(broken(&"its list of files is cut off", offset, files));
+        let problem = "its list of files is cut off";
+        return Err(StorageError::broken(problem, offset, files));
     }
     Ok(())
 }

@@ -3,7 +3,7 @@
 use super::entry::decode;
 use super::types::{Entry, ReadOptions, SkipReason, SourceState};
 use crate::storage::digests::Digest;
-use crate::storage::error::{DataFileProblem, StorageError};
+use crate::storage::error::{DataFileProblem, Result, StorageError};
 use crate::storage::key::{MAX_VALUE_BYTES, TEMP_SUFFIX, key_to_path};
 
 /// The size of a full chunk in bytes. It limits the memory for large values.
@@ -94,7 +94,7 @@ impl Chunk {
         content: &[u8],
         options: &ReadOptions,
         detail: Detail,
-    ) -> Result<(), StorageError> {
+    ) -> Result<()> {
         let at = |problem| {
             let path = key_to_path(&key).unwrap_or_else(|_| key.clone());
             StorageError::data_file(path, problem)

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fs::File;
-use std::io::{self, Read};
+use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 
 use super::archive::{Archive, Format};
@@ -10,9 +10,9 @@ use super::chunk::{Chunk, Detail};
 use super::layout::{KEYRING_FILE, is_store, is_stray_directory};
 use super::members::MemberReader;
 use super::types::{DataSource, ReadOptions};
-use super::walk::read_directory;
+use super::walk::DirectoryReader;
 use crate::files::file_error;
-use crate::storage::error::{DataFileProblem, StorageError};
+use crate::storage::error::{DataFileProblem, Result, StorageError};
 
 /// Levels of directories in which the data is searched.
 const MAX_DEPTH: usize = 32;
@@ -40,7 +40,7 @@ impl DataCopy {
     /// Opens a directory, an archive, a pipe, or `-` for standard input, and finds the data.
     ///
     /// A pipe is kept in a file without a name in `scratch`: it is read twice.
-    pub fn open(path: &Path, scratch: &Path) -> Result<Self, StorageError> {
+    pub fn open(path: &Path, scratch: &Path) -> Result<Self> {
         let mut keyrings = BTreeSet::new();
         let container = if path.is_dir() {
             find_keyrings(path, "", &mut keyrings);
@@ -127,12 +127,15 @@ impl DataCopy {
         &self,
         options: &ReadOptions,
         detail: Detail,
-        each: &mut dyn FnMut(Chunk) -> Result<(), StorageError>,
-    ) -> Result<(), StorageError> {
+        each: &mut dyn FnMut(Chunk) -> Result<()>,
+    ) -> Result<()> {
         let leaves_out = |name: &str, is_directory| self.leaves_out(name, is_directory);
         match &self.container {
             Container::Directory(path) => {
-                read_directory(&path.join(&self.root), options, detail, &leaves_out, each)
+                let root = path.join(&self.root);
+                let mut reader = DirectoryReader::new(&root, options, detail);
+                reader.leaves_out = &leaves_out;
+                reader.read(each)
             }
             Container::Archive(archive) => {
                 let mut reader = MemberReader::new(options, detail, each);
@@ -162,18 +165,16 @@ fn refuse(path: &Path, why: &str) -> StorageError {
     StorageError::data_file(path.display().to_string(), problem)
 }
 
-fn open_archive(path: &Path, scratch: &Path) -> Result<Archive, StorageError> {
+fn open_archive(path: &Path, scratch: &Path) -> Result<Archive> {
     let keep = |mut pipe: &mut dyn Read| -> io::Result<File> {
         let mut file = tempfile::tempfile_in(scratch)?;
         let mut head = Vec::new();
         (&mut pipe).take(Format::HEAD).read_to_end(&mut head)?;
+        file.write_all(&head)?;
         // A device has no end.
-        let rest = if Format::of(&head).is_ok() {
-            u64::MAX
-        } else {
-            0
-        };
-        io::copy(&mut head.as_slice().chain(pipe.take(rest)), &mut file)?;
+        if Format::of(&head).is_ok() {
+            io::copy(pipe, &mut file)?;
+        }
         Ok(file)
     };
     let file = match path {

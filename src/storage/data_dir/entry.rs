@@ -7,7 +7,6 @@ use std::borrow::Cow;
 use std::fmt;
 
 use base64_simd::STANDARD;
-use serde::Deserialize;
 use serde::de::{Deserializer, IgnoredAny, MapAccess, Visitor};
 
 use crate::storage::error::DataFileProblem;
@@ -39,15 +38,13 @@ pub(crate) fn decode(file: &[u8], into: &mut Vec<u8>) -> Result<(), DataFileProb
         into.truncate(start);
     }
     let mut parser = serde_json::Deserializer::from_slice(file);
-    let entry = GoEntry::deserialize(&mut parser).map_err(|error| DataFileProblem::NotAnEntry {
+    let value = parser.deserialize_map(GoEntry);
+    let value = value.map_err(|error| DataFileProblem::NotAnEntry {
         offset: offset_of(file, error.line(), error.column()),
         reason: error.to_string(),
     })?;
-    let text: Vec<u8> = entry
-        .value
-        .bytes()
-        .filter(|byte| !matches!(byte, b'\r' | b'\n'))
-        .collect();
+    let mut text = value.into_bytes();
+    text.retain(|byte| !matches!(byte, b'\r' | b'\n'));
     let odd = text.iter().position(
         |byte| !matches!(byte, b'A'..=b'Z' | b'a'..=b'z' | b'0'..=b'9' | b'+' | b'/' | b'='),
     );
@@ -78,36 +75,26 @@ fn offset_of(file: &[u8], line: usize, column: usize) -> usize {
     (before + column.saturating_sub(1)).min(file.len())
 }
 
-struct GoEntry<'a> {
-    value: Cow<'a, str>,
-}
+/// Reads the text of the field `Value`, as Go does.
+struct GoEntry;
 
-impl<'de> Deserialize<'de> for GoEntry<'de> {
-    fn deserialize<D: Deserializer<'de>>(parser: D) -> Result<Self, D::Error> {
-        struct Fields;
-        impl<'de> Visitor<'de> for Fields {
-            type Value = GoEntry<'de>;
+impl<'de> Visitor<'de> for GoEntry {
+    type Value = String;
 
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("an object with a base64 `Value`")
-            }
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("an object with a base64 `Value`")
+    }
 
-            fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
-                let mut value = None;
-                while let Some(field) = map.next_key::<Cow<'de, str>>()? {
-                    if field.eq_ignore_ascii_case("Value") {
-                        value = Some(map.next_value::<Option<String>>()?.unwrap_or_default());
-                    } else {
-                        map.next_value::<IgnoredAny>()?;
-                    }
-                }
-                let value = value.ok_or_else(|| serde::de::Error::missing_field("Value"))?;
-                Ok(GoEntry {
-                    value: Cow::Owned(value),
-                })
+    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
+        let mut value = None;
+        while let Some(field) = map.next_key::<Cow<'de, str>>()? {
+            if field.eq_ignore_ascii_case("Value") {
+                value = Some(map.next_value::<Option<String>>()?.unwrap_or_default());
+            } else {
+                map.next_value::<IgnoredAny>()?;
             }
         }
-        parser.deserialize_map(Fields)
+        value.ok_or_else(|| serde::de::Error::missing_field("Value"))
     }
 }
 

@@ -4,7 +4,7 @@ use std::io;
 
 use super::chunk::{Chunk, Detail, check_size, is_foreign, is_ignored, is_unfinished};
 use super::types::{ReadOptions, SkipReason};
-use crate::storage::error::{DataFileProblem, StorageError};
+use crate::storage::error::{DataFileProblem, Result, StorageError};
 use crate::storage::key::path_to_key;
 
 /// A member of an archive that is no directory.
@@ -19,7 +19,7 @@ pub(super) struct Member<'a> {
     pub read: &'a mut dyn FnMut(&mut Vec<u8>) -> io::Result<usize>,
 }
 
-pub(super) type MemberVisitor<'a> = &'a mut dyn FnMut(Member<'_>) -> Result<(), StorageError>;
+pub(super) type MemberVisitor<'a> = &'a mut dyn FnMut(Member<'_>) -> Result<()>;
 
 /// Returns a member's path without `./` or `/` in front.
 pub(super) fn strip_start(mut path: &[u8]) -> &[u8] {
@@ -33,7 +33,7 @@ pub(super) fn strip_start(mut path: &[u8]) -> &[u8] {
 pub(super) struct MemberReader<'a> {
     options: &'a ReadOptions,
     detail: Detail,
-    each: &'a mut dyn FnMut(Chunk) -> Result<(), StorageError>,
+    each: &'a mut dyn FnMut(Chunk) -> Result<()>,
     chunk: Chunk,
     buffer: Vec<u8>,
     /// The last name that was left out: a directory is named once.
@@ -44,7 +44,7 @@ impl<'a> MemberReader<'a> {
     pub(super) fn new(
         options: &'a ReadOptions,
         detail: Detail,
-        each: &'a mut dyn FnMut(Chunk) -> Result<(), StorageError>,
+        each: &'a mut dyn FnMut(Chunk) -> Result<()>,
     ) -> Self {
         Self {
             options,
@@ -57,7 +57,7 @@ impl<'a> MemberReader<'a> {
     }
 
     /// Names a file or directory that is not read.
-    pub(super) fn leave_out(&mut self, path: &[u8]) -> Result<(), StorageError> {
+    pub(super) fn leave_out(&mut self, path: &[u8]) -> Result<()> {
         let name = String::from_utf8_lossy(path);
         if self.left_out != path && !is_foreign(name.trim_end_matches('/')) {
             path.clone_into(&mut self.left_out);
@@ -68,7 +68,7 @@ impl<'a> MemberReader<'a> {
 
     /// Adds a member by its path in the data directory.
     #[expect(clippy::needless_pass_by_value, reason = "it can be read once")]
-    pub(super) fn add(&mut self, path: &[u8], member: Member<'_>) -> Result<(), StorageError> {
+    pub(super) fn add(&mut self, path: &[u8], member: Member<'_>) -> Result<()> {
         let refuse = |problem| StorageError::data_file(String::from_utf8_lossy(path), problem);
         let name = std::str::from_utf8(path).map_err(|_| refuse(DataFileProblem::NotUtf8))?;
         if is_foreign(name.split('/').next().unwrap_or_default()) {
@@ -85,11 +85,7 @@ impl<'a> MemberReader<'a> {
             }
             Some(key) => {
                 let (size, (offset, files)) = (member.size, member.position);
-                let broken = |problem| StorageError::TarStream {
-                    problem,
-                    offset,
-                    files,
-                };
+                let broken = |problem| StorageError::broken(problem, offset, files);
                 check_size(size).map_err(refuse)?;
                 self.buffer.clear();
                 let read = (member.read)(&mut self.buffer).map_err(|error| match error.kind() {
@@ -108,7 +104,7 @@ impl<'a> MemberReader<'a> {
         self.pass_on_if_full()
     }
 
-    fn pass_on_if_full(&mut self) -> Result<(), StorageError> {
+    fn pass_on_if_full(&mut self) -> Result<()> {
         if self.chunk.is_full() {
             (self.each)(std::mem::take(&mut self.chunk))?;
         }
@@ -116,7 +112,7 @@ impl<'a> MemberReader<'a> {
     }
 
     /// Passes on the last chunk.
-    pub(super) fn finish(self) -> Result<(), StorageError> {
+    pub(super) fn finish(self) -> Result<()> {
         (self.each)(self.chunk)
     }
 }

@@ -3,16 +3,16 @@
 use std::fs::File;
 use std::io;
 use std::path::Path;
-use std::sync::mpsc::{Receiver, sync_channel};
+use std::sync::mpsc::sync_channel;
 use std::thread;
 
 use super::chunk::Detail;
 use super::types::ReadOptions;
-use super::walk::read_directory;
+use super::walk::DirectoryReader;
 use crate::files::{PrivateFile, file_error};
 use crate::model::{Meter, Unit};
 use crate::storage::digests::DigestList;
-use crate::storage::error::StorageError;
+use crate::storage::error::{Result, StorageError};
 use crate::storage::key::key_to_path;
 
 /// Writes the files of the manifest as a tar file, which appears whole or not at all.
@@ -24,50 +24,37 @@ pub(crate) fn archive_directory(
     to: &Path,
     meter: &dyn Meter,
     is_cancelled: &dyn Fn() -> bool,
-) -> Result<DigestList, StorageError> {
+) -> Result<DigestList> {
     let failed = |error: io::Error| StorageError::from(file_error("write", to)(error));
     let mut tar = tar::Builder::new(PrivateFile::create(to)?);
     let file = File::open(tar.get_ref().path()).map_err(failed)?;
     let mut manifest = DigestList::default();
     thread::scope(|scope| {
         let (written, requests) = sync_channel(0);
-        let thread = scope.spawn(move || sync_on_request(&file, &requests));
-        read_directory(
-            root,
-            options,
-            Detail::Content,
-            &|_, _| false,
-            &mut |chunk| {
-                for (key, digest, content) in chunk.contents() {
-                    manifest.push(key, digest)?;
-                    let mut header = tar::Header::new_gnu();
-                    header.set_size(digest.bytes);
-                    header.set_mode(0o600);
-                    let appended = tar.append_data(&mut header, key_to_path(key)?, content);
-                    appended.map_err(failed)?;
-                }
-                // Fails while the disk is busy.
-                let _ = written.try_send(());
-                meter.advance(Unit::Entries, chunk.len() as u64);
-                meter.advance(Unit::Bytes, chunk.bytes);
-                if is_cancelled() {
-                    return Err(StorageError::cancelled());
-                }
-                Ok(())
-            },
-        )?;
+        // Lets the disk work while files are read, and not afterwards.
+        let thread = scope.spawn(move || requests.iter().try_for_each(|()| file.sync_data()));
+        DirectoryReader::new(root, options, Detail::Content).read(&mut |chunk| {
+            for (key, digest, content) in chunk.contents() {
+                manifest.push(key, digest)?;
+                let mut header = tar::Header::new_gnu();
+                header.set_size(digest.bytes);
+                header.set_mode(0o600);
+                let appended = tar.append_data(&mut header, key_to_path(key)?, content);
+                appended.map_err(failed)?;
+            }
+            // Fails while the disk is busy.
+            let _ = written.try_send(());
+            meter.advance(Unit::Entries, chunk.len() as u64);
+            meter.advance(Unit::Bytes, chunk.bytes);
+            if is_cancelled() {
+                return Err(StorageError::cancelled());
+            }
+            Ok(())
+        })?;
         drop(written);
-        let synced = thread.join();
-        synced
-            .unwrap_or_else(|it| std::panic::resume_unwind(it))
-            .map_err(failed)
+        crate::storage::join(thread).map_err(failed)
     })?;
     manifest.sort()?;
     tar.into_inner().map_err(failed)?.publish()?;
     Ok(manifest)
-}
-
-/// Lets the disk work while files are read, and not afterwards.
-fn sync_on_request(file: &File, requests: &Receiver<()>) -> io::Result<()> {
-    requests.iter().try_for_each(|()| file.sync_data())
 }

@@ -6,10 +6,10 @@ use std::thread;
 use super::chunk::{Chunk, Detail};
 use super::tarball::read_archive;
 use super::types::{DataSource, DataSummary, Entry, ReadOptions, Skipped};
-use super::walk::read_directory;
+use super::walk::DirectoryReader;
 use crate::model::{Meter, Unit};
 use crate::storage::digests::{Digest, DigestList};
-use crate::storage::error::StorageError;
+use crate::storage::error::{Result, StorageError};
 
 /// Reads every file of a data directory and passes it to `each`.
 ///
@@ -20,10 +20,10 @@ pub fn read(
     options: &ReadOptions,
     hash: bool,
     meter: &dyn Meter,
-    each: &mut dyn FnMut(&Entry<'_>) -> Result<(), StorageError>,
-) -> Result<DataSummary, StorageError> {
+    each: &mut dyn FnMut(&Entry<'_>) -> Result<()>,
+) -> Result<DataSummary> {
     let mut summary = DataSummary::default();
-    let take = |chunk: Chunk| -> Result<(), StorageError> {
+    let take = |chunk: Chunk| -> Result<()> {
         for entry in chunk.entries() {
             match entry.value {
                 Ok((_, digest)) => {
@@ -49,16 +49,14 @@ pub fn read(
             let mut send = |chunk: Chunk| out.send(chunk).map_err(|_| StorageError::cancelled());
             match source {
                 DataSource::Directory(root) => {
-                    read_directory(root, options, detail, &|_, _| false, &mut send)
+                    DirectoryReader::new(root, options, detail).read(&mut send)
                 }
                 DataSource::Copy(copy) => copy.read(options, detail, &mut send),
                 DataSource::Tar(stream) => read_archive(stream, options, detail, &mut send),
             }
         });
         chunks.into_iter().try_for_each(take)?;
-        reader
-            .join()
-            .unwrap_or_else(|it| std::panic::resume_unwind(it))
+        crate::storage::join(reader)
     })?;
     Ok(summary)
 }
@@ -72,7 +70,7 @@ pub fn create_manifest(
     source: DataSource<'_>,
     options: &ReadOptions,
     meter: &dyn Meter,
-) -> Result<(DigestList, DataSummary), StorageError> {
+) -> Result<(DigestList, DataSummary)> {
     list_digests(source, options, true, meter, |entry| entry.file)
 }
 
@@ -81,7 +79,7 @@ pub fn entries(
     source: DataSource<'_>,
     options: &ReadOptions,
     meter: &dyn Meter,
-) -> Result<(DigestList, DataSummary), StorageError> {
+) -> Result<(DigestList, DataSummary)> {
     let digest = |entry: &Entry<'_>| entry.value.ok().map(|(_, digest)| digest);
     list_digests(source, options, false, meter, digest)
 }
@@ -92,7 +90,7 @@ fn list_digests(
     hash: bool,
     meter: &dyn Meter,
     digest: impl Fn(&Entry<'_>) -> Option<Digest>,
-) -> Result<(DigestList, DataSummary), StorageError> {
+) -> Result<(DigestList, DataSummary)> {
     let mut list = DigestList::default();
     let summary = read(source, options, hash, meter, &mut |entry| {
         digest(entry).map_or(Ok(()), |digest| list.push(entry.key, digest))

@@ -7,10 +7,8 @@ use super::copy::{Container, DataCopy};
 use super::entry::decode;
 use super::walk::FileReader;
 use crate::files::file_error;
-use crate::storage::error::{DataFileProblem, StorageError};
+use crate::storage::error::{DataFileProblem, Result, StorageError};
 use crate::storage::key::{TEMP_SUFFIX, path_to_key};
-
-type Result<T> = std::result::Result<T, StorageError>;
 
 impl DataCopy {
     /// Calls `each` with the key and the value of the wanted entries, in any order.

@@ -7,7 +7,7 @@ use std::io::{self, BufReader, Read, Seek, SeekFrom};
 use super::chunk::{Chunk, Detail};
 use super::members::{Member, MemberReader, MemberVisitor, strip_start};
 use super::types::ReadOptions;
-use crate::storage::error::StorageError;
+use crate::storage::error::{Result, StorageError};
 
 const BLOCK: usize = 512;
 /// Bytes of the headers of one member. The `tar` crate keeps them in memory.
@@ -84,8 +84,8 @@ pub(super) fn read_archive(
     stream: impl Read,
     options: &ReadOptions,
     detail: Detail,
-    each: &mut dyn FnMut(Chunk) -> Result<(), StorageError>,
-) -> Result<(), StorageError> {
+    each: &mut dyn FnMut(Chunk) -> Result<()>,
+) -> Result<()> {
     let mut reader = MemberReader::new(options, detail, each);
     for_each(TarInput::stream(stream), &mut |member| {
         reader.add(member.path, member)
@@ -94,7 +94,7 @@ pub(super) fn read_archive(
 }
 
 /// Calls `each` with every member that is no directory, and checks the end of the archive.
-pub(super) fn for_each(input: TarInput<'_>, each: MemberVisitor<'_>) -> Result<(), StorageError> {
+pub(super) fn for_each(input: TarInput<'_>, each: MemberVisitor<'_>) -> Result<()> {
     let limit = Cell::new(MAX_HEADERS);
     let mut archive = tar::Archive::new(Counted {
         inner: input,
@@ -104,18 +104,11 @@ pub(super) fn for_each(input: TarInput<'_>, each: MemberVisitor<'_>) -> Result<(
     });
     let (mut offset, mut files) = (0, 0);
     let broken = |error: &io::Error, offset, files| {
-        let problem = error.to_string();
         // Such an error quotes the header, which may be any bytes.
-        let is_header = problem.starts_with("numeric field");
-        StorageError::TarStream {
-            problem: if is_header {
-                "a header is damaged".to_owned()
-            } else {
-                problem
-            },
-            offset,
-            files,
+        if error.to_string().starts_with("numeric field") {
+            return StorageError::broken("a header is damaged", offset, files);
         }
+        StorageError::broken(error, offset, files)
     };
     for member in archive
         .entries_with_seek()
@@ -152,17 +145,10 @@ pub(super) fn for_each(input: TarInput<'_>, each: MemberVisitor<'_>) -> Result<(
 ///
 /// The archive stopped at its end or at a first zero block, so a second
 /// one must follow.
-fn check_end(mut stream: Counted<'_>, files: u64) -> Result<(), StorageError> {
-    let error = |problem: &str, offset| StorageError::TarStream {
-        problem: problem.to_owned(),
-        offset,
-        files,
-    };
+fn check_end(mut stream: Counted<'_>, files: u64) -> Result<()> {
+    let fail = |problem: &str, offset| Err(StorageError::broken(problem, offset, files));
     if stream.ended {
-        return Err(error(
-            "it ends without the end-of-archive marker",
-            stream.offset,
-        ));
+        return fail("it ends without the end-of-archive marker", stream.offset);
     }
     let mut after = 0;
     let mut buffer = [0; 16 * BLOCK];
@@ -172,18 +158,15 @@ fn check_end(mut stream: Counted<'_>, files: u64) -> Result<(), StorageError> {
             Ok(0) => break,
             Ok(read) => read,
             Err(failure) if failure.kind() == io::ErrorKind::Interrupted => continue,
-            Err(failure) => return Err(error(&failure.to_string(), offset)),
+            Err(failure) => return fail(&failure.to_string(), offset),
         };
         if buffer[..read].iter().any(|byte| *byte != 0) {
-            return Err(error("data after the end-of-archive marker", offset));
+            return fail("data after the end-of-archive marker", offset);
         }
         after += read;
     }
     if after < BLOCK {
-        return Err(error(
-            "its end-of-archive marker is truncated",
-            stream.offset,
-        ));
+        return fail("its end-of-archive marker is truncated", stream.offset);
     }
     Ok(())
 }

@@ -10,16 +10,13 @@ use super::types::{DataSource, ReadOptions, SourceState};
 use crate::files::{PrivateFile, file_error};
 use crate::model::SilentMeter;
 use crate::storage::digests::{DigestList, DigestSource};
-use crate::storage::error::StorageError;
+use crate::storage::error::Result;
 use crate::storage::key::key_to_path;
 
 /// Finds the files that are missing or different in the archive `base`.
 ///
 /// Returns their paths and their size in bytes.
-pub fn find_stale_files(
-    base: &Path,
-    wanted: &DigestList,
-) -> Result<(Vec<String>, u64), StorageError> {
+pub fn find_stale_files(base: &Path, wanted: &DigestList) -> Result<(Vec<String>, u64)> {
     let tar = File::open(base).map_err(file_error("open", base))?;
     let tar = DataSource::Tar(Box::new(tar));
     let (archived, _) = create_manifest(tar, &ReadOptions::new(SourceState::Live), &SilentMeter)?;
@@ -37,12 +34,7 @@ pub fn find_stale_files(
 /// Merges two archives into `to`: the files of `news`, and the other `wanted` files of `base`.
 ///
 /// It does not compare digests: the reader of the archive checks it with the manifest.
-pub fn merge_archives(
-    base: &Path,
-    news: &Path,
-    wanted: &DigestList,
-    to: &Path,
-) -> Result<(), StorageError> {
+pub fn merge_archives(base: &Path, news: &Path, wanted: &DigestList, to: &Path) -> Result<()> {
     let mut kept = HashSet::new();
     let (mut all, mut key) = (wanted.digests(), String::new());
     while all.next_digest(&mut key)?.is_some() {

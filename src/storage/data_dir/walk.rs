@@ -12,7 +12,7 @@ use rustix::fs::{Mode, OFlags, openat};
 use super::chunk::{Chunk, Detail, check_size, is_foreign, is_ignored, is_unfinished};
 use super::types::{ReadOptions, SkipReason, SourceState};
 use crate::files::file_error;
-use crate::storage::error::{DataFileProblem, StorageError};
+use crate::storage::error::{DataFileProblem, Result, StorageError};
 use crate::storage::key::{key_to_path, path_to_key, split};
 
 const READERS: usize = 2;
@@ -22,202 +22,193 @@ const FILES_PER_JOB: usize = 256;
 const QUEUE: usize = 4;
 
 /// The contents of one job in parts, or the error that ended the listing.
-type Turn = Result<Receiver<Result<Chunk, StorageError>>, StorageError>;
-
-/// True for a name at the top that is not read. The second parameter is true for a directory.
-type LeavesOut<'a> = &'a (dyn Fn(&str, bool) -> bool + Sync);
+type Turn = Result<Receiver<Result<Chunk>>>;
 
 /// Keys of neighbouring files, and the channel for their contents.
 struct Job {
     keys: Vec<String>,
-    out: SyncSender<Result<Chunk, StorageError>>,
+    out: SyncSender<Result<Chunk>>,
 }
 
-/// Reads the files below `root` in ascending order of their keys.
-pub(super) fn read_directory(
-    root: &Path,
-    options: &ReadOptions,
+/// Reads the files below a data directory.
+pub(super) struct DirectoryReader<'a> {
+    root: &'a Path,
+    options: &'a ReadOptions,
     detail: Detail,
-    leaves_out: LeavesOut<'_>,
-    each: &mut dyn FnMut(Chunk) -> Result<(), StorageError>,
-) -> Result<(), StorageError> {
-    thread::scope(|scope| {
-        let (jobs, queue) = sync_channel::<Job>(QUEUE);
-        let (turns, in_order) = sync_channel::<Turn>(QUEUE);
-        let queue = std::sync::Arc::new(Mutex::new(queue));
-        for _ in 0..READERS {
-            let queue = std::sync::Arc::clone(&queue);
-            scope.spawn(move || read_jobs(root, options, detail, &queue));
-        }
-        drop(queue);
-        scope.spawn(move || {
-            if let Err(error) = plan_jobs(root, options, leaves_out, &jobs, &turns) {
-                // Fails only if the receiver is gone.
-                let _ = turns.send(Err(error));
-            }
-        });
-        // An early return drops `in_order`; senders then fail and the threads end.
-        for turn in in_order {
-            for chunk in turn? {
-                each(chunk?)?;
-            }
-        }
-        Ok(())
-    })
+    /// True for a name at the top that is not read. The second parameter is true for a directory.
+    pub leaves_out: &'a (dyn Fn(&str, bool) -> bool + Sync),
 }
 
-/// Lists all files and divides them into jobs. Stops early if the receivers are gone.
-fn plan_jobs(
-    root: &Path,
-    options: &ReadOptions,
-    leaves_out: LeavesOut<'_>,
-    jobs: &SyncSender<Job>,
-    turns: &SyncSender<Turn>,
-) -> Result<(), StorageError> {
-    // The next key is the last one. The key of a directory ends with a slash, so that sorting the
-    // keys sorts those below them.
-    let mut pending = Vec::new();
-    let mut unknown = Chunk::default();
-    list(root, "", options, leaves_out, &mut pending, &mut unknown)?;
-    let mut keys = Vec::new();
-    while let Some(key) = pending.pop() {
-        if key.ends_with('/') {
-            list(root, &key, options, leaves_out, &mut pending, &mut unknown)?;
-        } else if !is_ignored(&key) {
-            keys.push(key);
+impl<'a> DirectoryReader<'a> {
+    pub(super) fn new(root: &'a Path, options: &'a ReadOptions, detail: Detail) -> Self {
+        Self {
+            root,
+            options,
+            detail,
+            leaves_out: &|_, _| false,
         }
-        if keys.len() == FILES_PER_JOB || pending.is_empty() {
-            let (out, turn) = sync_channel(2);
-            let keys = std::mem::take(&mut keys);
-            if turns.send(Ok(turn)).is_err() || jobs.send(Job { keys, out }).is_err() {
+    }
+
+    /// Reads them in ascending order of their keys.
+    pub(super) fn read(&self, each: &mut dyn FnMut(Chunk) -> Result<()>) -> Result<()> {
+        thread::scope(|scope| {
+            let (jobs, queue) = sync_channel::<Job>(QUEUE);
+            let (turns, in_order) = sync_channel::<Turn>(QUEUE);
+            let queue = std::sync::Arc::new(Mutex::new(queue));
+            for _ in 0..READERS {
+                let queue = std::sync::Arc::clone(&queue);
+                scope.spawn(move || self.read_jobs(&queue));
+            }
+            drop(queue);
+            scope.spawn(move || {
+                if let Err(error) = self.plan_jobs(&jobs, &turns) {
+                    // Fails only if the receiver is gone.
+                    let _ = turns.send(Err(error));
+                }
+            });
+            // An early return drops `in_order`; senders then fail and the threads end.
+            for turn in in_order {
+                for chunk in turn? {
+                    each(chunk?)?;
+                }
+            }
+            Ok(())
+        })
+    }
+
+    /// Lists all files and divides them into jobs. Stops early if the receivers are gone.
+    fn plan_jobs(&self, jobs: &SyncSender<Job>, turns: &SyncSender<Turn>) -> Result<()> {
+        // The next key is the last one. The key of a directory ends with a slash, so that sorting
+        // the keys sorts those below them.
+        let mut pending = Vec::new();
+        let mut unknown = Chunk::default();
+        self.list("", &mut pending, &mut unknown)?;
+        let mut keys = Vec::new();
+        while let Some(key) = pending.pop() {
+            if key.ends_with('/') {
+                self.list(&key, &mut pending, &mut unknown)?;
+            } else if !is_ignored(&key) {
+                keys.push(key);
+            }
+            if keys.len() == FILES_PER_JOB || pending.is_empty() {
+                let (out, turn) = sync_channel(2);
+                let keys = std::mem::take(&mut keys);
+                if turns.send(Ok(turn)).is_err() || jobs.send(Job { keys, out }).is_err() {
+                    return Ok(());
+                }
+            }
+        }
+        let (out, turn) = sync_channel(1);
+        // Fails only if the receiver is gone.
+        let _ = out.send(Ok(unknown));
+        let _ = turns.send(Ok(turn));
+        Ok(())
+    }
+
+    /// Adds the children of the directory `prefix` to `pending`, the first one last.
+    ///
+    /// Files that no server wrote go to `unknown`.
+    fn list(&self, prefix: &str, pending: &mut Vec<String>, unknown: &mut Chunk) -> Result<()> {
+        let directory = self.root.join(prefix);
+        let children = match std::fs::read_dir(&directory) {
+            Ok(children) => children,
+            // A running server has just removed it.
+            Err(error)
+                if error.kind() == io::ErrorKind::NotFound
+                    && !prefix.is_empty()
+                    && self.options.phase == SourceState::Live =>
+            {
                 return Ok(());
             }
-        }
-    }
-    let (out, turn) = sync_channel(1);
-    // Fails only if the receiver is gone.
-    let _ = out.send(Ok(unknown));
-    let _ = turns.send(Ok(turn));
-    Ok(())
-}
-
-/// Adds the children of the directory `prefix` to `pending`, the first one last.
-///
-/// Files that no server wrote go to `unknown`.
-fn list(
-    root: &Path,
-    prefix: &str,
-    options: &ReadOptions,
-    leaves_out: LeavesOut<'_>,
-    pending: &mut Vec<String>,
-    unknown: &mut Chunk,
-) -> Result<(), StorageError> {
-    let directory = root.join(prefix);
-    let children = match std::fs::read_dir(&directory) {
-        Ok(children) => children,
-        // A running server has just removed it.
-        Err(error)
-            if error.kind() == io::ErrorKind::NotFound
-                && !prefix.is_empty()
-                && options.phase == SourceState::Live =>
-        {
-            return Ok(());
-        }
-        Err(error) => return Err(file_error("list", &directory)(error).into()),
-    };
-    let start = pending.len();
-    for child in children {
-        let child = child.map_err(file_error("list", &directory))?;
-        let name = child.file_name();
-        let path = format!("{prefix}{}", name.to_string_lossy());
-        if prefix.is_empty() && is_foreign(&path) {
-            continue;
-        }
-        let kind = child
-            .file_type()
-            .map_err(file_error("examine", &child.path()))?;
-        if prefix.is_empty() && leaves_out(&path, kind.is_dir()) {
-            let end = if kind.is_dir() { "/" } else { "" };
-            unknown.skip(path + end, SkipReason::Unknown);
-            continue;
-        }
-        if name.to_str().is_none() {
-            return Err(StorageError::data_file(path, DataFileProblem::NotUtf8));
-        }
-        pending.push(if kind.is_dir() {
-            path + "/"
-        } else if kind.is_file() {
-            let Some(key) = path_to_key(&path)? else {
-                unknown.skip(path, SkipReason::Unknown);
+            Err(error) => return Err(file_error("list", &directory)(error).into()),
+        };
+        let start = pending.len();
+        for child in children {
+            let child = child.map_err(file_error("list", &directory))?;
+            let name = child.file_name();
+            let path = format!("{prefix}{}", name.to_string_lossy());
+            if prefix.is_empty() && is_foreign(&path) {
                 continue;
-            };
-            key
-        } else {
-            let what = if kind.is_symlink() {
-                "symbolic link"
+            }
+            let kind = child
+                .file_type()
+                .map_err(file_error("examine", &child.path()))?;
+            if prefix.is_empty() && (self.leaves_out)(&path, kind.is_dir()) {
+                let end = if kind.is_dir() { "/" } else { "" };
+                unknown.skip(path + end, SkipReason::Unknown);
+                continue;
+            }
+            if name.to_str().is_none() {
+                return Err(StorageError::data_file(path, DataFileProblem::NotUtf8));
+            }
+            pending.push(if kind.is_dir() {
+                path + "/"
+            } else if kind.is_file() {
+                let Some(key) = path_to_key(&path)? else {
+                    unknown.skip(path, SkipReason::Unknown);
+                    continue;
+                };
+                key
             } else {
-                "special file"
-            };
-            let problem = DataFileProblem::NotAFile(what);
-            return Err(StorageError::data_file(path, problem));
-        });
+                let what = if kind.is_symlink() {
+                    "symbolic link"
+                } else {
+                    "special file"
+                };
+                let problem = DataFileProblem::NotAFile(what);
+                return Err(StorageError::data_file(path, problem));
+            });
+        }
+        pending[start..].sort_unstable_by(|a, b| b.cmp(a));
+        Ok(())
     }
-    pending[start..].sort_unstable_by(|a, b| b.cmp(a));
-    Ok(())
-}
 
-/// Reads files until no job is left.
-fn read_jobs(root: &Path, options: &ReadOptions, detail: Detail, queue: &Mutex<Receiver<Job>>) {
-    let mut reader = FileReader::default();
-    loop {
-        // A reader that panicked has not changed the queue itself.
-        let next = queue
-            .lock()
-            .unwrap_or_else(std::sync::PoisonError::into_inner)
-            .recv();
-        let Ok(job) = next else { return };
-        let mut chunk = Chunk::default();
-        for key in job.keys {
-            if let Err(error) = read_file(root, key, options, detail, &mut reader, &mut chunk) {
-                let _ = job.out.send(Err(error));
-                return;
+    /// Reads files until no job is left.
+    fn read_jobs(&self, queue: &Mutex<Receiver<Job>>) {
+        let mut reader = FileReader::default();
+        loop {
+            // A reader that panicked has not changed the queue itself.
+            let next = queue
+                .lock()
+                .unwrap_or_else(std::sync::PoisonError::into_inner)
+                .recv();
+            let Ok(job) = next else { return };
+            let mut chunk = Chunk::default();
+            for key in job.keys {
+                if let Err(error) = self.read_file(key, &mut reader, &mut chunk) {
+                    let _ = job.out.send(Err(error));
+                    return;
+                }
+                if chunk.is_full() && job.out.send(Ok(std::mem::take(&mut chunk))).is_err() {
+                    return;
+                }
             }
-            if chunk.is_full() && job.out.send(Ok(std::mem::take(&mut chunk))).is_err() {
+            if job.out.send(Ok(chunk)).is_err() {
                 return;
             }
         }
-        if job.out.send(Ok(chunk)).is_err() {
-            return;
-        }
     }
-}
 
-fn read_file(
-    root: &Path,
-    key: String,
-    options: &ReadOptions,
-    detail: Detail,
-    reader: &mut FileReader,
-    chunk: &mut Chunk,
-) -> Result<(), StorageError> {
-    if is_unfinished(&key, options.phase) {
-        chunk.skip(key, SkipReason::Temporary);
-        return Ok(());
-    }
-    let relative = key_to_path(&key)?;
-    let content = match reader.read(root, &relative) {
-        Ok(Ok(content)) => content,
-        Ok(Err(problem)) => return Err(StorageError::data_file(relative, problem)),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            if options.phase == SourceState::Sealed {
-                return Err(StorageError::data_file(relative, DataFileProblem::Vanished));
-            }
-            chunk.skip(key, SkipReason::Vanished);
+    fn read_file(&self, key: String, reader: &mut FileReader, chunk: &mut Chunk) -> Result<()> {
+        if is_unfinished(&key, self.options.phase) {
+            chunk.skip(key, SkipReason::Temporary);
             return Ok(());
         }
-        Err(error) => return Err(file_error("read", &root.join(relative))(error).into()),
-    };
-    chunk.add(key, content, options, detail)
+        let relative = key_to_path(&key)?;
+        let content = match reader.read(self.root, &relative) {
+            Ok(Ok(content)) => content,
+            Ok(Err(problem)) => return Err(StorageError::data_file(relative, problem)),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                if self.options.phase == SourceState::Sealed {
+                    return Err(StorageError::data_file(relative, DataFileProblem::Vanished));
+                }
+                chunk.skip(key, SkipReason::Vanished);
+                return Ok(());
+            }
+            Err(error) => return Err(file_error("read", &self.root.join(relative))(error).into()),
+        };
+        chunk.add(key, content, self.options, self.detail)
+    }
 }
 
 /// Reads many small files. It keeps their directory open, which saves a fifth of the time.

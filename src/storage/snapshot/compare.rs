@@ -9,14 +9,14 @@ use serde::Serialize;
 use super::reader::SnapshotReader;
 use crate::storage::bounded::TruncatedList;
 use crate::storage::digests::{Digest, DigestSource};
-use crate::storage::error::StorageError;
+use crate::storage::error::Result;
 
 /// The digests of a snapshot's values. The snapshot is verified only when read to its end.
 #[derive(Debug)]
 pub struct SnapshotDigests<R: Read>(pub SnapshotReader<R>);
 
 impl<R: Read> DigestSource for SnapshotDigests<R> {
-    fn next_digest(&mut self, into: &mut String) -> Result<Option<Digest>, StorageError> {
+    fn next_digest(&mut self, into: &mut String) -> Result<Option<Digest>> {
         Ok(self.0.next_entry()?.map(|(key, value)| {
             into.clear();
             into.push_str(key);
@@ -50,10 +50,7 @@ impl Diff {
 /// The lists may be snapshots ([`SnapshotDigests`]), the values of a data directory
 /// ([`entries`](crate::storage::data_dir::entries)), or a stored list
 /// ([`DigestReader`](crate::storage::DigestReader)).
-pub fn diff_entries(
-    left: &mut dyn DigestSource,
-    right: &mut dyn DigestSource,
-) -> Result<Diff, StorageError> {
+pub fn diff_entries(left: &mut dyn DigestSource, right: &mut dyn DigestSource) -> Result<Diff> {
     let mut found = Diff::default();
     merge_digests(left, right, &mut |key, left, right| match (left, right) {
         (Some(_), None) => found.only_left.push(key.to_owned()),
@@ -70,7 +67,7 @@ pub fn diff_entries(
 pub fn differing_keys(
     left: &mut dyn DigestSource,
     right: &mut dyn DigestSource,
-) -> Result<(BTreeSet<String>, u64), StorageError> {
+) -> Result<(BTreeSet<String>, u64)> {
     let (mut differing, mut equal) = (BTreeSet::new(), 0);
     merge_digests(left, right, &mut |key, left, right| {
         if left == right {
@@ -90,7 +87,7 @@ pub(crate) fn merge_digests(
     left: &mut dyn DigestSource,
     right: &mut dyn DigestSource,
     each: &mut EachPair<'_>,
-) -> Result<(), StorageError> {
+) -> Result<()> {
     let (mut left_key, mut right_key) = (String::new(), String::new());
     let mut left_now = left.next_digest(&mut left_key)?;
     let mut right_now = right.next_digest(&mut right_key)?;

@@ -11,7 +11,7 @@ use crate::model::{Meter, Unit};
 use crate::storage::barrier::KEYRING;
 use crate::storage::bounded::{KeySize, TruncatedList};
 use crate::storage::data_dir::add_child_namespace;
-use crate::storage::error::StorageError;
+use crate::storage::error::{Result, StorageError};
 
 /// The entry with the certificates that authenticate Raft's voters to each other.
 pub const RAFT_TLS: &str = "core/raft/tls";
@@ -63,10 +63,7 @@ pub struct Inspection {
 }
 
 /// Reads a whole snapshot and verifies it. A server can unseal it only with a keyring.
-pub fn verify<R: Read>(
-    archive: SnapshotReader<R>,
-    meter: &dyn Meter,
-) -> Result<Verified, StorageError> {
+pub fn verify<R: Read>(archive: SnapshotReader<R>, meter: &dyn Meter) -> Result<Verified> {
     let mut has_keyring = false;
     let verified = read_entries(archive, meter, &mut |key, value| {
         has_keyring |= key == KEYRING && !value.is_empty();
@@ -79,10 +76,7 @@ pub fn verify<R: Read>(
 }
 
 /// Reads a whole snapshot, verifies it and counts its entries.
-pub fn inspect<R: Read>(
-    archive: SnapshotReader<R>,
-    meter: &dyn Meter,
-) -> Result<Inspection, StorageError> {
+pub fn inspect<R: Read>(archive: SnapshotReader<R>, meter: &dyn Meter) -> Result<Inspection> {
     let mut prefixes = BTreeMap::<String, PrefixCount>::new();
     let mut largest = Vec::new();
     let mut oversized = TruncatedList::default();
@@ -110,7 +104,7 @@ pub fn inspect<R: Read>(
 }
 
 /// Returns the value of `core/raft/tls` after verifying the whole snapshot.
-pub fn read_raft_tls<R: Read>(archive: SnapshotReader<R>) -> Result<Option<Vec<u8>>, StorageError> {
+pub fn read_raft_tls<R: Read>(archive: SnapshotReader<R>) -> Result<Option<Vec<u8>>> {
     let mut found = None;
     archive.for_each(|key, value| {
         if key == RAFT_TLS {
@@ -145,7 +139,7 @@ fn read_entries<R: Read>(
     mut archive: SnapshotReader<R>,
     meter: &dyn Meter,
     each: &mut dyn FnMut(&str, &[u8]),
-) -> Result<Verified, StorageError> {
+) -> Result<Verified> {
     let mut value_bytes = 0;
     let mut raft_tls = false;
     while let Some((key, value)) = archive.next_entry()? {

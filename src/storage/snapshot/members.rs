@@ -4,7 +4,7 @@ use std::io::{self, BufRead, BufReader, Read};
 
 use flate2::bufread::GzDecoder;
 
-use crate::storage::error::StorageError;
+use crate::storage::error::{Result, StorageError};
 
 const BLOCK: usize = 512;
 const BLOCK64: u64 = 512;
@@ -51,7 +51,7 @@ impl<R: Read> TarReader<R> {
 
     /// Returns name and size of the next member, or `None` at the end. The current one must have
     /// been read.
-    pub(super) fn next(&mut self) -> Result<Option<(String, u64)>, StorageError> {
+    pub(super) fn next(&mut self) -> Result<Option<(String, u64)>> {
         self.skip_padding()?;
         "next header".clone_into(&mut self.part);
         let start = self.offset;
@@ -83,14 +83,12 @@ impl<R: Read> TarReader<R> {
     }
 
     /// Returns the buffered part of the current member; empty at its end.
-    pub(super) fn chunk(&mut self) -> Result<&[u8], StorageError> {
+    pub(super) fn chunk(&mut self) -> Result<&[u8]> {
         if self.left == 0 {
             return Ok(&[]);
         }
         // Filled first and borrowed afterwards, so that the error can borrow.
-        if let Err(error) = fill(&mut self.gzip) {
-            return Err(self.failed(&error));
-        }
+        fill(&mut self.gzip).map_err(|error| self.failed(&error))?;
         if self.gzip.buffer().is_empty() {
             return Err(self.error("the archive is truncated"));
         }
@@ -106,7 +104,7 @@ impl<R: Read> TarReader<R> {
     }
 
     /// Returns the whole current member, which may have at most `most` bytes.
-    pub(super) fn read_all(&mut self, most: u64) -> Result<Vec<u8>, StorageError> {
+    pub(super) fn read_all(&mut self, most: u64) -> Result<Vec<u8>> {
         if self.left > most {
             return Err(self.error(format!(
                 "it has {} bytes, more than the limit of {most}",
@@ -125,7 +123,7 @@ impl<R: Read> TarReader<R> {
         }
     }
 
-    fn read_exact(&mut self, into: &mut [u8]) -> Result<(), StorageError> {
+    fn read_exact(&mut self, into: &mut [u8]) -> Result<()> {
         self.gzip
             .read_exact(into)
             .map_err(|error| self.failed(&error))?;
@@ -133,7 +131,7 @@ impl<R: Read> TarReader<R> {
         Ok(())
     }
 
-    fn skip_padding(&mut self) -> Result<(), StorageError> {
+    fn skip_padding(&mut self) -> Result<()> {
         let mut block = [0; BLOCK];
         let padding = usize::try_from(self.padding).unwrap_or(BLOCK);
         self.padding = 0;
@@ -148,7 +146,7 @@ impl<R: Read> TarReader<R> {
     ///
     /// The end marker needs a second block, only zeros may follow it, and nothing may follow the
     /// gzip.
-    fn check_end(&mut self) -> Result<(), StorageError> {
+    fn check_end(&mut self) -> Result<()> {
         "end marker".clone_into(&mut self.part);
         let mut block = [0; BLOCK];
         self.read_exact(&mut block)?;
@@ -156,9 +154,7 @@ impl<R: Read> TarReader<R> {
             return Err(self.error("the second block of the end marker is missing"));
         }
         loop {
-            if let Err(error) = fill(&mut self.gzip) {
-                return Err(self.failed(&error));
-            }
+            fill(&mut self.gzip).map_err(|error| self.failed(&error))?;
             let buffer = self.gzip.buffer();
             if buffer.iter().any(|byte| *byte != 0) {
                 return Err(self.error("data after the end marker"));
@@ -170,11 +166,8 @@ impl<R: Read> TarReader<R> {
             self.offset += read as u64;
             self.gzip.consume(read);
         }
-        let behind = match fill(self.gzip.get_mut().get_mut()) {
-            Ok(()) => !self.gzip.get_ref().get_ref().buffer().is_empty(),
-            Err(error) => return Err(self.failed(&error)),
-        };
-        if behind {
+        fill(self.gzip.get_mut().get_mut()).map_err(|error| self.failed(&error))?;
+        if !self.gzip.get_ref().get_ref().buffer().is_empty() {
             return Err(self.error("data after the end of the gzip"));
         }
         Ok(())

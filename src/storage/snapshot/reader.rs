@@ -11,7 +11,7 @@ use super::members::TarReader;
 use super::meta::Meta;
 use super::state::StateReader;
 use crate::files::file_error;
-use crate::storage::error::StorageError;
+use crate::storage::error::Result;
 
 const META: &str = "meta.json";
 const STATE: &str = "state.bin";
@@ -42,7 +42,7 @@ impl<R: Read> std::fmt::Debug for SnapshotReader<R> {
 
 impl SnapshotReader<File> {
     /// Opens a snapshot file.
-    pub fn open(path: &Path) -> Result<Self, StorageError> {
+    pub fn open(path: &Path) -> Result<Self> {
         let file = File::open(path).map_err(file_error("open", path))?;
         Ok(Self::new(file))
     }
@@ -61,7 +61,7 @@ impl<R: Read> SnapshotReader<R> {
     }
 
     /// Returns the next entry, or `None` when the whole snapshot is read and verified.
-    pub fn next_entry(&mut self) -> Result<Option<(&str, &[u8])>, StorageError> {
+    pub fn next_entry(&mut self) -> Result<Option<(&str, &[u8])>> {
         while !self.finished {
             if let Some(state) = &mut self.state
                 && state.advance(&mut self.archive)?
@@ -75,10 +75,7 @@ impl<R: Read> SnapshotReader<R> {
     }
 
     /// Calls `each` with every key and value, then returns the metadata of the verified snapshot.
-    pub fn for_each(
-        mut self,
-        mut each: impl FnMut(&str, &[u8]) -> Result<(), StorageError>,
-    ) -> Result<Meta, StorageError> {
+    pub fn for_each(mut self, mut each: impl FnMut(&str, &[u8]) -> Result<()>) -> Result<Meta> {
         while let Some((key, value)) = self.next_entry()? {
             each(key, value)?;
         }
@@ -86,7 +83,7 @@ impl<R: Read> SnapshotReader<R> {
     }
 
     /// Returns the metadata after the last entry.
-    pub(super) fn verified_meta(&self) -> Result<Meta, StorageError> {
+    pub(super) fn verified_meta(&self) -> Result<Meta> {
         match &self.meta {
             Some(meta) if self.finished => Ok(meta.clone()),
             _ => Err(self.archive.error("it is not read to its end")),
@@ -118,9 +115,9 @@ impl<R: Read> SnapshotReader<R> {
         self.state.as_ref().map_or(0, StateReader::size)
     }
 
-    fn read_member(&mut self) -> Result<(), StorageError> {
+    fn read_member(&mut self) -> Result<()> {
         let Some((name, size)) = self.archive.next()? else {
-            self.check_members()?;
+            self.check_members().map_err(|it| self.archive.error(it))?;
             self.finished = true;
             return Ok(());
         };
@@ -145,16 +142,16 @@ impl<R: Read> SnapshotReader<R> {
     }
 
     /// Checks that all members exist and match each other.
-    fn check_members(&self) -> Result<(), StorageError> {
+    fn check_members(&self) -> Result<(), String> {
         let (Some(meta), Some(state), Some(sums)) = (&self.meta, &self.state, self.sums()) else {
-            return Err(self.archive.error(
-                "a member is missing: a snapshot needs meta.json, state.bin and SHA256SUMS",
-            ));
+            return Err(
+                "a member is missing: a snapshot needs meta.json, state.bin and SHA256SUMS".into(),
+            );
         };
         if meta.size != state.size() {
             let (expected, size) = (meta.size, state.size());
             let problem = format!("meta.json says {expected} bytes of state.bin, there are {size}");
-            return Err(self.archive.error(problem));
+            return Err(problem);
         }
         let mut unlisted = BTreeMap::from([
             (META, hex::encode(Sha256::digest(&self.members[META]))),
@@ -169,12 +166,10 @@ impl<R: Read> SnapshotReader<R> {
                 }
                 None => format!("SHA256SUMS has an unexpected line: {line:?}"),
             };
-            return Err(self.archive.error(problem));
+            return Err(problem);
         }
         match unlisted.first_key_value() {
-            Some((name, _)) => Err(self
-                .archive
-                .error(format!("SHA256SUMS does not list {name}"))),
+            Some((name, _)) => Err(format!("SHA256SUMS does not list {name}")),
             None => Ok(()),
         }
     }

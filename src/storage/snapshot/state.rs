@@ -2,10 +2,11 @@
 
 use std::io::Read;
 
+use prost::length_delimiter_len;
 use sha2::{Digest as _, Sha256};
 
 use super::members::TarReader;
-use crate::storage::error::StorageError;
+use crate::storage::error::{Result, StorageError};
 use crate::storage::key::{MAX_KEY_BYTES, MAX_VALUE_BYTES};
 
 /// Tag of the key: field 1, length-delimited.
@@ -25,11 +26,11 @@ pub(super) fn put_entry(key: &str, value: &[u8], into: &mut Vec<u8>) {
 /// Returns the encoded length of an entry, given the lengths of key and value.
 pub(crate) fn entry_length(key: usize, value: usize) -> usize {
     let message = message_length(key, value);
-    varint_length(message) + message
+    length_delimiter_len(message) + message
 }
 
 fn message_length(key: usize, value: usize) -> usize {
-    let field = |length: usize| 1 + varint_length(length) + length;
+    let field = |length: usize| 1 + length_delimiter_len(length) + length;
     field(key) + if value == 0 { 0 } else { field(value) }
 }
 
@@ -37,11 +38,6 @@ fn put_field(tag: u8, content: &[u8], into: &mut Vec<u8>) {
     into.push(tag);
     put_varint(content.len(), into);
     into.extend_from_slice(content);
-}
-
-fn varint_length(value: usize) -> usize {
-    let bits = usize::BITS - (value | 1).leading_zeros();
-    bits.div_ceil(7) as usize
 }
 
 fn put_varint(mut value: usize, into: &mut Vec<u8>) {
@@ -53,7 +49,7 @@ fn put_varint(mut value: usize, into: &mut Vec<u8>) {
 }
 
 /// Reads messages, and accepts only well-formed ones in strictly ascending order.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct StateReader {
     hasher: Sha256,
     /// Offset in `state.bin`, and the start of the current entry.
@@ -70,15 +66,8 @@ pub(super) struct StateReader {
 impl StateReader {
     pub(super) fn new(size: u64) -> Self {
         Self {
-            hasher: Sha256::new(),
-            offset: 0,
-            start: 0,
             size,
-            index: 0,
-            key: String::new(),
-            last: String::new(),
-            value: Vec::new(),
-            key_read: false,
+            ..Self::default()
         }
     }
 
@@ -108,10 +97,7 @@ impl StateReader {
     }
 
     /// Reads the next message; returns false at the end.
-    pub(super) fn advance<R: Read>(
-        &mut self,
-        from: &mut TarReader<R>,
-    ) -> Result<bool, StorageError> {
+    pub(super) fn advance<R: Read>(&mut self, from: &mut TarReader<R>) -> Result<bool> {
         if self.offset == self.size {
             return Ok(false);
         }
@@ -165,12 +151,7 @@ impl StateReader {
     }
 
     /// Reads a length that must fit before `end`, and returns where its bytes end.
-    fn length<R: Read>(
-        &mut self,
-        from: &mut TarReader<R>,
-        end: u64,
-        what: &str,
-    ) -> Result<u64, StorageError> {
+    fn length<R: Read>(&mut self, from: &mut TarReader<R>, end: u64, what: &str) -> Result<u64> {
         let length = self.varint(from, end)?;
         let left = end - self.offset;
         if length > left {
@@ -179,7 +160,7 @@ impl StateReader {
         Ok(self.offset + length)
     }
 
-    fn varint<R: Read>(&mut self, from: &mut TarReader<R>, end: u64) -> Result<u64, StorageError> {
+    fn varint<R: Read>(&mut self, from: &mut TarReader<R>, end: u64) -> Result<u64> {
         let mut value = 0_u64;
         for shift in (0..64).step_by(7) {
             let next = if self.offset == end {
@@ -190,7 +171,9 @@ impl StateReader {
             let Some(&byte) = next else {
                 return Err(self.error("a number is truncated"));
             };
-            self.take(from, &[byte]);
+            self.hasher.update([byte]);
+            self.offset += 1;
+            from.consume(1);
             value |= u64::from(byte & 0x7f) << shift;
             if byte < 0x80 {
                 if (shift == 63 && byte > 1) || (shift > 0 && byte == 0) {
@@ -209,7 +192,7 @@ impl StateReader {
         from: &mut TarReader<R>,
         end: u64,
         into: &mut Vec<u8>,
-    ) -> Result<(), StorageError> {
+    ) -> Result<()> {
         let start = self.offset;
         while self.offset < end {
             // A size that is only claimed shows as a truncation first.
@@ -229,11 +212,5 @@ impl StateReader {
             from.consume(taken);
         }
         Ok(())
-    }
-
-    fn take<R: Read>(&mut self, from: &mut TarReader<R>, bytes: &[u8]) {
-        self.hasher.update(bytes);
-        self.offset += bytes.len() as u64;
-        from.consume(bytes.len());
     }
 }

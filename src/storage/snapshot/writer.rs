@@ -11,7 +11,7 @@ use sha2::{Digest as _, Sha256};
 use super::meta::Meta;
 use super::state::put_entry;
 use crate::files::{HashingWriter, PrivateFile, file_error};
-use crate::storage::error::StorageError;
+use crate::storage::error::{Result, StorageError};
 
 /// Size of the pieces of `state.bin` that the two threads exchange, in bytes.
 const PIECE: usize = 1 << 20;
@@ -39,8 +39,8 @@ pub(crate) type Put<'a> = dyn FnMut(&str, &[u8]) + 'a;
 pub(crate) fn write(
     out: &Path,
     meta: &Meta,
-    entries: impl FnMut(&mut Put<'_>) -> Result<bool, StorageError> + Send,
-) -> Result<Written, StorageError> {
+    entries: impl FnMut(&mut Put<'_>) -> Result<bool> + Send,
+) -> Result<Written> {
     let mut file = PrivateFile::create(out)?;
     let failed = || file_error("write", out);
     let (bytes, sha256) = thread::scope(|scope| {
@@ -50,10 +50,7 @@ pub(crate) fn write(
         let packed = write_members(&mut gzip, meta, pieces);
         // The other thread has ended, because its receiver is gone. Its error explains more than "a
         // short stream".
-        match handle.join() {
-            Ok(result) => result?,
-            Err(panic) => std::panic::resume_unwind(panic),
-        }
+        crate::storage::join(handle)?;
         packed.map_err(failed())?;
         let archive = gzip.finish().and_then(HashingWriter::finish);
         Ok::<_, StorageError>(archive.map_err(failed())?)
@@ -63,9 +60,9 @@ pub(crate) fn write(
 }
 
 fn encode_entries(
-    mut entries: impl FnMut(&mut Put<'_>) -> Result<bool, StorageError>,
+    mut entries: impl FnMut(&mut Put<'_>) -> Result<bool>,
     full: &SyncSender<Vec<u8>>,
-) -> Result<(), StorageError> {
+) -> Result<()> {
     let mut piece = Vec::with_capacity(PIECE + PIECE / 4);
     while entries(&mut |key, value| put_entry(key, value, &mut piece))? {
         if piece.len() >= PIECE {
