@@ -34,12 +34,8 @@ pub struct Keys {
     pub shares: Vec<SecretString>,
     /// Any token that may make the calls of a run. Empty if there is none: only a source that is
     /// down, or that unseals itself, can be moved without one.
-    #[serde(rename = "root_token", alias = "token", default = "no_token")]
+    #[serde(rename = "root_token", alias = "token", default)]
     pub token: SecretString,
-}
-
-fn no_token() -> SecretString {
-    SecretString::from("")
 }
 
 impl Keys {
@@ -127,11 +123,7 @@ impl Keys {
             root_token: &'a str,
         }
         let text = Text {
-            unseal_keys_b64: self
-                .shares
-                .iter()
-                .map(ExposeSecret::expose_secret)
-                .collect(),
+            unseal_keys_b64: self.expose_shares(),
             root_token: self.token.expose_secret(),
         };
         let length: usize = text.unseal_keys_b64.iter().map(|it| it.len()).sum();
@@ -146,7 +138,7 @@ impl Keys {
     /// Reads the fields of a Secret; `None` without shares.
     pub fn from_secret(data: &BTreeMap<String, SecretString>) -> Option<Self> {
         let shares = read_shares(data);
-        let token = data.get(ROOT_TOKEN).cloned().unwrap_or_else(no_token);
+        let token = data.get(ROOT_TOKEN).cloned().unwrap_or_default();
         (!shares.is_empty()).then_some(Self { shares, token })
     }
 
@@ -157,15 +149,16 @@ impl Keys {
 
     /// Returns the fields of a Secret.
     pub fn to_secret(&self) -> BTreeMap<String, SecretString> {
-        let lines: Vec<&str> = self
-            .shares
-            .iter()
-            .map(SecretString::expose_secret)
-            .collect();
+        let lines = self.expose_shares();
         BTreeMap::from([
             (UNSEAL_KEY.to_owned(), SecretString::from(lines.join("\n"))),
             (ROOT_TOKEN.to_owned(), self.token.clone()),
         ])
+    }
+
+    fn expose_shares(&self) -> Vec<&str> {
+        let shares = self.shares.iter();
+        shares.map(SecretString::expose_secret).collect()
     }
 
     /// Returns the bytes of each valid share.

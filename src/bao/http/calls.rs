@@ -63,12 +63,8 @@ impl Node for HttpNode {
             0 => json!({ "recovery_shares": 0, "recovery_threshold": 0 }),
             _ => json!({ "secret_shares": shares, "secret_threshold": threshold }),
         };
-        self.request(Method::PUT, "sys/init")
-            .within(self.deadlines.init)
-            .json(&body)?
-            .send()
-            .await?
-            .parse()
+        let request = self.put("sys/init", &body)?;
+        request.within(self.deadlines.init).send().await?.parse()
     }
 
     async fn unseal(
@@ -77,13 +73,9 @@ impl Node for HttpNode {
         deadline: Duration,
         _armed: &Armed,
     ) -> Result<SealStatus> {
-        self.request(Method::PUT, UNSEAL)
-            .within(deadline)
-            .carrying(share)
-            .json(&BTreeMap::from([("key", share.expose_secret())]))?
-            .send()
-            .await?
-            .parse()
+        let body = BTreeMap::from([("key", share.expose_secret())]);
+        let request = self.put(UNSEAL, &body)?.carrying(share);
+        request.within(deadline).send().await?.parse()
     }
 
     async fn unseal_to_migrate(&self, share: &SecretString, _armed: &Armed) -> Result<()> {
@@ -93,11 +85,8 @@ impl Node for HttpNode {
             migrate: bool,
         }
         let (key, migrate) = (share.expose_secret(), true);
-        let request = self
-            .request(Method::PUT, UNSEAL)
-            .within(self.deadlines.init);
-        let request = request.carrying(share).json(&Body { key, migrate })?;
-        request.send().await.map(drop)
+        let request = self.put(UNSEAL, &Body { key, migrate })?.carrying(share);
+        request.within(self.deadlines.init).send().await.map(drop)
     }
 
     async fn rotate_keys(
@@ -132,8 +121,7 @@ impl Node for HttpNode {
     }
 
     async fn reset_unseal(&self, _armed: &Armed) -> Result<SealStatus> {
-        let request = self.request(Method::PUT, UNSEAL);
-        let request = request.json(&json!({ "reset": true }))?;
+        let request = self.put(UNSEAL, &json!({ "reset": true }))?;
         request.send().await?.parse()
     }
 
@@ -156,9 +144,8 @@ impl Node for HttpNode {
         _armed: &Armed,
     ) -> Result<()> {
         let body = json!({ "server_stabilization_time": format!("{}ms", time.as_millis()) });
-        let request = self.request(Method::PUT, "sys/storage/raft/autopilot/configuration");
-        let request = request.token(token)?.json(&body)?;
-        request.send().await.map(drop)
+        let request = self.put("sys/storage/raft/autopilot/configuration", &body)?;
+        request.token(token)?.send().await.map(drop)
     }
 
     async fn write_probe(&self, token: &SecretString, _armed: &Armed) -> Result<()> {
@@ -196,18 +183,15 @@ impl Node for HttpNode {
         token: &SecretString,
         paths: &[&str],
     ) -> Result<BTreeMap<String, Vec<String>>> {
-        let request = self.request(Method::PUT, CAPABILITIES).token(token)?;
-        let request = request.json(&json!({ "paths": paths }))?;
-        request.send().await?.data()
+        let request = self.put(CAPABILITIES, &json!({ "paths": paths }))?;
+        request.token(token)?.send().await?.data()
     }
 
     async fn measure_upload(&self, token: &SecretString, bytes: u64) -> Result<Duration> {
         let padding = "x".repeat(usize::try_from(bytes).unwrap_or_default());
-        let request = self
-            .request(Method::PUT, CAPABILITIES)
-            .within(self.deadlines.idle)
-            .token(token)?
-            .json(&json!({ "paths": [CAPABILITIES], "padding": padding }))?;
+        let body = json!({ "paths": [CAPABILITIES], "padding": padding });
+        let request = self.put(CAPABILITIES, &body)?.token(token)?;
+        let request = request.within(self.deadlines.idle);
         let call = request.call.clone();
         let (response, started) = request.start_within_quota().await?;
         let answer = call.limit(Answer::read(call.clone(), response)).await??;
@@ -239,10 +223,9 @@ impl Node for HttpNode {
     }
 
     async fn remove_peer(&self, token: &SecretString, node_id: &str, _armed: &Armed) -> Result<()> {
-        let request = self.request(Method::PUT, "sys/storage/raft/remove-peer");
-        let request = request.token(token)?;
-        let request = request.json(&json!({ "server_id": node_id }))?;
-        request.send().await.map(drop)
+        let body = json!({ "server_id": node_id });
+        let request = self.put("sys/storage/raft/remove-peer", &body)?;
+        request.token(token)?.send().await.map(drop)
     }
 
     async fn step_down(&self, token: &SecretString, _armed: &Armed) -> Result<()> {

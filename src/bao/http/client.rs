@@ -163,6 +163,11 @@ impl HttpNode {
         self.get(token, path)?.send().await?.data()
     }
 
+    /// Prepares a `PUT` with a JSON body, on a new connection.
+    pub(super) fn put(&self, path: &str, body: &impl serde::Serialize) -> Result<Request> {
+        self.request(Method::PUT, path).json(body)
+    }
+
     /// Prepares a `GET` with a token.
     pub(super) fn get(&self, token: &SecretString, path: &str) -> Result<Request> {
         self.reusing(Method::GET, path).token(token)

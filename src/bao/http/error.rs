@@ -103,12 +103,8 @@ impl Call {
 
 /// Joins the causes of an error; the outermost message only repeats the address.
 fn chain(error: &reqwest::Error) -> String {
-    let mut reasons = Vec::new();
-    let mut source = std::error::Error::source(error);
-    while let Some(inner) = source {
-        reasons.push(inner.to_string());
-        source = inner.source();
-    }
+    let causes = std::iter::successors(std::error::Error::source(error), |it| it.source());
+    let mut reasons: Vec<String> = causes.map(ToString::to_string).collect();
     reasons.dedup();
     if reasons.is_empty() {
         return "no further reason".to_owned();

@@ -1,18 +1,15 @@
 //! Downloads and uploads Raft snapshots with an idle deadline.
 
-use std::future::Future;
 use std::io;
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
 
-use bytes::Bytes;
-use futures_util::StreamExt;
+use futures_util::{StreamExt, TryStreamExt};
 use reqwest::Method;
 use reqwest::header::{CONTENT_LENGTH, CONTENT_TYPE};
 use secrecy::SecretString;
 use tokio::fs::File;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 use tokio_util::io::ReaderStream;
 
 use super::client::HttpNode;
@@ -87,8 +84,15 @@ impl HttpNode {
         meter.total(Unit::Bytes, length);
 
         let (sent, progress) = watch::channel(0_u64);
-        let failure = Arc::new(Mutex::new(None));
-        let pieces = stream_file(file, length, sent, Arc::clone(&failure));
+        let (failed, mut failures) = mpsc::unbounded_channel();
+        let pieces = ReaderStream::with_capacity(file.take(length), PIECE)
+            .inspect_ok(move |piece| sent.send_modify(|total| *total += piece.len() as u64))
+            .map_err(move |error| {
+                let copy = io::Error::from(error.kind());
+                // The client would report it as a broken connection.
+                let _ = failed.send(error);
+                copy
+            });
         request.builder = request
             .builder
             .header(CONTENT_TYPE, "application/octet-stream")
@@ -101,13 +105,9 @@ impl HttpNode {
         };
         let waiting = self.await_answer(&call, answered, progress, length, meter);
         let outcome = waiting.await;
-        let unreadable = failure
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .take();
-        match unreadable {
-            Some(error) => Err(file_error("read", from)(error).into()),
-            None => outcome,
+        match failures.try_recv() {
+            Ok(error) => Err(file_error("read", from)(error).into()),
+            Err(_) => outcome,
         }
     }
 
@@ -148,24 +148,4 @@ impl HttpNode {
             }
         }
     }
-}
-
-/// Streams the file, counts sent bytes in `sent` and stores a read error in `failure`.
-fn stream_file(
-    file: File,
-    length: u64,
-    sent: watch::Sender<u64>,
-    failure: Arc<Mutex<Option<io::Error>>>,
-) -> impl futures_util::Stream<Item = io::Result<Bytes>> + Send + 'static {
-    ReaderStream::with_capacity(file.take(length), PIECE).map(move |piece| match piece {
-        Ok(piece) => {
-            sent.send_modify(|total| *total += piece.len() as u64);
-            Ok(piece)
-        }
-        Err(error) => {
-            let copy = io::Error::from(error.kind());
-            *failure.lock().unwrap_or_else(PoisonError::into_inner) = Some(error);
-            Err(copy)
-        }
-    })
 }

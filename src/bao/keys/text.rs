@@ -61,7 +61,7 @@ pub(super) fn parse(text: &str, needs_share: bool) -> Result<Keys, String> {
     let mut values = Vec::new();
     match find_json(text) {
         Some(start) => read_json(text, start, &mut values)?,
-        None => read_lines(text, &[], &mut values),
+        None => read_lines(text, &mut values),
     }
     let shares = choose_shares(&values);
     let token = choose_token(&values);
@@ -120,8 +120,8 @@ fn flatten(value: Value, label: &[String], values: &mut Vec<Labelled>) {
 }
 
 /// Reads `label: value`, `label=value`, and lines without a label.
-fn read_lines(text: &str, heading: &[String], values: &mut Vec<Labelled>) {
-    let mut heading = heading.to_vec();
+fn read_lines(text: &str, values: &mut Vec<Labelled>) {
+    let mut heading = Vec::new();
     for line in text.split(['\n', '\r']).map(str::trim) {
         let line = line.split(" #").next().unwrap_or_default();
         if line.starts_with('#') || line.starts_with("//") && line.contains(' ') {
