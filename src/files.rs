@@ -155,15 +155,13 @@ pub(crate) fn read_limited(path: &Path, limit: u64) -> Result<Vec<u8>> {
 
 /// Reads a text of the operator, and refuses one of more than [`MAX_TEXT_BYTES`].
 pub(crate) fn read_text(path: &Path) -> io::Result<String> {
-    let mut bytes = Vec::new();
-    read_up_to(File::open(path)?, MAX_TEXT_BYTES, &mut bytes)?;
+    let bytes = read_limited(path, MAX_TEXT_BYTES).map_err(|it| it.source)?;
     String::from_utf8(bytes).map_err(|_| io::Error::other("it is no text in UTF-8"))
 }
 
 /// Reads such a text that baoctl never writes back, also in UTF-16.
 pub(crate) fn read_saved_text(path: &Path) -> io::Result<String> {
-    let mut bytes = Vec::new();
-    read_up_to(File::open(path)?, MAX_TEXT_BYTES, &mut bytes)?;
+    let bytes = read_limited(path, MAX_TEXT_BYTES).map_err(|it| it.source)?;
     let text = decode_utf16(&bytes).or_else(|| String::from_utf8(bytes).ok());
     text.ok_or_else(|| io::Error::other("it is no text in UTF-8 or UTF-16"))
 }
@@ -248,8 +246,13 @@ pub fn sync_directory(path: &Path) -> Result<()> {
 
 /// Makes the name of a file durable.
 pub fn sync_parent(path: &Path) -> Result<()> {
+    sync_directory(directory_of(path))
+}
+
+/// Returns the directory of a file, `.` for a bare name.
+pub(crate) fn directory_of(path: &Path) -> &Path {
     let parent = path.parent().filter(|it| !it.as_os_str().is_empty());
-    sync_directory(parent.unwrap_or(Path::new(".")))
+    parent.unwrap_or(Path::new("."))
 }
 
 /// Counts and hashes the bytes that pass through it.

@@ -1,12 +1,13 @@
 //! The events of a run, kept for terminals that attach later or read slowly.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, PoisonError};
 
 use jiff::{SignedDuration, Timestamp};
 
 use crate::event::{Event, TimedEvent};
 use crate::model::Unit;
+use crate::ui::lock;
 
 /// Least time between two progress events of one action and unit.
 ///
@@ -25,13 +26,9 @@ struct Events {
 }
 
 impl Feed {
-    fn events(&self) -> MutexGuard<'_, Events> {
-        self.0.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Adds an event with its time. Returns `None` if it is left out: progress is thinned out.
     pub(super) fn push(&self, event: &Event) -> Option<Arc<TimedEvent>> {
-        let mut events = self.events();
+        let mut events = lock(&self.0.0);
         let time = Timestamp::now();
         if !events.is_due(event, time) {
             return None;
@@ -44,7 +41,7 @@ impl Feed {
 
     /// Ends the readers once they have read everything.
     pub(super) fn close(&self) {
-        self.events().is_closed = true;
+        lock(&self.0.0).is_closed = true;
         self.0.1.notify_all();
     }
 
@@ -53,7 +50,7 @@ impl Feed {
         let (feed, mut next) = (self.clone(), 0);
         std::iter::from_fn(move || {
             let wait = |events: &mut Events| events.list.len() <= next && !events.is_closed;
-            let events = feed.0.1.wait_while(feed.events(), wait);
+            let events = feed.0.1.wait_while(lock(&feed.0.0), wait);
             let events = events.unwrap_or_else(PoisonError::into_inner);
             next += 1;
             events.list.get(next - 1).cloned()

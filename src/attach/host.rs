@@ -3,7 +3,7 @@
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -18,6 +18,7 @@ use crate::event::{
     Answer, ApprovedBy, Confirmation, Event, Level, Observer, Operator, Question, TimedEvent,
 };
 use crate::files::{self, open_private};
+use crate::ui::lock;
 
 /// Time that a question waits for a terminal to attach again.
 const TERMINAL_LIMIT: Duration = Duration::from_mins(5);
@@ -44,6 +45,7 @@ pub fn find_open_question(run_dir: &Path) -> Option<String> {
 #[derive(Clone)]
 pub struct Host(Arc<Shared>);
 
+#[derive(Default)]
 struct Shared {
     feed: Feed,
     /// The file with the events.
@@ -66,21 +68,11 @@ struct Questions {
     open: Option<(u32, String, oneshot::Sender<bool>)>,
 }
 
-fn lock<T>(value: &Mutex<T>) -> MutexGuard<'_, T> {
-    value.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Host {
     fn new(is_attended: bool) -> Self {
         Self(Arc::new(Shared {
-            feed: Feed::default(),
-            log: Mutex::default(),
-            interrupt: Interrupt::default(),
             is_attended,
-            questions: Mutex::default(),
-            terminals: Mutex::default(),
-            attached: watch::Sender::default(),
-            socket: Mutex::default(),
+            ..Shared::default()
         }))
     }
 
@@ -205,11 +197,11 @@ impl Host {
             }
             Request::Pause => {
                 self.0.interrupt.pause();
-                self.note("pausing before the next step");
+                self.note(Level::Warn, "pausing before the next step");
             }
             Request::RollBack => {
                 self.0.interrupt.roll_back();
-                self.note("rolling back after the current action");
+                self.note(Level::Warn, "rolling back after the current action");
             }
         }
     }
@@ -218,17 +210,17 @@ impl Host {
     pub fn note_stop(&self) {
         if self.0.interrupt.raised(2).is_none() {
             self.note(
+                Level::Warn,
                 "stopping after the current action. A second signal (Ctrl-C) stops at once; \
                  `baoctl resume` then finds out what was done",
             );
         }
     }
 
-    fn note(&self, message: &str) {
-        self.observe(&Event::Note {
-            level: Level::Warn,
-            message: message.to_owned(),
-        });
+    /// Shows a note among the events.
+    pub(crate) fn note(&self, level: Level, message: impl Into<String>) {
+        let message = message.into();
+        self.observe(&Event::Note { level, message });
     }
 
     fn open_question(&self, question: &Question) -> (u32, oneshot::Receiver<bool>) {
@@ -265,15 +257,12 @@ impl Observer for Host {
             return;
         };
         // Output of programs may hold secrets: it is shown and never stored.
-        if let (Some(log), true) = (&mut *lock(&self.0.log), is_stored(&event)) {
+        let is_stored = !matches!(event.event, Event::Output { .. } | Event::Exited { .. });
+        if is_stored && let Some(log) = &mut *lock(&self.0.log) {
             // A full disk must not end a migration half-way: the journal is what counts.
             let _ = writeln!(log, "{}", event.to_line());
         }
     }
-}
-
-fn is_stored(event: &TimedEvent) -> bool {
-    !matches!(event.event, Event::Output { .. } | Event::Exited { .. })
 }
 
 /// Answers questions by flags, else at a terminal.
@@ -324,10 +313,8 @@ struct OpenQuestion<'a> {
 
 impl Drop for OpenQuestion<'_> {
     fn drop(&mut self) {
-        let closed = self
-            .host
+        self.host
             .close_question(self.number, "needs no answer any more");
-        drop(closed);
     }
 }
 

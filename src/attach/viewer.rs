@@ -2,10 +2,11 @@
 
 use std::pin::Pin;
 use std::process::Child;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use jiff::Timestamp;
+use rustix::process::{self, Pid, kill_process};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
 use tokio::net::unix::OwnedWriteHalf;
@@ -14,7 +15,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use super::can_ask;
 use super::request::Request;
 use crate::event::{Answer, Event, Level, Observer, Question, TimedEvent};
-use crate::ui::{Clock, Output, Prompt};
+use crate::ui::{Clock, Output, Prompt, lock};
 
 /// Silence after which a question is asked: older ones of the same run may be answered already.
 const SILENCE: Duration = Duration::from_millis(100);
@@ -47,13 +48,6 @@ pub enum Ended {
     Lost,
 }
 
-/// A choice after Ctrl-C.
-enum Choice {
-    Watch,
-    Detach,
-    Send(Request),
-}
-
 type Typed = Pin<Box<dyn Future<Output = Answer>>>;
 
 impl Viewer {
@@ -62,9 +56,7 @@ impl Viewer {
     pub fn new(open: impl FnOnce(Clock) -> Output) -> Self {
         let now = Arc::new(Mutex::new(Timestamp::now()));
         let time = now.clone();
-        let output = open(Arc::new(move || {
-            *time.lock().unwrap_or_else(PoisonError::into_inner)
-        }));
+        let output = open(Arc::new(move || *lock(&time)));
         Self {
             prompt: output.prompt(),
             output,
@@ -84,7 +76,7 @@ impl Viewer {
 
     /// Shows an event. A terminal asks a question later, if it is still open then.
     pub(super) fn show(&mut self, event: &TimedEvent) {
-        *self.now.lock().unwrap_or_else(PoisonError::into_inner) = event.time;
+        *lock(&self.now) = event.time;
         match &event.event {
             Event::Banner(banner) => self.flags.clone_from(&banner.flags),
             Event::Asked { number, question } => {
@@ -127,10 +119,8 @@ impl Viewer {
         stream.set_nonblocking(true)?;
         let (reader, mut writer) = UnixStream::from_std(stream)?.into_split();
         let mut lines = BufReader::new(reader).lines();
-        let [mut interrupts, mut terminations] = [
-            signal(SignalKind::interrupt())?,
-            signal(SignalKind::terminate())?,
-        ];
+        let mut interrupts = signal(SignalKind::interrupt())?;
+        let mut terminations = signal(SignalKind::terminate())?;
         self.is_terminal = can_ask();
         // Until then the terminal's signals reach the run's process as well.
         let mut has_started = started.is_none();
@@ -164,7 +154,7 @@ impl Viewer {
                     Some(child) if !has_started => {
                         // Ctrl-C reaches both processes, a termination only this one.
                         if number == SIGTERM {
-                            terminate(child);
+                            let _ = kill_process(Pid::from_child(child), process::Signal::TERM);
                         }
                         continue;
                     }
@@ -179,9 +169,11 @@ impl Viewer {
                 None => {
                     typed = None;
                     match self.choose().await {
-                        Choice::Watch => continue,
-                        Choice::Detach => return Ok(self.detach()),
-                        Choice::Send(request) => request,
+                        Some('s') => Request::Stop { signal: SIGINT },
+                        Some('p') => Request::Pause,
+                        Some('r') => Request::RollBack,
+                        Some('d') => return Ok(self.detach()),
+                        _ => continue,
                     }
                 }
             };
@@ -230,7 +222,7 @@ impl Viewer {
     }
 
     /// Asks what Ctrl-C should do. A second Ctrl-C stops the run.
-    async fn choose(&self) -> Choice {
+    async fn choose(&self) -> Option<char> {
         let (resume, attach) = (self.command("resume"), self.command("attach"));
         let choices = [
             (
@@ -245,13 +237,7 @@ impl Viewer {
             ),
         ];
         let title = "the run continues while you choose. Enter: keep watching";
-        match self.prompt.choose(title, &choices).await {
-            Some('s') => Choice::Send(Request::Stop { signal: SIGINT }),
-            Some('p') => Choice::Send(Request::Pause),
-            Some('r') => Choice::Send(Request::RollBack),
-            Some('d') => Choice::Detach,
-            _ => Choice::Watch,
-        }
+        self.prompt.choose(title, &choices).await
     }
 }
 
@@ -266,15 +252,6 @@ async fn next_signal(interrupts: &mut Signal, terminations: &mut Signal) -> i32 
     tokio::select! {
         _ = interrupts.recv() => SIGINT,
         _ = terminations.recv() => SIGTERM,
-    }
-}
-
-fn terminate(child: &Child) {
-    if let Some(pid) = i32::try_from(child.id())
-        .ok()
-        .and_then(rustix::process::Pid::from_raw)
-    {
-        let _ = rustix::process::kill_process(pid, rustix::process::Signal::TERM);
     }
 }
 

@@ -31,26 +31,16 @@ pub(super) fn print_document(text: &str) -> Result<Exit> {
 pub struct OutputArgs {
     /// Print one JSON object per line instead of text
     #[arg(long)]
-    json: bool,
+    pub(super) json: bool,
     /// Print only failures and the summary
     #[arg(short, long, conflicts_with = "verbose")]
-    quiet: bool,
+    pub(super) quiet: bool,
     /// Print each call and more details
     #[arg(short, long, action = clap::ArgAction::Count)]
     verbose: u8,
 }
 
 impl OutputArgs {
-    /// True for JSON.
-    pub(super) const fn is_json(&self) -> bool {
-        self.json
-    }
-
-    /// True for failures and the summary alone.
-    pub(super) const fn is_quiet(&self) -> bool {
-        self.quiet
-    }
-
     /// Opens the output.
     pub(super) fn open(&self) -> Output {
         self.open_with(ui::system_clock())
@@ -119,7 +109,7 @@ impl RunArgs {
         if let Some(given) = self.confirm_outage.as_ref().filter(|it| **it != name) {
             let why = format!("--confirm-outage names {given:?}, but {what} is {name:?}");
             let next = format!("the same command with --confirm-outage {name}");
-            return Err(CommandError::new(Exit::Usage, why).hint(next));
+            return Exit::Usage.refuse(why, next);
         }
         let own = RunOptions {
             yes: self.yes,
@@ -263,58 +253,53 @@ impl SnapshotArgs {
         let default = snapshot.map_or(RunKind::Migrate, |_| RunKind::Restore);
         let loaded = load_runbook(name_or_file.unwrap_or(default.default_runbook()))?;
         let name = &loaded.runbook.name;
-        let restores = match RunKind::of(&loaded.runbook) {
-            RunKind::Vault => {
-                let why = format!("the runbook `{name}` moves the data of a HashiCorp Vault");
-                return Err(
-                    CommandError::new(Exit::Usage, why).hint("baoctl check --vault RELEASE")
-                );
+        let (why, next) = match RunKind::of(&loaded.runbook) {
+            RunKind::Restore if snapshot.is_some() => return Ok(loaded),
+            RunKind::Migrate | RunKind::Reseed | RunKind::Scale if snapshot.is_none() => {
+                return Ok(loaded);
             }
-            RunKind::Join => {
-                let why = format!("the runbook `{name}` needs a cluster on another machine");
-                return Err(
-                    CommandError::new(Exit::Usage, why).hint("baoctl join ADDRESS --dry-run")
-                );
-            }
-            kind @ (RunKind::MigrateSeal | RunKind::RotateKeys | RunKind::Upgrade) => {
-                let (why, command) = (
-                    format!("the runbook `{name}` needs the arguments of its command"),
-                    kind.details(),
-                );
-                let next = format!("baoctl {}{} --dry-run", command.name, command.arguments);
-                return Err(CommandError::new(Exit::Usage, why).hint(next));
-            }
-            RunKind::Restore => true,
-            RunKind::Migrate | RunKind::Reseed | RunKind::Scale => false,
-        };
-        if restores == snapshot.is_some() {
-            return Ok(loaded);
-        }
-        let (why, next) = if restores {
-            (
+            RunKind::Restore => (
                 "restores a snapshot: name it with --from-snapshot FILE",
                 "the same command with --from-snapshot FILE, or with another runbook",
-            )
-        } else {
-            (
+            ),
+            RunKind::Migrate | RunKind::Reseed | RunKind::Scale => (
                 "restores no snapshot: leave out --from-snapshot",
                 "the same command without --from-snapshot, or with --runbook restore-snapshot",
-            )
+            ),
+            RunKind::Vault => (
+                "moves the data of a HashiCorp Vault",
+                "baoctl check --vault RELEASE",
+            ),
+            RunKind::Join => (
+                "needs a cluster on another machine",
+                "baoctl join ADDRESS --dry-run",
+            ),
+            kind @ (RunKind::MigrateSeal | RunKind::RotateKeys | RunKind::Upgrade) => (
+                "needs the arguments of its command",
+                &*format!(
+                    "baoctl {}{} --dry-run",
+                    kind.details().name,
+                    kind.details().arguments
+                ),
+            ),
         };
-        let why = format!("the runbook `{name}` {why}");
-        Err(CommandError::new(Exit::Usage, why).hint(next))
+        Exit::Usage.refuse(format!("the runbook `{name}` {why}"), next)
     }
 
-    /// Returns the snapshot. Refuses a file that cannot be opened.
+    /// Returns the snapshot, if one is named.
     pub(super) fn source(&self) -> Result<Option<SnapshotSource>> {
-        let Some(file) = &self.from_snapshot else {
-            return Ok(None);
-        };
-        Ok(Some(SnapshotSource {
-            path: check_readable("--from-snapshot", file)?,
-            cluster_id: self.cluster_id.clone(),
-        }))
+        find_snapshot(self.from_snapshot.as_deref(), self.cluster_id.clone())
     }
+}
+
+/// Returns the snapshot of `--from-snapshot`. Refuses a file that cannot be opened.
+pub(super) fn find_snapshot(
+    file: Option<&Path>,
+    cluster_id: Option<String>,
+) -> Result<Option<SnapshotSource>> {
+    let Some(file) = file else { return Ok(None) };
+    let path = check_readable("--from-snapshot", file)?;
+    Ok(Some(SnapshotSource { path, cluster_id }))
 }
 
 /// Adds the cluster of the target's last run to a snapshot that names none.
@@ -341,11 +326,8 @@ pub(super) fn check_readable(option: &str, path: &Path) -> Result<PathBuf> {
         }
         std::path::absolute(path)
     });
-    let opened = opened.with_context(|| format!("{option} {}", path.display()));
-    opened.or_exit(
-        Exit::Usage,
-        &[&format!("the same command with {option} PATH")],
-    )
+    let next = format!("the same command with {option} PATH");
+    opened.or_else(|why| Exit::Usage.refuse(format!("{option} {}: {why}", path.display()), next))
 }
 
 /// Returns the absolute path of a file: a later command may run in another directory.

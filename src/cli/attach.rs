@@ -68,10 +68,7 @@ async fn follow(output: &OutputArgs, stream: UnixStream, started: Option<Child>)
             let why = "the process of the run ended unexpectedly. If the outage had started, clients \
                        are still not served";
             let next = ["resume", "rollback", "status"].map(|command| viewer.command(command));
-            Err(CommandError {
-                next: next.into(),
-                ..CommandError::new(Exit::Unknown, why)
-            })
+            Err(CommandError::new(Exit::Unknown, why).hints(next))
         }
     }
 }

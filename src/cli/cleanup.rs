@@ -62,21 +62,16 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
         let (target, chain) = Box::pin(args.run.target.open_run(true, |_| true)).await?;
         for run in chain.list_uncleaned() {
             // No run is cleaned up while another is too young.
-            check_command(&command, &run.state, &target).map_err(|error| CommandError {
-                message: format!("{run}: {}", error.message),
-                next: ["cleanup --all --grace 0s    # without waiting", "history"]
-                    .map(|it| target.flags.command(it))
-                    .into(),
-                ..error
+            check_command(&command, &run.state, &target).map_err(|error| {
+                let next = ["cleanup --all --grace 0s    # without waiting", "history"];
+                let next = next.map(|it| target.flags.command(it));
+                CommandError::new(error.exit, format!("{run}: {error}")).hints(next)
             })?;
             names.push(run.id.to_string());
         }
     }
     args.run.target.choice.name = names.first().cloned();
     let others = names.get(1..).unwrap_or_default();
-    Box::pin(
-        args.run
-            .reopen_each(command, RunOptions::default(), cleanup, others),
-    )
-    .await
+    let own = RunOptions::default();
+    Box::pin(args.run.reopen_each(command, own, cleanup, others)).await
 }

@@ -195,36 +195,7 @@ fn command_line() -> clap::Command {
     command.help_template(template)
 }
 
-impl Command {
-    /// Returns the output of a run that changes something.
-    const fn output_of_run(&self) -> Option<&OutputArgs> {
-        match self {
-            Self::MigrateRaft(args) => args.start.output_of_run(),
-            Self::MigrateVault(args) => args.start.output_of_run(),
-            Self::Restore(args) => args.start.output_of_run(),
-            Self::Reseed(args) => args.start.output_of_run(),
-            Self::Scale(args) => args.start.output_of_run(),
-            Self::MigrateSeal(args) => args.start.output_of_run(),
-            Self::RotateKeys(args) => args.start.output_of_run(),
-            Self::Upgrade(args) => args.start.output_of_run(),
-            Self::Join(args) => args.start.output_of_run(),
-            Self::Resume(args) => Some(args.run.output()),
-            Self::Rollback(args) if !args.dry_run => Some(args.run.output()),
-            Self::Cleanup(args) if !args.dry_run => Some(args.run.output()),
-            Self::Rehearse(args) => Some(&args.output),
-            _ => None,
-        }
-    }
-}
-
 fn run(command: Command) -> Result<Exit> {
-    // A run does not depend on the terminal that started it.
-    if let Some(output) = command.output_of_run()
-        && can_ask()
-        && !is_run_process()
-    {
-        return block_on(attach::start(output));
-    }
     match command {
         Command::Completions(args) => completions::run(&args, &mut command_line()),
         Command::Man(args) => man::run(&args, command_line()),
@@ -234,24 +205,33 @@ fn run(command: Command) -> Result<Exit> {
         Command::Report(args) => report::run(args),
         Command::History(args) => wait_for(history::run(args)),
         Command::Land(args) => wait_for(land::run(args)),
-        Command::MigrateRaft(args) => wait_for(migrate_raft::run(args)),
-        Command::MigrateVault(args) => wait_for(migrate_vault::run(args)),
-        Command::Restore(args) => wait_for(restore::run(args)),
-        Command::Reseed(args) => wait_for(reseed::run(args)),
-        Command::Scale(args) => wait_for(scale::run(args)),
-        Command::MigrateSeal(args) => wait_for(migrate_seal::run(args)),
-        Command::RotateKeys(args) => wait_for(rotate_keys::run(args)),
-        Command::Upgrade(args) => wait_for(upgrade::run(args)),
-        Command::Join(args) => wait_for(join::run(args)),
-        Command::Rehearse(args) => wait_for(rehearse::run(args)),
-        Command::Resume(args) => wait_for(resume::run(args)),
-        Command::Rollback(args) => wait_for(rollback::run(args)),
-        Command::Cleanup(args) => wait_for(cleanup::run(args)),
+        Command::MigrateRaft(args) => launch(args.start.live_output(), migrate_raft::run(args)),
+        Command::MigrateVault(args) => launch(args.start.live_output(), migrate_vault::run(args)),
+        Command::Restore(args) => launch(args.start.live_output(), restore::run(args)),
+        Command::Reseed(args) => launch(args.start.live_output(), reseed::run(args)),
+        Command::Scale(args) => launch(args.start.live_output(), scale::run(args)),
+        Command::MigrateSeal(args) => launch(args.start.live_output(), migrate_seal::run(args)),
+        Command::RotateKeys(args) => launch(args.start.live_output(), rotate_keys::run(args)),
+        Command::Upgrade(args) => launch(args.start.live_output(), upgrade::run(args)),
+        Command::Join(args) => launch(args.start.live_output(), join::run(args)),
+        Command::Rehearse(args) => launch(Some(args.output.clone()), rehearse::run(args)),
+        Command::Resume(args) => launch(args.run.live_output(false), resume::run(args)),
+        Command::Rollback(args) => launch(args.run.live_output(args.dry_run), rollback::run(args)),
+        Command::Cleanup(args) => launch(args.run.live_output(args.dry_run), cleanup::run(args)),
         Command::Status(args) => wait_for(status::run(args)),
         // Ctrl-C there offers choices.
         Command::Attach(args) => block_on(attach::run(args)),
         Command::Check(args) => wait_for(check::run(args)),
         Command::Watch(args) => wait_for(watch::run(args)),
+    }
+}
+
+/// Runs a command on a run. `output` is `None` if it changes nothing.
+fn launch(output: Option<OutputArgs>, command: impl Future<Output = Result<Exit>>) -> Result<Exit> {
+    match output {
+        // A run does not depend on the terminal that started it.
+        Some(output) if can_ask() && !is_run_process() => block_on(attach::start(&output)),
+        _ => wait_for(command),
     }
 }
 

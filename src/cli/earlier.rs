@@ -2,11 +2,10 @@
 
 use std::path::PathBuf;
 
-use super::args::{absolute, check_readable};
+use super::args::{absolute, find_snapshot};
 use super::status::find_lock_holder;
 use super::target::TargetArgs;
-use crate::context::SnapshotSource;
-use crate::session::{CommandError, Exit, Result, RunKind, RunOptions};
+use crate::session::{Exit, Result, RunKind, RunOptions};
 use crate::ui;
 
 /// Flags with which `migrate-raft` does what `restore` and `reseed` do.
@@ -25,23 +24,18 @@ pub(super) struct MigrateArgs {
 impl MigrateArgs {
     /// Returns the kind of run that the flags mean, and its options.
     pub(super) fn translate(self, has_runbook: bool) -> Result<(RunKind, RunOptions)> {
-        let mut options = RunOptions {
+        let options = RunOptions {
             lose_data: self.lose_data,
             sops_file: absolute("--sops-file", self.sops_file.as_deref())?,
+            snapshot: find_snapshot(self.from_snapshot.as_deref(), self.cluster_id)?,
             ..RunOptions::default()
         };
-        let kind = if let Some(file) = self.from_snapshot {
-            options.snapshot = Some(SnapshotSource {
-                path: check_readable("--from-snapshot", &file)?,
-                cluster_id: self.cluster_id,
-            });
+        let kind = if options.snapshot.is_some() {
             RunKind::Restore
         } else if options.lose_data || options.sops_file.is_some() {
             if !has_runbook {
                 let why = "--lose-data and --sops-file are only for `baoctl reseed`";
-                return Err(
-                    CommandError::new(Exit::Usage, why).hint("the same command without them")
-                );
+                return Exit::Usage.refuse(why, "the same command without them");
             }
             RunKind::Reseed
         } else {

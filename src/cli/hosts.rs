@@ -13,7 +13,6 @@ use clap::{ArgAction, ArgMatches, FromArgMatches};
 
 use self::ssh::Machine;
 use self::status::{Next, Status};
-use super::command::ON_RAFT;
 use super::keys::KeysArgs;
 use crate::bao::CliToken;
 use crate::context::Keys;
@@ -59,6 +58,22 @@ const SHARED: [&str; 11] = [
     "dry-run",
     "grace",
 ];
+
+/// The reason why a command on several machines ends early.
+enum Stop {
+    /// This process has an error to print.
+    Failed(CommandError),
+    /// `baoctl` on a machine has shown its own failure.
+    Exited(Exit),
+}
+
+impl From<CommandError> for Stop {
+    fn from(error: CommandError) -> Self {
+        Self::Failed(error)
+    }
+}
+
+type Outcome<T = ()> = std::result::Result<T, Stop>;
 
 /// A command on several machines.
 struct Hosts<'a> {
@@ -110,12 +125,12 @@ pub(super) async fn run(matches: ArgMatches, root: clap::Command) -> Result<Exit
                 "baoctl migrate-raft --host MACHINE,MACHINE,MACHINE --keys-file FILE    # one cluster on these machines"
             }
         };
-        return Err(CommandError::new(Exit::Usage, why).hint(next));
+        return Exit::Usage.refuse(why, next);
     }
     if let Some(run) = hosts.run {
         if !COMMANDS.contains(&run.as_str()) && hosts.machines.len() > 1 {
             let why = "each machine has ids of its own: name the run as migrate-raft, migrate-seal or upgrade";
-            return Err(CommandError::new(Exit::Usage, why).hint(hosts.again("history")));
+            return Exit::Usage.refuse(why, hosts.again("history"));
         }
         hosts.flags.push(run.clone());
         hosts.shared.push(run.clone());
@@ -136,18 +151,22 @@ pub(super) async fn run(matches: ArgMatches, root: clap::Command) -> Result<Exit
         machine.install()?;
     }
     let rolling = hosts.find_rolling()?;
-    let exit = match name {
+    let outcome = match name {
         _ if let Some(rolling) = rolling => hosts.roll(rolling, given),
         "status" | "history" | "cleanup" => hosts.each(),
         "rollback" => hosts.roll_back(given),
         "check" => hosts.check(),
         _ => hosts.migrate(),
-    }?;
-    if exit.code() != 0 {
-        // What `baoctl` says there is for a terminal of that machine.
-        ui::print_note(&format!("from this machine: {}", hosts.again(name)));
+    };
+    match outcome {
+        Ok(()) => Ok(Exit::Done),
+        Err(Stop::Failed(error)) => Err(error),
+        Err(Stop::Exited(exit)) => {
+            // What `baoctl` says there is for a terminal of that machine.
+            ui::print_note(&format!("from this machine: {}", hosts.again(name)));
+            Ok(exit)
+        }
     }
-    Ok(exit)
 }
 
 /// Returns the flags of a command as they were given.
@@ -181,19 +200,21 @@ fn list_flags(
 
 impl Hosts<'_> {
     /// Runs the same command on each machine.
-    fn each(&self) -> Result<Exit> {
+    fn each(&self) -> Outcome {
         for machine in &self.machines {
-            let exit = self.run(machine, &[self.command.to_owned()])?;
-            if exit.code() != 0 {
-                return Ok(exit);
-            }
+            self.run(machine, &[self.command.to_owned()])?;
         }
-        Ok(Exit::Done)
+        Ok(())
+    }
+
+    /// Refuses the command, and suggests another one on the same machines.
+    fn refuse<T>(&self, why: &str, next: &str) -> Outcome<T> {
+        let next = self.again(next);
+        Exit::Preflight.refuse(why, next).map_err(Stop::Failed)
     }
 
     /// Returns a command on the same machines.
     fn again(&self, command: &str) -> String {
-        let machines: Vec<&str> = self.machines.iter().map(|it| it.0.as_str()).collect();
         let keys = if ["status", "history"].contains(&command) {
             ""
         } else {
@@ -204,69 +225,57 @@ impl Hosts<'_> {
         } else {
             &self.server
         };
-        let machines: Vec<String> = machines.into_iter().map(quote).collect();
+        let machines: Vec<String> = self.machines.iter().map(|it| quote(&it.0)).collect();
         let mut words = vec![machines.join(",")];
         words.extend(flags.iter().map(|it| quote(it)));
         format!("baoctl {command} --host {}{keys}", words.join(" "))
     }
 
     /// Checks the first server unless it has moved, and from the others whether they can join it.
-    fn check(&self) -> Result<Exit> {
+    fn check(&self) -> Outcome {
         let first = self.status(&self.machines[0])?;
         if first.next() == Next::Start {
-            let exit = self.run(&self.machines[0], &["check".to_owned()])?;
-            if exit.code() != 0 {
-                return Ok(exit);
-            }
+            self.run(&self.machines[0], &["check".to_owned()])?;
         }
         self.check_others(&first)
     }
 
-    fn check_others(&self, first: &Status) -> Result<Exit> {
+    fn check_others(&self, first: &Status) -> Outcome {
         if self.machines.len() == 1 {
-            return Ok(Exit::Done);
+            return Ok(());
         }
         let mut join = join_command(first, &self.machines[0])?;
         if !self.is_dry_run() {
             join.push(DRY_RUN.to_owned());
         }
         for machine in &self.machines[1..] {
-            if self.status(machine)?.next() != Next::Start {
-                continue;
-            }
-            let exit = self.run(machine, &join)?;
-            if exit.code() != 0 {
-                return Ok(exit);
+            if self.status(machine)?.next() == Next::Start {
+                self.run(machine, &join)?;
             }
         }
-        Ok(Exit::Done)
+        Ok(())
     }
 
     /// Migrates the first server, then lets the others join. Does only what is missing.
-    fn migrate(&self) -> Result<Exit> {
+    fn migrate(&self) -> Outcome {
         let first = &self.machines[0];
         let before = self.status(first)?;
         if before.next() == Next::Start {
             if self.command == "resume" {
                 let why = format!("{} has no run to resume", first.0);
-                return Err(
-                    CommandError::new(Exit::Preflight, why).hint(self.again("migrate-raft"))
-                );
+                return self.refuse(&why, "migrate-raft");
             }
             // What would keep the others from joining must be known before the outage.
-            let exit = self.check_others(&before)?;
-            if exit.code() != 0 {
-                return Ok(exit);
-            }
+            self.check_others(&before)?;
         }
-        let exit = self.advance(first, &before, &["migrate-raft".to_owned()])?;
-        if exit.code() != 0 || self.is_dry_run() {
-            return Ok(exit);
+        self.advance(first, &before, &["migrate-raft".to_owned()])?;
+        if self.is_dry_run() {
+            return Ok(());
         }
         let leader = self.status(first)?;
         if leader.next() != Next::Nothing || self.machines.len() == 1 {
             // `--until` may have ended it.
-            return Ok(exit);
+            return Ok(());
         }
         let join = join_command(&leader, first)?;
         for machine in &self.machines[1..] {
@@ -276,35 +285,29 @@ impl Hosts<'_> {
                     "the servers of {} and {} are not in one cluster, or one of them is sealed",
                     first.0, machine.0
                 );
-                return Err(CommandError::new(Exit::Preflight, why).hint(self.again("status")));
+                return self.refuse(&why, "status");
             }
-            let exit = self.advance(machine, &status, &join)?;
-            if exit.code() != 0 {
-                return Ok(exit);
-            }
+            self.advance(machine, &status, &join)?;
         }
         let names: Vec<&str> = self.machines.iter().map(|it| it.0.as_str()).collect();
         ui::print_note(&format!(
             "the servers of {} are one cluster",
             names.join(", ")
         ));
-        Ok(Exit::Done)
+        Ok(())
     }
 
     /// Starts or continues the run of a machine.
-    fn advance(&self, machine: &Machine, status: &Status, start: &[String]) -> Result<Exit> {
-        let other = status
-            .run
-            .as_ref()
-            .filter(|it| self.command != "resume" && ON_RAFT.contains(&&*it.runbook));
+    fn advance(&self, machine: &Machine, status: &Status, start: &[String]) -> Outcome {
+        let other = status.run.as_ref().filter(|_| self.command != "resume");
         match status.next() {
             Next::Start => self.run(machine, start),
-            Next::Resume if let Some(run) = other => {
+            Next::Resume if let Some(run) = other.filter(|it| it.is_on_raft()) => {
                 let why = format!(
                     "{} has an unfinished run of `{}`: resume it or roll it back",
                     machine.0, run.runbook
                 );
-                Err(CommandError::new(Exit::Preflight, why).hint(self.again("history")))
+                self.refuse(&why, "history")
             }
             Next::Resume => self.run(machine, &["resume".to_owned()]),
             Next::Attach => {
@@ -313,14 +316,14 @@ impl Hosts<'_> {
             }
             Next::FinishRollback => {
                 let why = format!("the server of {} is being rolled back", machine.0);
-                Err(CommandError::new(Exit::Preflight, why).hint(self.again("rollback")))
+                self.refuse(&why, "rollback")
             }
-            Next::Nothing => Ok(Exit::Done),
+            Next::Nothing => Ok(()),
         }
     }
 
     /// Removes the others from the cluster, the last one first, then rolls the first server back.
-    fn roll_back(&self, given: &ArgMatches) -> Result<Exit> {
+    fn roll_back(&self, given: &ArgMatches) -> Outcome {
         let first = &self.machines[0];
         // The others must stay if the first server cannot return.
         self.try_rollback(first)?;
@@ -330,20 +333,21 @@ impl Hosts<'_> {
             let why = "clients may have written to the new cluster, and the old server lacks that";
             return Err(CommandError::new(Exit::Preflight, why)
                 .hint("the same command with --export FILE    # a file on the first machine")
-                .hint("the same command with --lose-writes"));
+                .hint("the same command with --lose-writes")
+                .into());
         }
         let mut joined = Vec::new();
         for machine in self.machines[1..].iter().rev() {
-            let run = self.status(machine)?.run;
-            let Some(run) = run.filter(|it| !(it.finished && it.rolling_back)) else {
+            let status = self.status(machine)?;
+            let Some(run) = status.run_in_force() else {
                 continue;
             };
-            if ON_RAFT.contains(&&*run.runbook) {
+            if run.is_on_raft() {
                 let why = format!(
                     "the newest run of {} is one of `{}`: name the run to roll back",
                     machine.0, run.runbook
                 );
-                return Err(CommandError::new(Exit::Preflight, why).hint(self.again("history")));
+                return self.refuse(&why, "history");
             }
             if run.runbook != RunKind::Join.default_runbook() {
                 continue;
@@ -354,10 +358,7 @@ impl Hosts<'_> {
             joined.push(machine);
         }
         for machine in joined {
-            let exit = self.run(machine, &["rollback".to_owned()])?;
-            if exit.code() != 0 {
-                return Ok(exit);
-            }
+            self.run(machine, &["rollback".to_owned()])?;
         }
         self.run(first, &["rollback".to_owned()])
     }
@@ -376,10 +377,14 @@ impl Hosts<'_> {
     }
 
     /// Runs a command with the flags that it has on this machine.
-    fn run(&self, machine: &Machine, command: &[String]) -> Result<Exit> {
-        ui::print_note(&format!("{}: baoctl {}", machine.0, command[0]));
+    fn run(&self, machine: &Machine, command: &[String]) -> Outcome {
         let is_given = *machine == self.machines[0] && command[0] == self.command;
         let flags = if is_given { &self.flags } else { &self.shared };
+        self.run_with(machine, command, flags)
+    }
+
+    fn run_with(&self, machine: &Machine, command: &[String], flags: &[String]) -> Outcome {
+        ui::print_note(&format!("{}: baoctl {}", machine.0, command[0]));
         let words = [command, &["--platform=host".to_owned()], flags].concat();
         machine.baoctl(&words, self.keys.as_ref())
     }
@@ -395,7 +400,7 @@ impl Hosts<'_> {
             // Such a run says nothing about the migration, and blocks it only with changes.
             status
                 .run
-                .take_if(|it| ON_RAFT.contains(&&*it.runbook) && !it.finished && !it.has_changes);
+                .take_if(|it| it.is_on_raft() && !it.finished && !it.has_changes);
         }
         Ok(status)
     }

@@ -11,7 +11,7 @@ use secrecy::SecretString;
 use super::args::absolute;
 use crate::bao::{CliToken, SealStatus};
 use crate::context::Keys;
-use crate::session::{CommandError, Exit, OpenTarget, OrExit, Result, RunOptions, find_request};
+use crate::session::{CommandError, Exit, OpenTarget, Result, RunOptions, find_request};
 use crate::ui::Prompt;
 
 /// Sources of the unseal shares and a token. Without a flag they come from the release's Secret.
@@ -34,10 +34,6 @@ pub struct KeysArgs {
     ask_keys: bool,
 }
 
-/// Next command after keys that cannot be read.
-const OTHER_KEYS: [&str; 1] =
-    ["the same command with --keys-file FILE, or with another --keys-command"];
-
 impl KeysArgs {
     /// True if a flag names keys.
     pub(super) fn are_given(&self) -> bool {
@@ -47,12 +43,8 @@ impl KeysArgs {
     /// Returns the file of the keys, if a later process can read it again.
     pub(super) fn lasting_file(&self) -> Option<&Path> {
         let streams = ["/dev/fd", "/dev/stdin", "/proc"];
-        self.keys_file.as_deref().filter(|file| {
-            let is_stream = file
-                .metadata()
-                .is_ok_and(|it| !it.is_file() && !it.is_dir());
-            !is_stream && *file != Path::new("-") && !streams.iter().any(|it| file.starts_with(it))
-        })
+        let file = self.keys_file.as_deref()?;
+        (!is_stream(file) && !streams.iter().any(|it| file.starts_with(it))).then_some(file)
     }
 
     /// Returns the flag that a later command must repeat, if the keys are not stored.
@@ -138,8 +130,17 @@ impl KeysArgs {
     }
 }
 
+/// True for standard input, a pipe or a device: they can be read once.
+pub(super) fn is_stream(file: &Path) -> bool {
+    file == Path::new("-")
+        || file
+            .metadata()
+            .is_ok_and(|it| !it.is_file() && !it.is_dir())
+}
+
 fn unusable(flag: &str, why: impl std::fmt::Display) -> CommandError {
-    CommandError::new(Exit::Usage, format!("{flag}: {why}")).hint(OTHER_KEYS[0])
+    CommandError::new(Exit::Usage, format!("{flag}: {why}"))
+        .hint("the same command with --keys-file FILE, or with another --keys-command")
 }
 
 fn unanswered() -> CommandError {
@@ -148,8 +149,7 @@ fn unanswered() -> CommandError {
 }
 
 fn read_stream(from: impl Read, flag: &str, needs_share: bool) -> Result<Keys> {
-    let keys = Keys::read_with(from, needs_share).map_err(|why| format!("{flag}: {why}"));
-    keys.or_exit(Exit::Usage, &OTHER_KEYS)
+    Keys::read_with(from, needs_share).map_err(|why| unusable(flag, why))
 }
 
 fn read_command(command: &str, needs_share: bool) -> Result<Keys> {

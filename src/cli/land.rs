@@ -7,7 +7,6 @@ use super::args::{absolute, parse_duration, parse_voters, print_document};
 use super::run::ReopenArgs;
 use super::target::DEFAULT_VOTERS;
 use serde_json::json;
-use uuid::Uuid;
 
 use crate::check::wanted_update;
 use crate::context::{RepositorySource, Source};
@@ -109,7 +108,7 @@ async fn land_in_git(args: &Args) -> Result<bool> {
     if !is_harmless && !has_moved {
         return refuse_unfinished(update.is_some());
     }
-    let (name, namespace) = args.run.target().release_and_namespace()?;
+    let (name, namespace) = args.run.target.release_and_namespace()?;
     let source: Source = state.as_ref().and_then(fact).unwrap_or_default();
     let recorded = state.as_ref().and_then(recorded_voters);
     if let Some(own) =
@@ -126,7 +125,7 @@ async fn land_in_git(args: &Args) -> Result<bool> {
         max_entry_size: source.max_entry_size,
         version: find_version(args, source.downgrade).await?,
         cluster: args.cluster_dir.clone(),
-        context: args.run.target().context.clone().unwrap_or_default(),
+        context: args.run.target.context.clone().unwrap_or_default(),
     };
     if !args.dry_run {
         gitops::check_is_current(&args.repo).or_exit(Exit::Usage, &[])?;
@@ -140,9 +139,7 @@ async fn land_in_git(args: &Args) -> Result<bool> {
         ..GitPlan::new(args.repo.clone(), release)
     };
     // On a thread of its own, so that a signal stops the command.
-    let (change, plan) = tokio::task::spawn_blocking(move || (plan.prepare(), plan))
-        .await
-        .or_exit(Exit::Failed, &[])?;
+    let (change, plan) = tokio::task::spawn_blocking(move || (plan.prepare(), plan)).await?;
     drop(shown);
     let change = change.or_exit(Exit::Usage, &[])?;
     if change.is_empty() {
@@ -152,13 +149,14 @@ async fn land_in_git(args: &Args) -> Result<bool> {
             change.describe_empty()
         };
         print_change(args, &change, result)?;
-        return Ok(is_harmless || args.run.target().context.is_none());
+        return Ok(is_harmless || args.run.target.context.is_none());
     }
     if args.dry_run {
         print_change(args, &change, "dry run: nothing was changed")?;
         return Ok(true);
     }
-    let branch = plan.name_branch(&change, state.as_ref().and_then(run_of));
+    let run = state.as_ref().and_then(State::header).map(|it| it.run);
+    let branch = plan.name_branch(&change, run);
     publish(args, &change, branch).await?;
     Ok(true)
 }
@@ -174,7 +172,7 @@ async fn publish(args: &Args, change: &Change, branch: Branch) -> Result<()> {
         && !gitops::has_branch(&args.repo, &branch.name).or_exit(Exit::Usage, &[])?
     {
         // Merged into the directory of another cluster, the change would start an empty server there.
-        let (target, _) = args.run.target().open_run(true, |_| true).await?;
+        let (target, _) = args.run.target.open_run(true, |_| true).await?;
         let maker = target.platform.find_maker().await;
         if let Some(maker) = maker.or_exit(Exit::Failed, &[])? {
             gitops::compare_maker(&args.repo, change, &maker).or_exit(Exit::Preflight, &[])?;
@@ -210,7 +208,7 @@ async fn find_update(args: &Args, state: Option<&State>) -> Result<Option<Update
     let Some((request, state)) = request.zip(state).filter(|_| !args.network_only) else {
         return Ok(None);
     };
-    let (target, _) = args.run.target().open_run(true, |_| true).await?;
+    let (target, _) = args.run.target.open_run(true, |_| true).await?;
     let update = wanted_update(target.platform.as_ref(), &request, state).await;
     update.map(Some).or_exit(Exit::Failed, &[])
 }
@@ -220,7 +218,7 @@ async fn find_version(args: &Args, downgrade: Option<String>) -> Result<Option<S
     let Some(version) = downgrade else {
         return Ok(None);
     };
-    let (target, _) = args.run.target().open_run(true, |_| true).await?;
+    let (target, _) = args.run.target.open_run(true, |_| true).await?;
     let release = target.platform.release().await.or_exit(Exit::Failed, &[])?;
     Ok((release.version == version).then_some(version))
 }
@@ -228,7 +226,7 @@ async fn find_version(args: &Args, downgrade: Option<String>) -> Result<Option<S
 /// Prints the difference, what the operator has to look at, and the result.
 fn print_change(args: &Args, change: &Change, result: &str) -> Result<()> {
     let (output, result) = (args.run.output(), &change.add_verdict(result));
-    if output.is_json() {
+    if output.json {
         let repository = json!({
             "diff": change.diff,
             "changes": change.titles,
@@ -239,7 +237,7 @@ fn print_change(args: &Args, change: &Change, result: &str) -> Result<()> {
         ui::print_json(&json!({"version": 1, "repository": repository}));
         return Ok(());
     }
-    if !output.is_quiet() {
+    if !output.quiet {
         print_document(&change.diff)?;
         for title in &change.titles {
             ui::print_note(&format!("- {title}"));
@@ -257,15 +255,11 @@ fn print_change(args: &Args, change: &Change, result: &str) -> Result<()> {
     Ok(())
 }
 
-fn run_of(state: &State) -> Option<Uuid> {
-    state.header().map(|header| header.run)
-}
-
 /// Reads the journal of the run, if the flags name a cluster.
 fn find_run(args: &Args) -> Result<Option<State>> {
-    if args.run.target().context.is_none() {
+    if args.run.target.context.is_none() {
         return Ok(None);
     }
-    let (chain, _) = args.run.target().find_chain()?;
+    let (chain, _) = args.run.target.find_chain()?;
     Ok(journal::read(chain.selected_journal()).ok())
 }

@@ -10,7 +10,7 @@ use crate::context::Request;
 use crate::files;
 use crate::platform::NewSeal;
 use crate::platform::config::SHAMIR;
-use crate::session::{CommandError, Exit, OpenTarget, OrExit, Result, RunKind};
+use crate::session::{Exit, OpenTarget, OrExit, Result, RunKind};
 
 /// Give a cluster on Raft another seal: auto-unseal, or back to unseal shares
 ///
@@ -50,24 +50,17 @@ pub(super) fn read_seal(named: &str) -> Result<(NewSeal, String)> {
     let seal = files::read_saved_text(&path).map_err(|it| it.to_string());
     let seal = seal.and_then(|it| NewSeal::parse(&it).map_err(|it| it.to_string()));
     let seal = seal.map_err(|why| format!("--seal {named}: {why}"));
-    Ok((
-        seal.or_exit(Exit::Usage, &["baoctl docs migrate-seal"])?,
-        path.display().to_string(),
-    ))
+    let seal = seal.or_exit(Exit::Usage, &["baoctl docs migrate-seal"])?;
+    Ok((seal, path.display().to_string()))
 }
 
 /// Lists the fields of the Secret with the credentials.
 async fn list_variables(target: &OpenTarget, secret: &str) -> Result<Vec<String>> {
     let Some(cluster) = &target.kubernetes else {
         let next = "the same command without it    # put the credentials into the unit's environment file first";
-        return Err(
-            CommandError::new(Exit::Usage, "--seal-secret is only for Kubernetes").hint(next),
-        );
+        return Exit::Usage.refuse("--seal-secret is only for Kubernetes", next);
     };
-    let values = cluster
-        .read_secret_fields(secret)
-        .await
-        .or_exit(Exit::Failed, &[])?;
+    let values = cluster.read_secret_fields(secret).await?;
     // A text of several lines, such as a certificate, may end with one.
     let has_line_end = |text: &str| {
         text.ends_with('\n') && text.trim_end().lines().count() == 1 && !text.starts_with('{')
@@ -76,7 +69,7 @@ async fn list_variables(target: &OpenTarget, secret: &str) -> Result<Vec<String>
         let why = format!(
             "--seal-secret {secret}: its field {name} has a line end, which the seal would take for a part of it"
         );
-        return Err(CommandError::new(Exit::Usage, why).hint("baoctl docs migrate-seal"));
+        return Exit::Usage.refuse(why, "baoctl docs migrate-seal");
     }
     let fields: Vec<String> = values.into_keys().collect();
     let is_variable = |name: &String| {
@@ -87,7 +80,7 @@ async fn list_variables(target: &OpenTarget, secret: &str) -> Result<Vec<String>
         let why = format!(
             "--seal-secret {secret}: the namespace needs this Secret, with names of variables as its fields"
         );
-        return Err(CommandError::new(Exit::Usage, why).hint("baoctl docs migrate-seal"));
+        return Exit::Usage.refuse(why, "baoctl docs migrate-seal");
     }
     Ok(fields)
 }

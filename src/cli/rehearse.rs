@@ -3,14 +3,13 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use anyhow::Context as _;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 
 use super::args::{OutputArgs, RunbookArgs, SnapshotArgs, StepArgs, check_readable};
 use super::keys::KeysArgs;
 use crate::attach::Host;
 use crate::bao::{CliToken, Keys};
-use crate::event::{Event, Level, Observer};
+use crate::event::{Level, Observer};
 use crate::files;
 use crate::model::{Mode, StorageKind, quote};
 use crate::operation::{self, OldData};
@@ -168,10 +167,7 @@ async fn rehearse(
     if let Some(protection) =
         protection.or_exit(Exit::Failed, &["the same command with --discard"])?
     {
-        host.observe(&Event::Note {
-            level: Level::Info,
-            message: format!("protection: {protection}"),
-        });
+        host.note(Level::Info, format!("protection: {protection}"));
     }
     if args.source_only {
         let dir = quote(&args.work_dir.display().to_string());
@@ -182,22 +178,18 @@ async fn rehearse(
                 ("the members are empty", format!("restore {file}"))
             }
         };
-        host.observe(&Event::Note {
-            level: Level::Info,
-            message: format!("{is_ready}; next: `baoctl {command} --work-dir {dir}`"),
-        });
+        let message = format!("{is_ready}; next: `baoctl {command} --work-dir {dir}`");
+        host.note(Level::Info, message);
         return Ok(Exit::Done);
     }
     if args.keep {
         std::fs::write(platform.run_dir().join(KEEP), "")?;
     }
     let target = OpenTarget::local(Arc::new(platform), None);
-    let runbook = args
-        .runbook
-        .choose_route(runbook, &target, &args.steps.range())
-        .await?;
+    let range = args.steps.range();
+    let runbook = args.runbook.choose_route(runbook, &target, &range).await?;
     let options = RunOptions {
-        range: args.steps.range(),
+        range,
         max_outage: args.steps.max_outage,
         snapshot: args.snapshot.source()?,
         cli_token: keys.and_then(|_| CliToken::find()),
@@ -302,15 +294,12 @@ async fn remove_earlier(work_dir: &Path, discard: bool) -> Result<()> {
         };
         return refuse(why, &["status", "rehearse --discard"]);
     }
-    let what = || format!("remove the earlier rehearsal in {dir}");
-    // Its error names its own cause, which a context would repeat.
-    let killed = earlier
-        .kill_all()
-        .await
-        .map_err(|error| format!("{}: {error}", what()));
-    killed.or_exit(Exit::Failed, &[])?;
-    let removed = std::fs::remove_dir_all(work_dir).with_context(what);
-    removed.or_exit(Exit::Failed, &[])
+    let failed = |error: &dyn std::fmt::Display| {
+        let why = format!("remove the earlier rehearsal in {dir}: {error}");
+        CommandError::new(Exit::Failed, why)
+    };
+    earlier.kill_all().await.map_err(|it| failed(&it))?;
+    std::fs::remove_dir_all(work_dir).map_err(|it| failed(&it))
 }
 
 /// Creates the source with its data, or empty members for a snapshot.
@@ -346,16 +335,10 @@ async fn create_source(
     let observer: Arc<dyn Observer> = Arc::new(host.clone());
     let created = show_action(&observer, head, async |meter| {
         if let (Some(data), Some(keys)) = (&args.data_dir, keys) {
-            let copied = start_on_copy(
-                &platform,
-                data,
-                (keys, args.keys.lasting_file()),
-                meter.as_ref(),
-            )
-            .await?;
+            let keys = (keys, args.keys.lasting_file());
+            let copied = start_on_copy(&platform, data, keys, meter.as_ref()).await?;
             if let Some(message) = copied.describe_left_out() {
-                let level = Level::Warn;
-                host.observe(&Event::Note { level, message });
+                host.note(Level::Warn, message);
             }
             return Ok(((), format!("a copy of {}", data.display())));
         }

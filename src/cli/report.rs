@@ -45,14 +45,9 @@ pub(super) fn run(mut args: Args) -> Result<Exit> {
     let runbook = state
         .runbook()
         .filter(|_| run.is_some_and(|it| it.status() == "finished"));
-    let summary = runbook.map(load_recorded).transpose()?.map(|it| {
-        report::summarize(
-            &ExecutionPlan::new(&it.runbook),
-            &state,
-            journal,
-            BTreeMap::new(),
-        )
-    });
+    let runbook = runbook.map(load_recorded).transpose()?;
+    let plan = runbook.map(|it| ExecutionPlan::new(&it.runbook));
+    let summary = plan.map(|it| report::summarize(&it, &state, journal, BTreeMap::new()));
     let run = run.map(|it| describe_run(&chain, it));
     ui::print_json(&json!({"version": 1, "run": run, "summary": summary, "markdown": report}));
     Ok(Exit::Done)

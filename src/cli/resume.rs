@@ -2,9 +2,8 @@
 
 use std::path::PathBuf;
 
-use super::args::{StepArgs, absolute, check_readable};
+use super::args::{StepArgs, absolute, find_snapshot};
 use super::run::ReopenArgs;
-use crate::context::SnapshotSource;
 use crate::session::{Exit, Result, RunCommand, RunOptions};
 
 /// Continue a run that failed or was stopped
@@ -48,16 +47,10 @@ pub struct Args {
 }
 
 pub(super) async fn run(args: Args) -> Result<Exit> {
-    let snapshot = args.from_snapshot.as_deref();
-    let snapshot = snapshot.map(|file| check_readable("--from-snapshot", file));
-    let snapshot = snapshot.transpose()?.map(|path| SnapshotSource {
-        path,
-        cluster_id: None,
-    });
     let options = RunOptions {
         range: args.steps.range(),
         max_outage: args.steps.max_outage,
-        snapshot,
+        snapshot: find_snapshot(args.from_snapshot.as_deref(), None)?,
         lose_data: args.lose_data,
         sops_file: absolute("--sops-file", args.sops_file.as_deref())?,
         no_sops_file: args.no_sops_file,

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use super::args::{RepositoryArgs, absolute, check_readable};
 use super::run::StartArgs;
 use crate::context::{KeyRequest, Request};
-use crate::session::{CommandError, Exit, Result, RunKind};
+use crate::session::{Exit, Result, RunKind};
 
 /// Replace the unseal or recovery keys of a cluster on Raft by new shares
 ///
@@ -45,13 +45,11 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
         let why = format!(
             "--threshold {threshold} does not fit {shares} share(s): it is at most their number, and at least 2 of several"
         );
-        return Err(CommandError::new(Exit::Usage, why)
-            .hint("the same command with --shares 5 --threshold 3"));
+        return Exit::Usage.refuse(why, "the same command with --shares 5 --threshold 3");
     }
     if holders > 0 && holders != shares as usize {
         let why = format!("--encrypt-to names {holders} public key(s) for {shares} shares");
-        return Err(CommandError::new(Exit::Usage, why)
-            .hint("the same command with one public key for each share"));
+        return Exit::Usage.refuse(why, "the same command with one public key for each share");
     }
     let holders = args
         .encrypt_to

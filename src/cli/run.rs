@@ -34,12 +34,8 @@ pub struct StartArgs {
 
 impl StartArgs {
     /// Returns the output, unless it is a dry run.
-    pub(super) const fn output_of_run(&self) -> Option<&OutputArgs> {
-        if self.dry_run {
-            None
-        } else {
-            Some(&self.run.output)
-        }
+    pub(super) fn live_output(&self) -> Option<OutputArgs> {
+        (!self.dry_run).then(|| self.run.output.clone())
     }
 
     /// Names the server of this machine. Refuses flags of a release on Kubernetes.
@@ -70,18 +66,15 @@ impl StartArgs {
                 "`baoctl {}` has no outage that --max-outage could limit",
                 kind.command()
             );
-            return Err(CommandError::new(Exit::Usage, why).hint("the same command without it"));
+            return Exit::Usage.refuse(why, "the same command without it");
         }
         let target = Box::pin(self.target.open(true, None)).await?;
-        let members = target
-            .platform
-            .release()
-            .await
-            .or_exit(Exit::Failed, &[&target.command("status")])?
-            .replicas;
+        let status = target.command("status");
+        let release = target.platform.release().await;
+        let members = release.or_exit(Exit::Failed, &[&status])?.replicas;
         let voters = parse_voters(&members.to_string())
             .map_err(|why| format!("the release has {members} members, and {why}"));
-        self.runbook.voters = Some(voters.or_exit(Exit::Preflight, &[&target.command("status")])?);
+        self.runbook.voters = Some(voters.or_exit(Exit::Preflight, &[&status])?);
         let options = RunOptions {
             request: Some(request(&target).await?),
             repository: repository.source()?,
@@ -100,7 +93,7 @@ impl StartArgs {
         let other_command = kind.details().on_host;
         if let Some(next) = other_command.filter(|_| self.target.kind() == PlatformKind::Host) {
             let why = format!("`baoctl {}` works on Kubernetes only", kind.command());
-            return Err(CommandError::new(Exit::Usage, why).hint(next));
+            return Exit::Usage.refuse(why, next);
         }
         let named = self.runbook.runbook.as_deref();
         let named = self.target.runbook(kind, named);
@@ -145,9 +138,9 @@ pub struct ReopenArgs {
 }
 
 impl ReopenArgs {
-    /// Returns the flags of the target.
-    pub(super) const fn target(&self) -> &TargetArgs {
-        &self.target
+    /// Returns the output, unless it is a dry run.
+    pub(super) fn live_output(&self, dry_run: bool) -> Option<OutputArgs> {
+        (!dry_run).then(|| self.run.output.clone())
     }
 
     /// Returns the output.

@@ -13,7 +13,7 @@ use crate::model::quote;
 use crate::session::{CommandError, Exit, OrExit, Result};
 use crate::storage::{
     self, ConvertOptions, DataCopy, Digest, DigestList, DigestSource, ReadOptions, SnapshotDigests,
-    SnapshotReader, SourceState, StorageError, data_dir,
+    SnapshotReader, SourceState, data_dir,
 };
 use crate::ui::{self, Progress};
 
@@ -92,8 +92,7 @@ fn open_snapshot(file: &Path) -> Result<SnapshotReader<std::fs::File>> {
         let why = format!(
             "{name} is no Raft snapshot. A copy of a data directory can be converted to one"
         );
-        return Err(CommandError::new(Exit::Usage, why)
-            .hint(format!("baoctl snapshot convert {name} --out FILE")));
+        return Exit::Usage.refuse(why, format!("baoctl snapshot convert {name} --out FILE"));
     }
     Ok(SnapshotReader::open(file)?)
 }
@@ -150,23 +149,16 @@ fn verify(file: &Path) -> Result<Exit> {
     Ok(Exit::Done)
 }
 
+fn read_graft(snapshot: &Path) -> Result<Vec<u8>> {
+    let found = storage::read_raft_tls(SnapshotReader::open(snapshot)?)?;
+    let found =
+        found.ok_or_else(|| format!("{} has no core/raft/tls to graft", snapshot.display()));
+    found.or_exit(Exit::Usage, &["baoctl snapshot inspect FILE"])
+}
+
 fn convert(directory: &Path, out: &Path, graft: Option<&Path>) -> Result<Exit> {
-    let raft_tls = match graft {
-        None => None,
-        Some(snapshot) => {
-            let found = storage::read_raft_tls(SnapshotReader::open(snapshot)?)?;
-            let why = || format!("{} has no core/raft/tls to graft", snapshot.display());
-            Some(
-                found
-                    .ok_or_else(why)
-                    .or_exit(Exit::Usage, &["baoctl snapshot inspect FILE"])?,
-            )
-        }
-    };
-    let scratch = out
-        .parent()
-        .filter(|parent| !parent.as_os_str().is_empty())
-        .unwrap_or(Path::new("."));
+    let raft_tls = graft.map(read_graft).transpose()?;
+    let scratch = crate::files::directory_of(out);
     let options = ConvertOptions {
         raft_tls,
         ..ConvertOptions::new(ReadOptions::new(SourceState::Sealed), scratch)
@@ -211,21 +203,8 @@ struct Side<'a> {
     has_failed: bool,
 }
 
-impl<'a> Side<'a> {
-    fn new(digests: impl DigestSource + 'a) -> Self {
-        let digests = Box::new(digests);
-        Self {
-            digests,
-            has_failed: false,
-        }
-    }
-}
-
 impl DigestSource for Side<'_> {
-    fn next_digest(
-        &mut self,
-        key: &mut String,
-    ) -> std::result::Result<Option<Digest>, StorageError> {
+    fn next_digest(&mut self, key: &mut String) -> storage::Result<Option<Digest>> {
         let next = self.digests.next_digest(key);
         self.has_failed = next.is_err();
         next
@@ -236,35 +215,34 @@ impl DigestSource for Side<'_> {
 fn open_digests<'a>(
     path: &Path,
     list: &'a mut DigestList,
-) -> std::result::Result<Side<'a>, StorageError> {
+) -> storage::Result<Box<dyn DigestSource + 'a>> {
     if !DataCopy::is_at(path) {
-        return Ok(Side::new(SnapshotDigests(SnapshotReader::open(path)?)));
+        return Ok(Box::new(SnapshotDigests(SnapshotReader::open(path)?)));
     }
     let copy = DataCopy::open(path, &std::env::temp_dir())?;
-    let (options, progress) = (
-        ReadOptions::new(SourceState::Sealed),
-        Progress::new("read the data directory"),
-    );
+    let options = ReadOptions::new(SourceState::Sealed);
+    let progress = Progress::new("read the data directory");
     let (entries, summary) = data_dir::entries(copy.source(), &options, &progress)?;
     drop(progress);
     if let Some(left_out) = summary.describe_left_out() {
         ui::print_note(&format!("{}: {left_out}", path.display()));
     }
     *list = entries;
-    Ok(Side::new(list.digests()))
+    Ok(Box::new(list.digests()))
 }
 
 fn diff(a: &Path, b: &Path, as_json: bool) -> Result<Exit> {
     let (mut left, mut right) = (DigestList::default(), DigestList::default());
     let unreadable = |path: &Path, error| {
-        CommandError::new(
-            Exit::Usage,
-            format!("cannot read {}: {error}", path.display()),
-        )
+        let why = format!("cannot read {}: {error}", path.display());
+        CommandError::new(Exit::Usage, why)
     };
-    let mut left = open_digests(a, &mut left).map_err(|error| unreadable(a, error))?;
+    let mut left = Side {
+        digests: open_digests(a, &mut left).map_err(|error| unreadable(a, error))?,
+        has_failed: false,
+    };
     let mut right = open_digests(b, &mut right).map_err(|error| unreadable(b, error))?;
-    let found = storage::diff_entries(&mut left, &mut right);
+    let found = storage::diff_entries(&mut left, right.as_mut());
     let found = found.map_err(|error| unreadable(if left.has_failed { a } else { b }, error))?;
     let same = found.is_empty();
     if as_json {

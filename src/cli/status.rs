@@ -77,17 +77,15 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
             Some(first) => lacks_file_storage(platform, &first.member).await,
             None => false,
         };
-        (members, lacks_file_storage, find_lock_holder(&target).await)
+        Status {
+            state,
+            journal_error,
+            locked_by: find_lock_holder(&target).await,
+            members,
+            lacks_file_storage,
+        }
     };
-    let observed = show_long_work("ask each member", observe).await;
-    let (members, lacks_file_storage, locked_by) = observed;
-    let status = Status {
-        state,
-        journal_error,
-        locked_by,
-        members,
-        lacks_file_storage,
-    };
+    let status = show_long_work("ask each member", observe).await;
     if args.json {
         print_json(&target, &status);
     } else {
@@ -167,20 +165,17 @@ fn describe_progress(target: &OpenTarget, status: &Status, state: &State) -> Vec
     }
     let done = plan.steps.iter().take_while(|step| step.is_done(state));
     let done = done.count();
-    let is_running = status.locked_by.is_some();
     let mut lines = vec![format!("{done} of {} steps done", plan.steps.len())];
+    let (which, what) = match status.locked_by {
+        Some(_) => ("current", "running"),
+        None => ("next", "started, with unknown outcome"),
+    };
     if let Some(step) = plan.steps.get(done).filter(|_| !state.is_rolling_back()) {
-        let which = if is_running { "current" } else { "next" };
         lines.push(format!("{which} step: {} ({})", step.id, step.title));
     }
-    lines.extend(state.open_intents().map(|((step, _), action)| {
-        let what = if is_running {
-            "running"
-        } else {
-            "started, with unknown outcome"
-        };
-        format!("{what}: {} in {step}", action.kind)
-    }));
+    for ((step, _), action) in state.open_intents() {
+        lines.push(format!("{what}: {} in {step}", action.kind));
+    }
     lines.extend(changes);
     lines
 }

@@ -137,13 +137,12 @@ impl TargetArgs {
     pub(super) fn kind(&self) -> PlatformKind {
         let names_cluster =
             self.context.is_some() || self.namespace.is_some() || self.kubeconfig.is_some();
-        let names_service = self.unit.is_some() || self.container.is_some();
-        self.platform
-            .unwrap_or(match (names_cluster, names_service) {
-                (true, _) => PlatformKind::Kubernetes,
-                (false, true) => PlatformKind::Host,
-                (false, false) => PlatformKind::Local,
-            })
+        match self.platform {
+            Some(named) => named,
+            None if names_cluster => PlatformKind::Kubernetes,
+            None if self.unit.is_some() || self.container.is_some() => PlatformKind::Host,
+            None => PlatformKind::Local,
+        }
     }
 
     /// Returns the named runbook, or that of a migration on a host.
@@ -174,10 +173,8 @@ impl TargetArgs {
         new: Option<&Loaded>,
     ) -> Result<OpenTarget> {
         let voters = new.map(|it| it.runbook.replicas);
-        Ok(self
-            .open_with(observe_only, blocks_new_run, voters)
-            .await?
-            .0)
+        let (target, _) = self.open_with(observe_only, blocks_new_run, voters).await?;
+        Ok(target)
     }
 
     /// Opens the target of a run. Omitted flags are as they were when it started, if it is `wanted`.
@@ -265,7 +262,7 @@ impl TargetArgs {
             };
             cluster_error(&error, vec![next])
         })?;
-        let (journal_copy, copies) = runs::read_copies(&cluster, &self.release_name()).await;
+        let (journal_copy, copies) = runs::read_copies(&cluster, self.release_name()).await;
         let chain = self.read_chain(&run_dir, copies, voters.is_some(), &flags)?;
         let voters = voters.or(chain.count_voters(self.choice.purpose));
         // A run from another machine can be taken over without its flags.
@@ -295,17 +292,13 @@ impl TargetArgs {
         if let Some(vault) = &self.vault {
             inputs.insert(VAULT.to_owned(), vault.clone());
         }
-        let source: Option<Arc<dyn Platform>> = match inputs.get(VAULT) {
-            None => None,
-            Some(vault) => {
-                // A platform is large, and so is a future that holds some.
-                let found = Box::pin(platform.find_source(vault)).await;
-                let next = "the same command with --vault RELEASE".to_owned();
-                Some(Arc::new(
-                    found.map_err(|error| cluster_error(&error, vec![next]))?,
-                ))
-            }
-        };
+        let mut source: Option<Arc<dyn Platform>> = None;
+        if let Some(vault) = inputs.get(VAULT) {
+            // A platform is large, and so is a future that holds some.
+            let found = Box::pin(platform.find_source(vault)).await;
+            let next = vec!["the same command with --vault RELEASE".to_owned()];
+            source = Some(Arc::new(found.map_err(|it| cluster_error(&it, next))?));
+        }
         let target = OpenTarget {
             platform: platform.clone(),
             source,
@@ -351,7 +344,7 @@ impl TargetArgs {
         Ok(kubernetes::Options {
             kubeconfig: self.kubeconfig.clone(),
             namespace: self.namespace.clone().unwrap_or_default(),
-            release: self.release_name(),
+            release: self.release_name().to_owned(),
             driver,
             force_conflicts: keep("force-conflicts", forced).is_some(),
             chart: keep("chart", chart),
@@ -380,27 +373,23 @@ impl TargetArgs {
                 let why = format!(
                     "{flag} is only for --driver {of}, and the driver of this release is {driver}"
                 );
-                return Err(CommandError::new(Exit::Usage, why)
-                    .hint(format!("the same command without {flag}")));
+                return Exit::Usage.refuse(why, format!("the same command without {flag}"));
             }
         }
         Ok(())
     }
 
-    fn release_name(&self) -> String {
-        self.release
-            .clone()
-            .unwrap_or_else(|| DEFAULT_RELEASE.to_owned())
+    fn release_name(&self) -> &str {
+        self.release.as_deref().unwrap_or(DEFAULT_RELEASE)
     }
 
     /// Returns the names of the release and its namespace, for commands that need no cluster.
     pub(super) fn release_and_namespace(&self) -> Result<(String, String)> {
-        let namespace = self
-            .namespace
-            .clone()
-            .ok_or("the namespace of the release is missing");
-        let next = ["the same command with --namespace NAME"];
-        Ok((self.release_name(), namespace.or_exit(Exit::Usage, &next)?))
+        let Some(namespace) = &self.namespace else {
+            let why = "the namespace of the release is missing";
+            return Exit::Usage.refuse(why, "the same command with --namespace NAME");
+        };
+        Ok((self.release_name().to_owned(), namespace.clone()))
     }
 
     /// Returns context and namespace. They have no default: a wrong guess would be another server.
@@ -410,16 +399,12 @@ impl TargetArgs {
         }
         let why = "a release on Kubernetes needs --context and --namespace; they have no default";
         let known = kubernetes::list_contexts(self.kubeconfig.as_deref());
-        let why = if self.context.is_some() || known.is_empty() {
-            why.to_owned()
-        } else {
-            format!(
-                "{why}. The kubeconfig has these contexts: {}",
-                known.join(", ")
-            )
-        };
-        Err(CommandError::new(Exit::Usage, why)
-            .hint("the same command with --context NAME --namespace NAME"))
+        let mut why = why.to_owned();
+        if self.context.is_none() && !known.is_empty() {
+            why = why + ". The kubeconfig has these contexts: " + &known.join(", ");
+        }
+        let next = "the same command with --context NAME --namespace NAME";
+        Exit::Usage.refuse(why, next)
     }
 
     fn cluster_flags(&self) -> Result<TargetFlags> {
@@ -447,7 +432,7 @@ impl TargetArgs {
             .or_else(|| crate::bao::lookup::find_home().map(|home| home.join(".local/state")));
         let state = state.ok_or("there is no home directory for the run's files");
         let state = state.or_exit(Exit::Usage, &["the same command with --work-dir DIR"])?;
-        let parts = ["baoctl", context, namespace, &self.release_name()].map(path_part);
+        let parts = ["baoctl", context, namespace, self.release_name()].map(path_part);
         Ok(state.join(PathBuf::from_iter(parts)))
     }
 }
@@ -468,11 +453,7 @@ fn cluster_error(error: &platform::Error, next: Vec<String>) -> CommandError {
         platform::Error::Cluster { status, .. } => Exit::of_status(*status),
         _ => Exit::Usage,
     };
-    CommandError {
-        message: error.to_string(),
-        exit,
-        next,
-    }
+    CommandError::new(exit, error.to_string()).hints(next)
 }
 
 /// Returns a name as one part of a path. Context names of some clouds have slashes and colons.

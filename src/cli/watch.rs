@@ -21,8 +21,8 @@ use crate::model::{Mode, StorageKind};
 use crate::platform::Release;
 use crate::runbook::Loaded;
 use crate::session::{
-    CommandError, Exit, OpenTarget, OrExit, Result, RunKind, RunOptions, RunSession,
-    check_no_outage, join_flags, load_recorded, load_runbook,
+    Exit, OpenTarget, OrExit, Result, RunKind, RunOptions, RunSession, check_no_outage, join_flags,
+    load_recorded, load_runbook,
 };
 use crate::storage::{self, DigestReader};
 use crate::ui::{self, Output};
@@ -146,7 +146,7 @@ fn find_runbook(target: &OpenTarget, named: Option<&str>) -> Result<Loaded> {
             "an unfinished run follows `{}`, so only the outage of that runbook can be estimated",
             recorded.name
         );
-        return Err(CommandError::new(Exit::Usage, why).hint("the same command without --runbook"));
+        return Exit::Usage.refuse(why, "the same command without --runbook");
     }
     load_recorded(recorded)
 }

@@ -104,7 +104,7 @@ impl Engine {
             let applied = tokio::select! {
                 applied = action.inner.apply(&ctx, armed) => applied,
                 signal = self.interrupt.wait(if is_read { 1 } else { 2 }) => {
-                    return Err(Error::Interrupted { signal, midway: !is_read });
+                    return Err(Error::interrupted(signal, !is_read));
                 }
                 error = self.wait_for_limit() => return Err(error),
             };
@@ -224,7 +224,7 @@ impl Engine {
             let (answer, was_api_away) = tokio::select! {
                 answer = ask => answer,
                 signal = self.interrupt.wait(signals) => {
-                    return Err(Error::Interrupted { signal, midway: signals > 1 });
+                    return Err(Error::interrupted(signal, signals > 1));
                 }
             };
             match answer {
@@ -259,9 +259,7 @@ impl Engine {
         let observed = tokio::select! {
             observed = after.wait_for(&what, EFFECT_LIMIT, Duration::from_secs(1), observe) => observed,
             // The action has acted: the first signal does not stop it.
-            signal = self.interrupt.wait(2) => {
-                return Err(Error::Interrupted { signal, midway: true });
-            }
+            signal = self.interrupt.wait(2) => return Err(Error::interrupted(signal, true)),
         };
         let found = match observed {
             Ok(Observation::Done(_) | Observation::NotApplicable(_)) => return Ok(()),

@@ -56,13 +56,8 @@ impl Engine {
             Impact::Outage | Impact::Once => Confirmation::TypeName(self.confirmation_name.clone()),
         };
         let steps = &self.plan.steps;
-        let text = format!(
-            "step {} of {}, {}: {}",
-            index + 1,
-            steps.len(),
-            step.id,
-            step.title
-        );
+        let (number, of) = (index + 1, steps.len());
+        let text = format!("step {number} of {of}, {}: {}", step.id, step.title);
         let time_to_serve = estimate_time_to_serve(&self.plan, &state);
         let own = step
             .actions
@@ -191,7 +186,7 @@ impl Engine {
     ) -> Result<ApprovedBy> {
         let answer = tokio::select! {
             answer = self.operator.ask(question) => answer,
-            signal = self.interrupt.wait(1) => return Err(Error::Interrupted { signal, midway: false }),
+            signal = self.interrupt.wait(1) => return Err(Error::interrupted(signal, false)),
             () = self.wait_for_answer_limit() => {
                 return Err(Error::NoAnswer { step: step.map(str::to_owned) });
             }
@@ -199,10 +194,7 @@ impl Engine {
         let step = step.map(str::to_owned);
         match answer {
             Answer::Approved(by) => Ok(by),
-            Answer::Interrupted => Err(Error::Interrupted {
-                signal: CTRL_C,
-                midway: false,
-            }),
+            Answer::Interrupted => Err(Error::interrupted(CTRL_C, false)),
             Answer::Declined => Err(Error::Declined { step }),
             Answer::Unanswered => Err(Error::Unanswered {
                 step,
@@ -284,28 +276,15 @@ impl Engine {
         if state.is_confirmed(&action.step, text) {
             return Ok(());
         }
-        self.ask(Question {
-            step: action.step.clone(),
-            impact: action.impact,
-            text: text.to_owned(),
-            consequences: vec![self.describe_wait().to_owned()],
-            confirmation,
-        })
-        .await
+        let question = action.question(text, self.describe_wait(), confirmation);
+        self.ask(question).await
     }
 
     /// Asks before an action clears the leftovers of an earlier try.
     pub(super) async fn confirm_redo(&self, action: &StepAction, why: String) -> Result<()> {
-        self.ask(Question {
-            step: action.step.clone(),
-            impact: action.impact,
-            text: format!(
-                "step {}: repeat `{}` after an earlier try?",
-                action.step, action.kind
-            ),
-            consequences: vec![why],
-            confirmation: Confirmation::TypeName(self.confirmation_name.clone()),
-        })
-        .await
+        let (step, kind) = (&action.step, action.kind);
+        let text = format!("step {step}: repeat `{kind}` after an earlier try?");
+        let confirmation = Confirmation::TypeName(self.confirmation_name.clone());
+        self.ask(action.question(&text, &why, confirmation)).await
     }
 }

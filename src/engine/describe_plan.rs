@@ -1,6 +1,6 @@
 //! The plan as it is shown, with the progress of the run.
 
-use super::{ExecutionPlan, StepAction};
+use super::{ExecutionPlan, Step, StepAction};
 use crate::context::Context;
 use crate::event::{Plan, PlannedAction, PlannedStep};
 use crate::journal::State;
@@ -16,35 +16,26 @@ pub fn describe_plan(
 ) -> Plan {
     let nothing = State::default();
     let state = state.unwrap_or(&nothing);
-    let steps: Vec<PlannedStep> = plan
-        .steps
-        .iter()
-        .map(|step| {
-            let action = |action: &StepAction| PlannedAction {
-                kind: action.kind.to_owned(),
-                title: action.inner.title(ctx),
-                impact: action.impact,
-                done: action.is_done(state),
-            };
-            PlannedStep {
-                id: step.id.clone(),
-                title: step.title.clone(),
-                impact: step.impact(),
-                status: step.status(state),
-                rollback: step.rollback.clone(),
-                actions: step.actions.iter().map(action).collect(),
-            }
-        })
-        .collect();
-    let once_from = steps
-        .iter()
-        .find(|step| step.impact == Impact::Once)
-        .map(|step| step.id.clone());
+    let action = |action: &StepAction| PlannedAction {
+        kind: action.kind.to_owned(),
+        title: action.inner.title(ctx),
+        impact: action.impact,
+        done: action.is_done(state),
+    };
+    let step = |step: &Step| PlannedStep {
+        id: step.id.clone(),
+        title: step.title.clone(),
+        impact: step.impact(),
+        status: step.status(state),
+        rollback: step.rollback.clone(),
+        actions: step.actions.iter().map(action).collect(),
+    };
+    let once = plan.steps.iter().find(|it| it.impact() == Impact::Once);
     Plan {
-        steps,
+        steps: plan.steps.iter().map(step).collect(),
         outage_seconds,
         outage_so_far: state.ongoing_outage().map(|lasted| lasted.as_secs_f64()),
-        once_from,
+        once_from: once.map(|step| step.id.clone()),
         notes,
     }
 }

@@ -210,6 +210,11 @@ const fn describe_signal(signal: i32) -> &'static str {
 }
 
 impl Error {
+    /// Creates the error of a signal. `midway` is true if it stopped an action.
+    pub(super) const fn interrupted(signal: i32, midway: bool) -> Self {
+        Self::Interrupted { signal, midway }
+    }
+
     /// True if waiting does not cure it: a server cannot start or join, or the source came back.
     pub(super) fn is_hopeless(&self) -> bool {
         match self {

@@ -6,6 +6,7 @@ use super::{Error, Result};
 use crate::action::Action;
 use crate::context::{self, Context, EstimateBuilder, Timings};
 use crate::earlier;
+use crate::event::{Confirmation, Question};
 use crate::journal::{ActionId, Record, State};
 use crate::model::{Impact, StepStatus};
 use crate::operation::{self, Operation, Progress, Service, Started};
@@ -230,6 +231,17 @@ impl StepAction {
             step: self.step.clone(),
             kind: self.kind.to_owned(),
             why,
+        }
+    }
+
+    /// Creates a question about the action, with one consequence.
+    pub(super) fn question(&self, text: &str, effect: &str, by: Confirmation) -> Question {
+        Question {
+            step: self.step.clone(),
+            impact: self.impact,
+            text: text.to_owned(),
+            consequences: vec![effect.to_owned()],
+            confirmation: by,
         }
     }
 

@@ -10,7 +10,7 @@ use super::error::HOPELESS_LIMIT;
 use super::execution_plan::{ExecutionPlan, Step, StepAction, StepRange};
 use super::{Engine, Error, Result, RollbackOptions, RunOutcome};
 use crate::context::{AttachTime, Timings, fact};
-use crate::event::{Confirmation, Level, OutageEstimate, Question};
+use crate::event::{Confirmation, Level, OutageEstimate};
 use crate::journal::State;
 use crate::model::Impact;
 
@@ -58,14 +58,10 @@ pub(super) fn check_estimate(
     impact: Impact,
     limit: Option<Duration>,
 ) -> Result<()> {
-    match (limit, estimate_next_outage(plan, state)) {
-        (Some(budget), Some(OutageEstimate { seconds, .. }))
-            if impact >= Impact::Outage && seconds > budget.as_secs_f64() =>
-        {
-            Err(Error::EstimateTooLong {
-                expected: seconds,
-                budget,
-            })
+    let expected = estimate_next_outage(plan, state).map(|it| it.seconds);
+    match limit.zip(expected) {
+        Some((budget, expected)) if impact >= Impact::Outage && expected > budget.as_secs_f64() => {
+            Err(Error::EstimateTooLong { expected, budget })
         }
         _ => Ok(()),
     }
@@ -96,11 +92,8 @@ impl Engine {
                 end => return end,
             };
             let answer = tokio::select! {
-                answer = self.run_until_limit(self.confirm_retry(&why)) => Some(answer),
-                () = tokio::time::sleep(HOPELESS_LIMIT), if why.is_hopeless() => None,
-            };
-            let Some(answer) = answer else {
-                break why;
+                answer = self.run_until_limit(self.confirm_retry(&why)) => answer,
+                () = tokio::time::sleep(HOPELESS_LIMIT), if why.is_hopeless() => break why,
             };
             match answer {
                 Ok(()) => {}
@@ -147,7 +140,7 @@ impl Engine {
             self.note(Level::Warn, message);
             tokio::select! {
                 () = tokio::time::sleep(RETRY_PAUSE) => {}
-                signal = self.interrupt.wait(1) => return Err(Error::Interrupted { signal, midway: false }),
+                signal = self.interrupt.wait(1) => return Err(Error::interrupted(signal, false)),
             }
         }
     }
@@ -236,19 +229,10 @@ impl Engine {
             return Ok(());
         };
         self.check_limit()?;
-        self.ask(Question {
-            step: action.step.clone(),
-            impact: action.impact,
-            text: format!(
-                "the outage exceeds --max-outage {}s: continue?",
-                budget.as_secs_f64()
-            ),
-            consequences: vec![
-                "clients may have written to the new cluster: a rollback could lose that"
-                    .to_owned(),
-            ],
-            confirmation: Confirmation::YesNo,
-        })
-        .await
+        let seconds = budget.as_secs_f64();
+        let text = format!("the outage exceeds --max-outage {seconds}s: continue?");
+        let risk = "clients may have written to the new cluster: a rollback could lose that";
+        let question = action.question(&text, risk, Confirmation::YesNo);
+        self.ask(question).await
     }
 }

@@ -28,4 +28,5 @@ pub use max_outage::{check_max_outage, estimate_outage};
 pub use meter::ActionMeter;
 pub use replicate::JournalReplicator;
 pub use rollback::{RollbackOptions, describe_lost_writes};
+pub(crate) use run::lock_journal;
 pub use run::{Engine, RunOutcome, SharedJournal};

@@ -9,7 +9,7 @@
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::pin::pin;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::task::Poll;
 use std::time::{Duration, SystemTime};
 
@@ -18,7 +18,7 @@ use tokio::sync::{Mutex, Notify};
 use tokio::time::{Instant, interval, sleep, timeout};
 
 use super::execution_plan::StepAction;
-use super::run::SharedJournal;
+use super::run::{SharedJournal, lock_journal};
 use super::{Engine, Error, Result, RunOutcome};
 use crate::context::{API_LIMIT, Context};
 use crate::event::Level;
@@ -61,10 +61,7 @@ impl JournalReplicator {
     async fn push(&self, journal: &SharedJournal) -> Answer {
         let mut reaches = self.reaches.lock().await;
         loop {
-            let lines = journal
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-                .lines(*reaches);
+            let lines = lock_journal(journal).lines(*reaches);
             let lines = lines.map_err(|error| JournalCopyError::Unavailable {
                 why: error.to_string(),
             })?;
@@ -163,9 +160,7 @@ impl Engine {
                     .waiting("the lock of the run to be confirmed");
                 tokio::select! {
                     () = sleep(BETWEEN_TRIES) => {}
-                    signal = self.interrupt.wait(1) => {
-                        return Err(Error::Interrupted { signal, midway: true });
-                    }
+                    signal = self.interrupt.wait(1) => return Err(Error::interrupted(signal, true)),
                 }
             }
             Ok(())
@@ -224,7 +219,7 @@ impl Engine {
         }
         let serves_clients = action.inner.serves_clients_in(&self.context(action));
         let armed = {
-            let mut journal = journal.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut journal = lock_journal(journal);
             let (step, index, kind) = (&action.step, action.index, action.kind);
             match intent {
                 IntentKind::Apply(facts) => {

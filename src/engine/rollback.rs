@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use super::confirm::describe_approval;
 use super::execution_plan::StepAction;
 use super::{Engine, Error, Result, RunOutcome};
-use crate::action::{last_writes, lost_writes, new_cluster, rollback_trial};
+use crate::action::{credentials, last_writes, lost_writes, mounts, new_cluster, rollback_trial};
 use crate::context::{self, Context, DATA_ACTIONS, Timings, fact};
 use crate::event::{ApprovedBy, Confirmation, Level, Question};
 use crate::journal::{self, LostWrites, Mark, Record};
@@ -52,8 +52,7 @@ impl Engine {
             return Err(Error::NothingToRollBack);
         }
         if options.dry_run {
-            crate::action::credentials::warn_of_rollback(&self.observing_context(), loss.as_ref())
-                .await;
+            credentials::warn_of_rollback(&self.observing_context(), loss.as_ref()).await;
             for (action, calls) in actions {
                 self.show_calls(action, calls);
             }
@@ -87,11 +86,9 @@ impl Engine {
         actions: &[(&StepAction, Vec<String>)],
     ) -> Result<()> {
         let mut question = self.rollback_question(actions, loss.as_ref());
-        let broken =
-            crate::action::credentials::warn_of_rollback(&self.observing_context(), loss.as_ref())
-                .await;
+        let broken = credentials::warn_of_rollback(&self.observing_context(), loss.as_ref()).await;
         question.consequences.extend(broken);
-        let seals = crate::action::mounts::describe_own_seals(&self.observing_context()).await;
+        let seals = mounts::describe_own_seals(&self.observing_context()).await;
         question.consequences.extend(seals);
         let by = match options.overrun {
             Some(_) => ApprovedBy::Consent,
@@ -337,21 +334,13 @@ pub fn describe_lost_writes(loss: &LostWrites) -> Vec<String> {
 }
 
 fn describe_counts(counts: &ParityCounts) -> String {
-    let ParityCounts {
-        identical,
-        volatile,
-        written,
-        deleted,
-        expired,
-        missing,
-        unexplained,
-        ..
-    } = counts;
-    let differ = volatile + written + deleted + expired + missing + unexplained;
+    let (written, deleted, expired) = (counts.written, counts.deleted, counts.expired);
+    let (volatile, unknown) = (counts.volatile, counts.missing + counts.unexplained);
+    let differ = volatile + written + deleted + expired + unknown;
     format!(
         "{differ} entries differ: {written} written and {deleted} deleted by clients, {volatile} \
-         changed by the server itself (tokens, leases, engines), {expired} expired, {} for no \
-         known reason; {identical} are identical",
-        missing + unexplained
+         changed by the server itself (tokens, leases, engines), {expired} expired, {unknown} for \
+         no known reason; {} are identical",
+        counts.identical
     )
 }

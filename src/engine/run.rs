@@ -17,6 +17,11 @@ use crate::model::StepStatus;
 /// A journal that the engine shares with the marks of its actions.
 pub type SharedJournal = Arc<Mutex<Journal>>;
 
+/// Locks the journal, also after a panic of another thread.
+pub(crate) fn lock_journal(journal: &SharedJournal) -> MutexGuard<'_, Journal> {
+    journal.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
 /// Runs a plan.
 pub struct Engine {
     /// The plan.
@@ -125,9 +130,7 @@ impl Engine {
     }
 
     pub(super) fn journal(&self) -> Option<MutexGuard<'_, Journal>> {
-        self.journal
-            .as_ref()
-            .map(|journal| journal.lock().unwrap_or_else(PoisonError::into_inner))
+        self.journal.as_ref().map(lock_journal)
     }
 
     async fn run_step(&self, index: usize, is_observing: &mut bool) -> Result<StepOutcome> {
@@ -200,10 +203,7 @@ impl Engine {
 
     pub(super) fn stop_if_interrupted(&self) -> Result<()> {
         match self.interrupt.raised(1) {
-            Some(signal) => Err(Error::Interrupted {
-                signal,
-                midway: false,
-            }),
+            Some(signal) => Err(Error::interrupted(signal, false)),
             None => Ok(()),
         }
     }

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::RunHistory;
 use super::leftovers::describe_cleanup;
-use super::markdown::{code, escape, line, row};
+use super::markdown::{code, escape, line, row, write_section};
 use crate::action::ActionSpec;
 use crate::context::{Checks, Fact};
 use crate::engine::{ExecutionPlan, Step, StepAction, describe_lost_writes};
@@ -34,19 +34,11 @@ pub(super) fn write_log(out: &mut String, run: &RunHistory<'_>) {
         log.add(*at, record);
     }
     write_steps(out, run, &log.times);
-    if !log.checks.is_empty() {
-        line(
-            out,
-            "\n## Checks\n\n| Check | Group | Result | Found | To do |\n|---|---|---|---|---|",
-        );
-        out.push_str(&log.checks);
-    }
+    let checks = "\n## Checks\n\n| Check | Group | Result | Found | To do |\n|---|---|---|---|---|";
+    write_section(out, checks, &log.checks);
     line(out, "\n## What was done");
     out.push_str(&log.actions);
-    if !log.notes.is_empty() {
-        line(out, "\n## Notes and warnings\n");
-        out.push_str(&log.notes);
-    }
+    write_section(out, "\n## Notes and warnings\n", &log.notes);
 }
 
 /// The times of the first and the last record of a step.
@@ -131,21 +123,17 @@ impl Log<'_> {
     }
 
     fn add_mark(&mut self, at: Timestamp, mark: Mark) {
-        match mark {
-            Mark::OutageStarted => self.add_action(at, "**the outage started**"),
+        let text = match mark {
+            Mark::OutageStarted => "**the outage started**",
             Mark::OutageEnded | Mark::OutageFoundEnded => {
                 let seconds = self.state.outage_seconds().unwrap_or_default();
                 let outage = text::format_outage(seconds, self.state.outage_at_least());
-                self.add_action(at, &format!("**the outage ended** after {outage}"));
+                &format!("**the outage ended** after {outage}")
             }
-            Mark::OutageCancelled => {
-                self.add_action(
-                    at,
-                    "**the outage was cancelled**: the source serves as before",
-                );
-            }
-            Mark::RestoreReceived | Mark::NamespacesMoved => {}
-        }
+            Mark::OutageCancelled => "**the outage was cancelled**: the source serves as before",
+            Mark::RestoreReceived | Mark::NamespacesMoved => return,
+        };
+        self.add_action(at, text);
     }
 
     /// Starts the section of a step, unless the last action was in the same one.
@@ -229,13 +217,7 @@ impl Log<'_> {
 }
 
 fn write_steps(out: &mut String, run: &RunHistory<'_>, times: &Times) {
-    if run.plan.steps.is_empty() {
-        return;
-    }
-    line(
-        out,
-        "\n## Steps\n\n| # | Step | Impact | Status | Started (UTC) | Ended (UTC) | Time |\n|---:|---|---|---|---|---|---:|",
-    );
+    let mut rows = String::new();
     for (index, step) in run.plan.steps.iter().enumerate() {
         let times = times.get(&step.id);
         let status = match step.status(run.state) {
@@ -247,7 +229,7 @@ fn write_steps(out: &mut String, run: &RunHistory<'_>, times: &Times) {
         let time = |at: Option<Timestamp>| at.map_or_else(String::new, format_time);
         let seconds = run.state.step_seconds(&step.id);
         row(
-            out,
+            &mut rows,
             &[
                 &(index + 1).to_string(),
                 &format!("{}: {}", escape(&step.id), escape(&step.title)),
@@ -259,6 +241,8 @@ fn write_steps(out: &mut String, run: &RunHistory<'_>, times: &Times) {
             ],
         );
     }
+    let heading = "\n## Steps\n\n| # | Step | Impact | Status | Started (UTC) | Ended (UTC) | Time |\n|---:|---|---|---|---|---|---:|";
+    write_section(out, heading, &rows);
 }
 
 /// Finds the strongest impact of the actions that were needed on this platform.

@@ -1,16 +1,20 @@
 //! Markdown whose structure no recorded text can change.
 
-use std::fmt::Write;
-
 use crate::ui::text;
 
 pub(super) fn line(out: &mut String, text: &str) {
-    // Writing to a `String` cannot fail.
-    let _ = writeln!(out, "{text}");
+    out.extend([text, "\n"]);
 }
 
 pub(super) fn row(out: &mut String, cells: &[&str]) {
     line(out, &format!("| {} |", cells.join(" | ")));
+}
+
+/// Writes lines below a heading, or nothing without lines.
+pub(super) fn write_section(out: &mut String, heading: &str, lines: &str) {
+    if !lines.is_empty() {
+        out.extend([heading, "\n", lines]);
+    }
 }
 
 /// Writes a table of names and values below a heading, or nothing without rows.
@@ -38,10 +42,8 @@ pub(super) fn code(out: &mut String, lines: &[String], indent: &str) {
         .unwrap_or(0);
     let fence = "`".repeat(longest.max(2) + 1);
     line(out, &format!("{indent}{fence}text"));
-    for text in &lines {
-        for part in text.lines() {
-            line(out, &format!("{indent}{part}"));
-        }
+    for part in lines.iter().flat_map(|text| text.lines()) {
+        line(out, &format!("{indent}{part}"));
     }
     line(out, &format!("{indent}{fence}\n"));
 }

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 
 use super::RunHistory;
 use super::leftovers::describe_rollback;
-use super::markdown::{code, escape, line, row, write_table};
+use super::markdown::{code, escape, line, row, write_section, write_table};
 use super::summary::summarize;
 use crate::context::{LaterChanges, SyncedClients};
 use crate::engine::fact;
@@ -63,20 +63,15 @@ pub(super) fn write_outcome(out: &mut String, run: &RunHistory<'_>) {
         let failures = clients.map_or_else(Vec::new, |it| it.failures);
         write_list(out, "Failures of clients", &failures);
     } else {
-        // A later process may have continued after the failure.
-        let last = records.find(|record| {
-            matches!(
-                record,
-                Record::Stopped(_)
-                    | Record::Intent { .. }
-                    | Record::Result { .. }
-                    | Record::Undoing { .. }
-            )
-        });
-        match last {
-            Some(Record::Stopped(failure)) => write_failure(out, failure),
-            _ => line(out, "The run had not ended when this report was written."),
+        for record in records {
+            match record {
+                Record::Stopped(failure) => return write_failure(out, failure),
+                // A later process has continued after any failure.
+                Record::Intent { .. } | Record::Result { .. } | Record::Undoing { .. } => break,
+                _ => {}
+            }
         }
+        line(out, "The run had not ended when this report was written.");
     }
 }
 
@@ -129,17 +124,13 @@ fn write_failure(out: &mut String, failure: &Failure) {
 }
 
 fn write_changes(out: &mut String, changes: &LaterChanges) {
-    if !changes.by_mount.is_empty() {
-        line(out, "\n### Changed since the copy\n");
-        line(
-            out,
-            "| Mount | Added | Changed | Removed |\n|---|---:|---:|---:|",
-        );
-    }
+    let mut rows = String::new();
     for (mount, it) in &changes.by_mount {
         let [added, altered, removed] = [it.added, it.changed, it.removed].map(|it| it.to_string());
-        row(out, &[&escape(mount), &added, &altered, &removed]);
+        row(&mut rows, &[&escape(mount), &added, &altered, &removed]);
     }
+    let heading = "\n### Changed since the copy\n\n| Mount | Added | Changed | Removed |\n|---|---:|---:|---:|";
+    write_section(out, heading, &rows);
 }
 
 fn write_summary(out: &mut String, summary: &Summary, changes: &LaterChanges) {

@@ -51,29 +51,27 @@ pub fn summarize(
     journal: &Path,
     mut facts: BTreeMap<String, String>,
 ) -> Summary {
+    let mut add = |name: &str, text| facts.insert(name.to_owned(), text);
     if let Some(SyncedClients { summary, .. }) = fact(state) {
-        facts.insert("clients".to_owned(), summary);
+        add("clients", summary);
     }
     if let Some(Achievement(text)) = fact(state) {
-        facts.insert(crate::ui::blocks::RESULT.to_owned(), text);
+        add(crate::ui::blocks::RESULT, text);
     }
     if let Some(VerifiedKeys { summary, .. }) = fact(state) {
-        facts.insert("it opens".to_owned(), summary);
+        add("it opens", summary);
     }
     if let Some(ExactCopy { entries }) = fact(state) {
         let found = format!("{entries} entries identical to the source, byte for byte");
-        facts.insert(crate::ui::blocks::EXACT_COPY.to_owned(), found);
+        add(crate::ui::blocks::EXACT_COPY, found);
     }
     if let Some(LaterChanges { by_index, .. }) = fact(state)
         && !by_index.is_empty()
     {
-        facts.insert(
-            "compared by Raft index only".to_owned(),
-            by_index.join(", "),
-        );
+        add("compared by Raft index only", by_index.join(", "));
     }
     if let Some(names) = AutoSeal::describe_left_out(state, |kind| plan.has(kind)) {
-        facts.insert("left out".to_owned(), names);
+        add("left out", names);
     }
     let compared: Option<EntryComparison> = fact(state);
     let entries = compared.as_ref().map(|compared| compared.entries);

@@ -18,26 +18,19 @@ impl Runbook {
     /// Lists recorded actions that this runbook no longer has in their position, one line each. An edit may
     /// change what is still to come, but not what has acted.
     pub fn contradictions(&self, state: &State) -> Vec<String> {
-        let acted = state
-            .actions()
-            .iter()
-            .filter(|(_, it)| it.kind != VERIFY_KEYS && (it.intents > 0 || it.result.is_some()));
-        acted
-            .filter_map(|((step, index), it)| {
-                let now = self.step(step).and_then(|its| its.actions.get(*index));
-                match now {
-                    Some(action) if action.kind() == it.kind => None,
-                    Some(action) => Some(format!(
-                        "action {index} of step `{step}` was `{}` and is now `{}`",
-                        it.kind,
-                        action.kind()
-                    )),
-                    None => Some(format!(
-                        "action {index} of step `{step}` was `{}` and is missing now",
-                        it.kind
-                    )),
-                }
-            })
-            .collect()
+        let mut lines = Vec::new();
+        for ((step, index), it) in state.actions() {
+            let was = &it.kind;
+            let now = match self.step(step).and_then(|its| its.actions.get(*index)) {
+                _ if was == VERIFY_KEYS || it.intents == 0 && it.result.is_none() => continue,
+                Some(action) if action.kind() == was => continue,
+                Some(action) => format!("now `{}`", action.kind()),
+                None => "missing now".to_owned(),
+            };
+            lines.push(format!(
+                "action {index} of step `{step}` was `{was}` and is {now}"
+            ));
+        }
+        lines
     }
 }

@@ -103,18 +103,12 @@ impl Findings {
 
 impl std::fmt::Display for Finding {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Self {
-            origin,
-            severity,
-            line,
-            column,
-            message,
-        } = self;
-        let severity = match severity {
+        let (origin, line, column) = (&self.origin, self.line, self.column);
+        let severity = match self.severity {
             Severity::Error => "",
             Severity::Warning => "warning: ",
         };
-        write!(f, "{origin}:{line}:{column}: {severity}{message}")
+        write!(f, "{origin}:{line}:{column}: {severity}{}", self.message)
     }
 }
 

@@ -87,11 +87,9 @@ pub(super) fn check_order(actions: &[LocatedAction], findings: &mut Findings) {
             };
             if is_broken {
                 findings.error(it.at, format!("`{name}` {rule}"));
-            }
-            if let Prerequisite(names, _) = rule
-                && is_broken
-            {
-                missing.push(names);
+                if let Prerequisite(names, _) = rule {
+                    missing.push(names);
+                }
             }
         }
     }

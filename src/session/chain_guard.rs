@@ -1,6 +1,6 @@
 //! Checks of a command against the other runs of its target. None changes anything.
 
-use super::chain::{Chain, ChainRun, RollbackObstacle};
+use super::chain::{Chain, RollbackObstacle};
 use super::next_command::continue_command;
 use super::{Exit, Inputs, OpenTarget, Result, RunCommand, RunOptions};
 use crate::check;
@@ -109,10 +109,7 @@ pub(super) fn check_is_current(
 
 /// Refuses a new run while Git lacks the change of the last one: `land` writes that of one run.
 async fn check_has_landed(target: &OpenTarget, chain: &Chain, options: &RunOptions) -> Result<()> {
-    let last = chain
-        .runs
-        .iter()
-        .rfind(|it| !it.is_closed() && !it.state.is_refused());
+    let last = chain.list_accepted().next_back();
     let Some(last) = last.filter(|it| it.has_finished() && !it.state.is_cleaning_up()) else {
         return Ok(());
     };
@@ -130,10 +127,7 @@ async fn check_has_landed(target: &OpenTarget, chain: &Chain, options: &RunOptio
         waiting.command
     );
     let repository = last.input(super::inputs::REPOSITORY);
-    let land = format!(
-        "land --repo {}",
-        repository.map_or_else(|| "DIR".to_owned(), |it| quote(it))
-    );
+    let land = format!("land --repo {}", quote(repository.map_or("DIR", |it| it)));
     let land = continue_command(&land, &options.inputs(&Inputs::new()));
     Err(target.error(Exit::Preflight, why, &[&land, "history"]))
 }
@@ -186,9 +180,8 @@ async fn check_not_migrated(
 ///
 /// Only the journal of that run tells which servers their keys open.
 async fn check_no_leftover_keys(target: &OpenTarget, chain: &Chain) -> Result<()> {
-    let may_own =
-        |it: &&ChainRun| it.profile.replaces_data() && !it.is_closed() && !it.state.is_refused();
-    let Some(run) = chain.runs.iter().rfind(may_own).filter(|it| it.has_ended()) else {
+    let owner = chain.list_accepted().rfind(|it| it.profile.replaces_data());
+    let Some(run) = owner.filter(|it| it.has_ended()) else {
         return Ok(());
     };
     for name in [SecretName::Stash, SecretName::Temporary] {

@@ -172,17 +172,13 @@ async fn make_room(
         return Ok(());
     }
     // The last records may not have reached the copy.
-    let is_ahead = known.newer_copy.is_none() && known.state.records() > state.records();
-    let own = is_ahead
-        .then(|| std::fs::read(&known.journal))
-        .transpose()?;
-    let journal = own
-        .as_deref()
-        .or(known.newer_copy.as_deref())
-        .unwrap_or(copy);
-    let saved =
-        kubernetes::save_earlier_copy(platform.cluster(), platform.release_name(), other, journal)
-            .await;
+    let journal = match &known.newer_copy {
+        Some(newer) => newer.as_slice(),
+        None if known.state.records() > state.records() => &std::fs::read(&known.journal)?,
+        None => copy,
+    };
+    let (cluster, release) = (platform.cluster(), platform.release_name());
+    let saved = kubernetes::save_earlier_copy(cluster, release, other, journal).await;
     saved.map_err(|error| lock_error(&error.into(), target))
 }
 
@@ -205,7 +201,7 @@ async fn confirm_take_over(holder: &Holder) -> Result<()> {
     }
     let why = format!("{} is still active, and keeps the run", holder.identity);
     let next = "the same command with --yes, to take the run over all the same";
-    Err(CommandError::new(Exit::Locked, why).hint(next))
+    Exit::Locked.refuse(why, next)
 }
 
 fn lock_error(error: &ReleaseLockError, target: &OpenTarget) -> CommandError {

@@ -54,6 +54,11 @@ impl Exit {
         }
     }
 
+    /// Ends the command with this exit code, the reason and the command to type next.
+    pub(crate) fn refuse<T>(self, why: impl Display, next: impl Into<String>) -> Result<T> {
+        Err(CommandError::new(self, why).hint(next))
+    }
+
     /// Returns the exit code after a call that got this HTTP status, or no answer.
     pub const fn of_status(status: Option<u16>) -> Self {
         match status {
@@ -96,6 +101,11 @@ impl CommandError {
         self.next.push(next.into());
         self
     }
+
+    /// Adds several commands to type next.
+    pub(crate) fn hints(self, next: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        next.into_iter().fold(self, Self::hint)
+    }
 }
 
 impl Display for CommandError {
@@ -118,10 +128,7 @@ pub trait OrExit<T> {
 
 impl<T, E: Display> OrExit<T> for std::result::Result<T, E> {
     fn or_exit(self, exit: Exit, next: &[&str]) -> Result<T> {
-        self.map_err(|error| CommandError {
-            next: next.iter().map(|next| (*next).to_owned()).collect(),
-            ..CommandError::new(exit, error)
-        })
+        self.map_err(|error| CommandError::new(exit, error).hints(next.iter().copied()))
     }
 }
 

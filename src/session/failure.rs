@@ -27,10 +27,8 @@ pub(super) fn describe_failure(
     state: Option<&State>,
     error: &Error,
 ) -> (Failure, Exit) {
-    let exit = exit_of(
-        error,
-        state.is_some_and(|state| engine.plan.progress(state).has_changes()),
-    );
+    let has_changes = state.is_some_and(|state| engine.plan.progress(state).has_changes());
+    let exit = exit_of(error, has_changes);
     let failure = Failure {
         step: error.step().map(str::to_owned),
         message: error.to_string(),
@@ -75,10 +73,8 @@ fn next_commands(
     exit: Exit,
 ) -> Vec<String> {
     let command = |words: &str| session.complete_command(words);
-    let (inputs, unrecorded) = (
-        session.current_inputs(state),
-        session.unrecorded_inputs(state),
-    );
+    let inputs = session.current_inputs(state);
+    let unrecorded = session.unrecorded_inputs(state);
     let on_run = |words: &str| command(&continue_command(words, &unrecorded));
     let in_outage = state.is_some_and(State::is_in_outage);
     let is_rolling_back = state.is_some_and(|state| state.phase() == Phase::RollingBack);
@@ -213,10 +209,8 @@ fn restart_commands(session: &RunSession, inputs: &Inputs, state: Option<&State>
     if let Some(fast) = faster_runbook(&runbook.runbook.name)
         && let Some(fast) = replace_runbook(runbook, fast)
     {
-        let (fast, limit) = (
-            target.command(&start_command(&fast, inputs)),
-            limit_flag(session, state),
-        );
+        let fast = target.command(&start_command(&fast, inputs));
+        let limit = limit_flag(session, state);
         next.push(format!("{fast}{limit}    # with a shorter outage"));
     }
     next
@@ -264,10 +258,7 @@ fn check_commands(session: &RunSession, inputs: &Inputs, error: &Error) -> Vec<S
     };
     let command = if session.mode == Mode::Rehearsal && has_snapshot {
         // A rehearsal makes empty members of its own for the snapshot.
-        format!(
-            "{} --discard",
-            trial_command("rehearse", &session.runbook, inputs)
-        )
+        trial_command("rehearse", &session.runbook, inputs) + " --discard"
     } else {
         trial_command("check", &session.runbook, inputs)
     };

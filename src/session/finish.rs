@@ -10,14 +10,13 @@ use super::last_keys;
 use super::members::{MemberStatus, contradict_journal, describe_service, observe_service};
 use super::next_command::{OTHER_KEYS, continue_command};
 use super::rehearsal::finish_rehearsal;
-use super::run::lock_journal;
 use super::signals::count_signals;
 use super::{ChainRun, CommandError, Exit, OrExit, Result, RunCommand, RunIo, RunSession};
 use crate::attach::{self, FlagAnswers, Host};
 use crate::context::{Marker, RestartFindings};
-use crate::engine::{self, Engine, Error, RunOutcome, SharedJournal};
+use crate::engine::{self, Engine, Error, RunOutcome, SharedJournal, lock_journal};
 use crate::event::{AutoApprove, Banner, Event, Level, Observer, Operator};
-use crate::journal::{Journal, State};
+use crate::journal::State;
 use crate::model::{Failure, Mode};
 use crate::operation::{self, Service};
 use crate::report::{describe_cleanup, describe_mark, describe_rollback, summarize, write_report};
@@ -72,8 +71,7 @@ impl RunSession {
         }
         self.show_plan(&engine, self.describe_keys().await);
         if let Some(message) = self.describe_chain() {
-            let level = Level::Warn;
-            observer.observe(&Event::Note { level, message });
+            host.note(Level::Warn, message);
         }
         let outcome = self.execute(&mut engine).await;
         let is_cleaned_up = matches!(outcome, Ok(RunOutcome::CleanedUp));
@@ -88,7 +86,7 @@ impl RunSession {
             // The journal is what counts: the report can be written from it again.
             let _ = write_report(lock_journal(journal).path());
         }
-        if let Some(lock) = self.locks.cluster.take() {
+        if let Some(lock) = self.cluster_lock.take() {
             let is_needed = |it: &ChainRun| it.id != self.run && it.has_finished();
             let is_last = is_cleaned_up && !self.chain.list_uncleaned().any(is_needed);
             let left = if is_last || self.read_state(State::is_refused) {
@@ -97,8 +95,7 @@ impl RunSession {
                 lock.release(self.read_state(State::is_in_outage)).await
             };
             if let Err(message) = left {
-                let level = Level::Warn;
-                observer.observe(&Event::Note { level, message });
+                host.note(Level::Warn, message);
             }
         }
         exit
@@ -145,18 +142,16 @@ impl RunSession {
         if self.command != RunCommand::Resume {
             return;
         }
-        let plan = {
-            let journal = self.journal.as_ref().map(lock_journal);
-            let state = journal.as_deref().map(Journal::state);
-            let estimate = state.and_then(|state| engine::estimate_outage(&engine.plan, state));
-            let notes = if self.is_resumed {
-                state.and_then(describe_max_outage).into_iter().collect()
-            } else {
-                notes(&self.runbook)
-            };
-            let seconds = estimate.map(|estimate| estimate.seconds);
-            engine::describe_plan(&engine.plan, &engine.ctx, state, seconds, notes)
+        let state = self.state();
+        let state = state.as_deref();
+        let estimate = state.and_then(|state| engine::estimate_outage(&engine.plan, state));
+        let notes = if self.is_resumed {
+            state.and_then(describe_max_outage).into_iter().collect()
+        } else {
+            notes(&self.runbook)
         };
+        let seconds = estimate.map(|estimate| estimate.seconds);
+        let plan = engine::describe_plan(&engine.plan, &engine.ctx, state, seconds, notes);
         engine.observer.observe(&Event::Plan(plan));
     }
 
@@ -226,11 +221,7 @@ impl RunSession {
     /// Shows the failure and records it, unless the command changes nothing.
     async fn show_failure(&self, engine: &Engine, error: &Error) -> Exit {
         let members = self.observe_service(engine).await;
-        let (mut failure, exit) = {
-            let journal = self.journal.as_ref().map(lock_journal);
-            let state = journal.as_deref().map(Journal::state);
-            describe_failure(self, engine, state, error)
-        };
+        let (mut failure, exit) = describe_failure(self, engine, self.state().as_deref(), error);
         if !members.is_empty() {
             let plan = self.plan_of_run(engine);
             let lines = self.read_state(|state| describe_service(&plan, state, &members));
@@ -248,13 +239,8 @@ impl RunSession {
 
     /// Asks the members who serves clients.
     async fn observe_service(&self, engine: &Engine) -> Vec<MemberStatus> {
-        let state = self.read_state(State::clone);
-        observe_service(
-            &self.plan_of_run(engine),
-            &state,
-            engine.ctx.platform.as_ref(),
-        )
-        .await
+        let (plan, state) = (self.plan_of_run(engine), self.state().unwrap_or_default());
+        observe_service(&plan, &state, engine.ctx.platform.as_ref()).await
     }
 }
 

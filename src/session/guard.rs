@@ -31,7 +31,7 @@ pub fn check_range(runbook: &Loaded, range: &StepRange, state: Option<&State>) -
         (_, Some(file)) => format!("baoctl runbook validate {}", quote(&file.to_string_lossy())),
         (_, None) => format!("baoctl runbook show {}", plan.name),
     };
-    Err(CommandError::new(Exit::Usage, error).hint(next))
+    Exit::Usage.refuse(error, next)
 }
 
 /// Refuses a limit that the estimated outage exceeds, before the journal records it.
@@ -59,7 +59,7 @@ pub(super) fn check_reseed_flags(runbook: &Loaded, options: &RunOptions) -> Resu
         "--lose-data and --sops-file are only for `baoctl reseed`, and this run follows `{}`",
         runbook.runbook.name
     );
-    Err(CommandError::new(Exit::Usage, why).hint("the same command without them"))
+    Exit::Usage.refuse(why, "the same command without them")
 }
 
 /// Refuses a journal of another target or another driver.
@@ -89,9 +89,7 @@ pub(super) fn check_target(
     let uses_driver = state.ended_at().is_none() || *command != RunCommand::Resume;
     if target.kubernetes.is_some() && uses_driver && started != now {
         let why = format!("the run was started with --driver {started}, not with --driver {now}");
-        return Err(
-            CommandError::new(Exit::Preflight, why).hint("the same command without --driver")
-        );
+        return Exit::Preflight.refuse(why, "the same command without --driver");
     }
     Ok(())
 }
@@ -186,16 +184,12 @@ pub(super) fn check_journal_unlocked(target: &OpenTarget, path: PathBuf) -> Resu
 
 /// Adds exit code and next command to an error of the journal.
 pub(super) fn journal_error(error: &journal::Error, target: &OpenTarget) -> CommandError {
-    let (exit, next) = match error {
-        journal::Error::Locked { .. } => {
-            return target.error(Exit::Locked, error, &["attach", "status"]);
-        }
-        journal::Error::Missing { .. } | journal::Error::Empty { .. } => {
-            (Exit::Usage, "migrate-raft")
-        }
-        _ => (Exit::Failed, "status"),
+    let (exit, next): (_, &[&str]) = match error {
+        journal::Error::Locked { .. } => (Exit::Locked, &["attach", "status"]),
+        journal::Error::Missing(_) | journal::Error::Empty(_) => (Exit::Usage, &["migrate-raft"]),
+        _ => (Exit::Failed, &["status"]),
     };
-    target.error(exit, error, &[next])
+    target.error(exit, error, next)
 }
 
 /// Refuses a command that does not fit the state of the run.

@@ -37,46 +37,35 @@ impl RunOptions {
     /// Returns the inputs that the journal of a new run records.
     pub(super) fn inputs(&self, target: &Inputs) -> Inputs {
         let path = |path: &PathBuf| path.display().to_string();
-        let snapshot = self.snapshot.as_ref();
-        let repository = self.repository.as_ref();
-        let cluster = self.cluster_address.as_ref();
-        let given = [
-            (KEYS_FILE, self.keys_file.as_ref().map(path)),
-            (KEYS_ONCE, self.keys_flag.map(str::to_owned)),
-            (
-                REFUSED_TOKEN,
-                self.cli_token.as_ref().and_then(|it| it.replaces.clone()),
-            ),
-            (FROM_SNAPSHOT, snapshot.map(|it| path(&it.path))),
-            (CLUSTER_ID, snapshot.and_then(|it| it.cluster_id.clone())),
-            (CLUSTER_ADDRESS, cluster.map(|it| it.api.clone())),
-            (
-                CLUSTER_CERTIFICATE,
-                cluster.and_then(|it| it.certificate.clone()),
-            ),
-            (
-                REQUEST,
-                self.request
-                    .as_ref()
-                    .map(|it| serde_json::json!(it).to_string()),
-            ),
-            (LOSE_DATA, self.lose_data.then(|| "yes".to_owned())),
-            (SINGLE_BACKUP, self.single_backup.then(|| "yes".to_owned())),
-            (TAKE_SERVICES, self.take_services.then(|| "yes".to_owned())),
-            (SOPS_FILE, self.sops_file.as_ref().map(path)),
-            (REPOSITORY, repository.map(|it| path(&it.path))),
-            (
-                CLUSTER_DIRECTORY,
-                repository.and_then(|it| it.cluster.as_ref().map(path)),
-            ),
-            (
-                REPOSITORY_BRANCH,
-                repository.and_then(|it| it.branch.clone()),
-            ),
-        ];
-        let given = given.into_iter();
-        let given = given.filter_map(|(name, value)| Some((name.to_owned(), value?)));
-        target.clone().into_iter().chain(given).collect()
+        let mut inputs = target.clone();
+        let mut add =
+            |name: &str, value: Option<_>| inputs.extend(value.map(|it| (name.to_owned(), it)));
+        add(KEYS_FILE, self.keys_file.as_ref().map(path));
+        add(KEYS_ONCE, self.keys_flag.map(str::to_owned));
+        add(LOSE_DATA, self.lose_data.then(|| "yes".to_owned()));
+        add(SINGLE_BACKUP, self.single_backup.then(|| "yes".to_owned()));
+        add(TAKE_SERVICES, self.take_services.then(|| "yes".to_owned()));
+        add(SOPS_FILE, self.sops_file.as_ref().map(path));
+        if let Some(token) = &self.cli_token {
+            add(REFUSED_TOKEN, token.replaces.clone());
+        }
+        if let Some(snapshot) = &self.snapshot {
+            add(FROM_SNAPSHOT, Some(path(&snapshot.path)));
+            add(CLUSTER_ID, snapshot.cluster_id.clone());
+        }
+        if let Some(cluster) = &self.cluster_address {
+            add(CLUSTER_ADDRESS, Some(cluster.api.clone()));
+            add(CLUSTER_CERTIFICATE, cluster.certificate.clone());
+        }
+        if let Some(request) = &self.request {
+            add(REQUEST, Some(serde_json::json!(request).to_string()));
+        }
+        if let Some(repository) = &self.repository {
+            add(REPOSITORY, Some(path(&repository.path)));
+            add(CLUSTER_DIRECTORY, repository.cluster.as_ref().map(path));
+            add(REPOSITORY_BRANCH, repository.branch.clone());
+        }
+        inputs
     }
 
     /// Fills in what the run was started with, unless this process got another value.

@@ -14,8 +14,7 @@ use crate::engine::{ExecutionPlan, fact};
 use crate::journal::State;
 use crate::model::StorageKind;
 use crate::operation::{Service, is_cluster_of_run};
-use crate::platform::Platform;
-use crate::platform::describe_unseal;
+use crate::platform::{Platform, describe_unseal};
 
 /// The longest wait for members whose answers only complete a message.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -136,10 +135,9 @@ pub(crate) fn describe_service(
     if let Some(service) = describe_unrecorded_service(plan, state, members) {
         return vec![service];
     }
-    let changes = [describe_changes(plan, Some(state))].into_iter();
-    changes
-        .chain(contradict_journal(plan, state, members))
-        .collect()
+    let mut lines = vec![describe_changes(plan, Some(state))];
+    lines.extend(contradict_journal(plan, state, members));
+    lines
 }
 
 /// Describes a member that serves clients while the journal knows of none.

@@ -101,10 +101,8 @@ pub(super) fn start_command(runbook: &Loaded, inputs: &Inputs) -> String {
     let argument = argument
         .or_else(|| super::find_request(inputs).map(|it| it.to_flags()))
         .unwrap_or_default();
-    let (runbook, flags) = (
-        runbook_flags(runbook, kind.default_runbook(), inputs),
-        format_flags(inputs, &START),
-    );
+    let runbook = runbook_flags(runbook, kind.default_runbook(), inputs);
+    let flags = format_flags(inputs, &START);
     // The journal has the certificate itself, and not its file.
     let certificate = inputs
         .get(CLUSTER_CERTIFICATE)
@@ -172,17 +170,10 @@ impl RunSession {
 
     /// Returns the command of this process with its own flags, without the inputs.
     pub(super) fn repeat_command(&self) -> String {
-        let no_sops = if self.options.no_sops_file {
-            " --no-sops-file"
-        } else {
-            ""
-        };
-        let dry_run = if self.command.is_dry_run() {
-            " --dry-run"
-        } else {
-            ""
-        };
-        format!("{}{no_sops}{dry_run}", format_command(&self.command))
+        let mut words = format_command(&self.command);
+        words.extend(self.options.no_sops_file.then_some(" --no-sops-file"));
+        words.extend(self.command.is_dry_run().then_some(" --dry-run"));
+        words
     }
 }
 

@@ -61,14 +61,9 @@ pub(super) async fn finish_rehearsal(
 ) -> Result<Facts> {
     if platform.run_dir().join(KEEP).is_file() {
         let mut facts = verify_members(platform, observer, plan).await?;
-        facts.insert(
-            "servers".to_owned(),
-            format!(
-                "still running in {}; the first answers at {}",
-                platform.work_dir().display(),
-                platform.address()
-            ),
-        );
+        let (directory, address) = (platform.work_dir().display(), platform.address());
+        let servers = format!("still running in {directory}; the first answers at {address}");
+        facts.insert("servers".to_owned(), servers);
         return Ok(facts);
     }
     // A rehearsal that was killed here has verified the data, and its servers may be gone.

@@ -1,18 +1,18 @@
 //! A run of a runbook on a target: its options, journal and engine.
 
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use jiff::SignedDuration;
 use uuid::Uuid;
 
-use super::start::Locks;
+use super::cluster_lock::ClusterLock;
 use super::{Chain, CleanupOptions, OpenTarget};
 use crate::context::{ClusterAddress, Context, Keys, Marker, RepositorySource, SnapshotSource};
 use crate::engine::{
     self, Engine, ExecutionPlan, Interrupt, JournalReplicator, RollbackOptions, RunOutcome,
-    SharedJournal, StepRange,
+    SharedJournal, StepRange, lock_journal,
 };
 use crate::event::{Observer, Operator};
 use crate::journal::{self, Header, Journal, Record, RunbookText, State};
@@ -124,7 +124,9 @@ pub struct RunSession {
     pub replicator: Option<JournalReplicator>,
     /// True if an earlier process started the run.
     pub(super) is_resumed: bool,
-    pub(super) locks: Locks,
+    /// The locks that the run holds on its target until it ends.
+    pub(super) run_dir_lock: Option<std::fs::File>,
+    pub(super) cluster_lock: Option<ClusterLock>,
     /// The runs of the target when this process got the locks.
     pub(super) chain: Chain,
     pub(crate) cleanup: CleanupOptions,
@@ -143,7 +145,8 @@ impl RunSession {
             journal: None,
             replicator: None,
             is_resumed: false,
-            locks: Locks::default(),
+            run_dir_lock: None,
+            cluster_lock: None,
             chain: Chain::default(),
             cleanup: CleanupOptions::default(),
         }
@@ -282,13 +285,13 @@ impl RunSession {
         }
     }
 
+    /// Returns the journal's state, if there is a journal.
+    pub(super) fn state(&self) -> Option<Arc<State>> {
+        Some(lock_journal(self.journal.as_ref()?).snapshot())
+    }
+
     /// Reads the journal's state; the default without a journal.
     pub(super) fn read_state<T: Default>(&self, read: impl FnOnce(&State) -> T) -> T {
-        let journal = self.journal.as_ref();
-        journal.map_or_else(T::default, |journal| read(lock_journal(journal).state()))
+        self.state().map_or_else(T::default, |state| read(&state))
     }
-}
-
-pub(super) fn lock_journal(journal: &SharedJournal) -> MutexGuard<'_, Journal> {
-    journal.lock().unwrap_or_else(PoisonError::into_inner)
 }

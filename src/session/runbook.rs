@@ -1,6 +1,6 @@
 //! Loads the runbook of a run: the named one, or the one in the journal.
 
-use super::{CommandError, Exit, OpenTarget, OrExit, Result};
+use super::{Exit, OpenTarget, OrExit, Result};
 use crate::journal::{RunbookText, State};
 use crate::model::quote;
 use crate::operation::{self, RunKind};
@@ -23,7 +23,7 @@ impl RunKind {
             "the runbook `{name}` {does}, which `baoctl {}` does not do",
             self.command()
         );
-        Err(CommandError::new(Exit::Usage, why).hint(next))
+        Exit::Usage.refuse(why, next)
     }
 }
 
@@ -52,22 +52,16 @@ pub fn load_for_resume(
     target: &OpenTarget,
 ) -> Result<Loaded> {
     // A run keeps its built-in runbook, also if this version of baoctl has another one.
-    let Some(file) = &recorded.file else {
-        return load_recorded(recorded);
+    let file = match &recorded.file {
+        Some(file) if !Loaded::is_unchanged(recorded) => file,
+        _ => return load_recorded(recorded),
     };
-    if Loaded::is_unchanged(recorded) {
-        return load_recorded(recorded);
-    }
     let now = match Loaded::reload(file, recorded) {
         Ok(now) if now.sha256 == recorded.sha256 => return Ok(now),
         Ok(now) => now,
         // A deleted file is no edit: the journal has the text.
         Err(runbook::Error::Read { .. }) => return load_recorded(recorded),
-        Err(error) => {
-            return Err(
-                CommandError::new(Exit::Preflight, error).hint("baoctl runbook validate FILE")
-            );
-        }
+        Err(error) => return Exit::Preflight.refuse(error, "baoctl runbook validate FILE"),
     };
     let contradictions = now.runbook.contradictions(state);
     if accept_changed && contradictions.is_empty() {

@@ -1,6 +1,5 @@
 //! Starts and reopens runs: checks first, then the locks, then the journal.
 
-use std::fs::File;
 use std::sync::Arc;
 
 use super::chain::{Chain, ChainRun, Choice, PARENT, Purpose};
@@ -26,13 +25,6 @@ use crate::model::Mode;
 use crate::operation;
 use crate::runbook::Loaded;
 use crate::ui;
-
-/// Locks that a run holds on its target until it ends.
-#[derive(Default)]
-pub(super) struct Locks {
-    pub(super) run_dir: Option<File>,
-    pub(super) cluster: Option<ClusterLock>,
-}
 
 impl RunSession {
     /// Starts a new run: checks and locks the target, then creates the journal. A dry run only gets the checks.
@@ -69,18 +61,11 @@ impl RunSession {
             }
             session.lock_for_start().await?;
         }
-        let parent = session
-            .chain
-            .list_in_force()
-            .next_back()
-            .map(|it| it.id.to_string());
-        let rollbacks = session.chain.describe_new_run(profile);
-        for (name, value) in [(PARENT, parent), (EARLIER_ROLLBACKS, rollbacks)] {
-            session
-                .target
-                .inputs
-                .extend(value.map(|it| (name.to_owned(), it)));
-        }
+        let (chain, inputs) = (&session.chain, &mut session.target.inputs);
+        let parent = chain.list_in_force().next_back();
+        inputs.extend(parent.map(|it| (PARENT.to_owned(), it.id.to_string())));
+        let rollbacks = chain.describe_new_run(profile);
+        inputs.extend(rollbacks.map(|it| (EARLIER_ROLLBACKS.to_owned(), it)));
         if let Some(replaced) = replaced {
             ui::print_note(&replaced);
         }
@@ -91,17 +76,17 @@ impl RunSession {
                 session.chain.copy_back(&snapshot.path)?;
             }
         }
-        session.replicator = session.locks.cluster.as_ref().map(ClusterLock::replicator);
+        session.replicator = session.cluster_lock.as_ref().map(ClusterLock::replicator);
         Ok(session)
     }
 
     /// Takes the locks, and checks the chain again: another run may have started meanwhile.
     async fn lock_for_start(&mut self) -> Result<()> {
         let (target, chain) = (&self.target, &mut self.chain);
-        self.locks.run_dir = Some(lock_run_dir(target)?);
+        self.run_dir_lock = Some(lock_run_dir(target)?);
         chain.repair().map_err(|it| journal_error(&it, target))?;
         self.run = chain.next_id();
-        self.locks.cluster = ClusterLock::acquire(target, chain, self.run).await?;
+        self.cluster_lock = ClusterLock::acquire(target, chain, self.run).await?;
         check_others_have_ended(target, chain)?;
         chain.import().map_err(|it| journal_error(&it, target))?;
         chain.close_others(&target.platform.target());
@@ -136,11 +121,7 @@ impl RunSession {
         let ready = engine.check_requirements().await;
         ready.map(drop).map_err(|error| {
             let (failure, exit) = describe_failure(self, &engine, None, &error);
-            CommandError {
-                message: failure.message,
-                exit,
-                next: failure.next,
-            }
+            CommandError::new(exit, failure.message).hints(failure.next)
         })
     }
 
@@ -199,10 +180,8 @@ impl RunSession {
         session.replicator = cluster.as_ref().map(ClusterLock::replicator);
         session.chain = chain;
         session.use_later_keys(has_keys_file);
-        session.locks = Locks {
-            run_dir: Some(run_dir),
-            cluster,
-        };
+        session.run_dir_lock = Some(run_dir);
+        session.cluster_lock = cluster;
         Ok(session)
     }
 }
@@ -264,5 +243,5 @@ fn check_kind(runbook: &Loaded, recorded: &Loaded) -> Result<()> {
         "the edited runbook {}, and this run of `baoctl {}` {}",
         now.purpose, before.command.name, before.purpose
     );
-    Err(CommandError::new(Exit::Usage, why).hint("undo the edit, or roll this run back first"))
+    Exit::Usage.refuse(why, "undo the edit, or roll this run back first")
 }

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::{ChainRun, CommandError, Exit, keys_flag, last_keys};
+use crate::files::EARLIER_RUNS;
 use crate::journal::{self, State};
 use crate::model::quote;
 use crate::platform::kubernetes::{Copied, KubernetesPlatform};
@@ -115,21 +116,13 @@ impl OpenTarget {
 
     /// Creates a refusal with the commands to type next on another run of this target.
     pub(super) fn error_of(&self, run: &ChainRun, message: String, next: &[&str]) -> CommandError {
-        CommandError {
-            next: next
-                .iter()
-                .map(|it| self.command_on(&run.journal, it))
-                .collect(),
-            ..CommandError::new(Exit::Preflight, message)
-        }
+        let next = next.iter().map(|it| self.command_on(&run.journal, it));
+        CommandError::new(Exit::Preflight, message).hints(next)
     }
 
     /// Creates an error with the commands to type next on this target.
     pub fn error(&self, exit: Exit, message: impl Display, next: &[&str]) -> CommandError {
-        CommandError {
-            next: next.iter().map(|next| self.command(next)).collect(),
-            ..CommandError::new(exit, message)
-        }
+        CommandError::new(exit, message).hints(next.iter().map(|it| self.command(it)))
     }
 
     /// Returns the state of the journal, if there is one that can be read.
@@ -145,17 +138,14 @@ fn split_verb(command: &str) -> (&str, &str) {
 /// Adds the id to a command that takes one, if the journal is that of an earlier run.
 pub(super) fn name_run(journal: &Path, command: &str) -> String {
     let (verb, flags) = split_verb(command);
-    let mut parts = journal.iter().rev().skip(1);
-    let id = parts
-        .next()
-        .and_then(|it| it.to_str()?.parse::<uuid::Uuid>().ok());
-    let is_earlier = parts
-        .next()
-        .is_some_and(|it| it == crate::files::EARLIER_RUNS);
-    match id.filter(|_| is_earlier && ["rollback", "cleanup", "report"].contains(&verb)) {
-        Some(id) => format!("{verb} {id}{flags}"),
-        None => command.to_owned(),
+    let mut parts = journal.iter().rev().skip(1).map(std::ffi::OsStr::to_str);
+    if let (Some(Some(id)), Some(Some(EARLIER_RUNS))) = (parts.next(), parts.next())
+        && let Ok(id) = id.parse::<uuid::Uuid>()
+        && ["rollback", "cleanup", "report"].contains(&verb)
+    {
+        return format!("{verb} {id}{flags}");
     }
+    command.to_owned()
 }
 
 /// Returns the state of a journal copy, if there is one that can be read.

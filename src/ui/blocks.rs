@@ -309,13 +309,10 @@ pub(super) fn format_rollback(end: &RolledBack, theme: Theme) -> Vec<Line> {
     let lead = lead.and(Role::Strong, "rolled back: ");
     let line = Line::new("rolled back", lead, end.now.as_str());
     let mut lines = vec![line.after_gap().at_verbosity(Verbosity::Quiet)];
-    let outage = end.outage_seconds;
-    let outage = outage.map(|seconds| text::format_outage(seconds, end.outage_at_least));
-    let why = Some(&end.why).filter(|why| !why.is_empty());
-    let why = why.map(|why| ("why", why.as_str().into()));
-    let rows = why.into_iter();
-    let rows = rows.chain(outage.map(|outage| ("outage", outage.into())));
-    let rows = rows.chain(format_leftovers(&end.leftovers));
+    let mut rows = Vec::from_iter((!end.why.is_empty()).then(|| ("why", end.why.as_str().into())));
+    let outage = |seconds| text::format_outage(seconds, end.outage_at_least).into();
+    rows.extend(end.outage_seconds.map(|it| ("outage", outage(it))));
+    rows.extend(format_leftovers(&end.leftovers));
     lines.extend(format_rows(rows));
     lines
 }

@@ -1,6 +1,6 @@
 //! Shows a run to people: at a terminal with moving lines, elsewhere as a log.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use super::blocks;
 use super::line::{Line, write_lines};
@@ -8,7 +8,7 @@ use super::output::Verbosity;
 use super::print::stderr_width;
 use super::render::Renderer;
 use super::screen::Screen;
-use super::sink::{Clock, Sink, format_time};
+use super::sink::{Clock, Sink, format_time, lock};
 use super::stall;
 use super::theme::Theme;
 use crate::event::{Event, Observer};
@@ -55,7 +55,7 @@ impl Console {
             renderer: Mutex::new(Renderer::new(theme, clock, screen, verbosity)),
         });
         stall::spawn_watcher(&inner, |inner| {
-            let hints = inner.renderer().hints();
+            let hints = lock(&inner.renderer).hints();
             inner.print(&hints);
         });
         Self { inner }
@@ -70,12 +70,12 @@ impl Console {
 
     /// Removes the running actions of a run that continues without this output.
     pub(super) fn leave_run(&self) {
-        self.inner.renderer().leave_run();
+        lock(&self.inner.renderer).leave_run();
     }
 
     /// Removes the moving lines before the process ends.
     pub fn finish(&self) {
-        let lines = self.inner.renderer().end_run();
+        let lines = lock(&self.inner.renderer).end_run();
         self.inner.print(&lines);
     }
 }
@@ -88,26 +88,18 @@ impl Drop for Console {
 
 impl Observer for Console {
     fn observe(&self, event: &Event) {
-        let mut renderer = self.inner.renderer();
+        let mut renderer = lock(&self.inner.renderer);
         let lines = renderer.render(event);
         self.inner.print(&lines);
         if let Event::Failed(failure) = event {
             let (errors, theme) = &self.inner.errors;
-            write_lines(
-                &blocks::format_failure(failure),
-                errors,
-                *theme,
-                stderr_width(),
-            );
+            let lines = blocks::format_failure(failure);
+            write_lines(&lines, errors, *theme, stderr_width());
         }
     }
 }
 
 impl Inner {
-    fn renderer(&self) -> MutexGuard<'_, Renderer> {
-        self.renderer.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn print(&self, lines: &[Line]) {
         let lines = lines.iter().filter(|it| it.verbosity <= self.verbosity);
         match &self.destination {

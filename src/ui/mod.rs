@@ -41,6 +41,7 @@ pub use print::{print_error, print_line, print_note, print_text};
 pub use progress::Progress;
 pub use prompt::Prompt;
 pub use screen::Screen;
+pub(crate) use sink::lock;
 pub use sink::{Clock, Sink, system_clock};
 pub use text::format_outage;
 pub use theme::Theme;

@@ -8,7 +8,7 @@ use console::Term;
 use super::console::Destination;
 use super::sink::{Clock, Sink};
 use super::{Console, Json, Prompt, Screen, Theme};
-use crate::event::{Event, Fanout, Observer};
+use crate::event::{Event, Observer};
 
 /// Amount of output.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
@@ -26,7 +26,7 @@ pub enum Verbosity {
 #[derive(Clone)]
 pub struct Output {
     console: Option<Arc<Console>>,
-    observers: Fanout,
+    observer: Arc<dyn Observer>,
 }
 
 impl Output {
@@ -42,10 +42,9 @@ impl Output {
         console::set_colors_enabled(theme.color);
         console::set_colors_enabled_stderr(error_theme.color);
         if json {
-            let json = Json::new(Sink::stdout(), clock);
             return Self {
                 console: None,
-                observers: Fanout(vec![Arc::new(json)]),
+                observer: Arc::new(Json::new(Sink::stdout(), clock)),
             };
         }
         let verbosity = match (quiet, verbose) {
@@ -63,7 +62,7 @@ impl Output {
         let errors = (Sink::stderr(), error_theme);
         let console = Arc::new(Console::new(destination, theme, errors, verbosity));
         Self {
-            observers: Fanout(vec![console.clone()]),
+            observer: console.clone(),
             console: Some(console),
         }
     }
@@ -71,7 +70,7 @@ impl Output {
     /// Returns the observer that a run reports to.
     #[must_use]
     pub fn observer(&self) -> Arc<dyn Observer> {
-        Arc::new(self.observers.clone())
+        self.observer.clone()
     }
 
     /// Creates the prompt of the terminal, on stderr.
@@ -99,6 +98,6 @@ impl Output {
 
 impl Observer for Output {
     fn observe(&self, event: &Event) {
-        self.observers.observe(event);
+        self.observer.observe(event);
     }
 }

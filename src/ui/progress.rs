@@ -1,12 +1,12 @@
 //! Progress of a command without a run, on stderr where that is a terminal.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 
 use console::Term;
 use jiff::Timestamp;
 
 use super::live::RunningAction;
-use super::{Screen, Theme};
+use super::{Screen, Theme, lock};
 use crate::model::{Meter, Unit};
 
 /// A progress bar, removed when dropped. Without a terminal it shows nothing.
@@ -23,29 +23,24 @@ impl Progress {
             Mutex::new(action)
         }))
     }
-
-    fn shown(&self) -> Option<MutexGuard<'_, RunningAction>> {
-        let shown = self.0.as_ref()?;
-        Some(shown.lock().unwrap_or_else(PoisonError::into_inner))
-    }
 }
 
 impl Meter for Progress {
     fn total(&self, unit: Unit, total: u64) {
-        if let Some(mut shown) = self.shown() {
+        if let Some(mut shown) = self.0.as_ref().map(lock) {
             shown.set_progress(unit, 0, Some(total), Timestamp::now());
         }
     }
 
     fn advance(&self, unit: Unit, more: u64) {
-        if let Some(mut shown) = self.shown() {
+        if let Some(mut shown) = self.0.as_ref().map(lock) {
             let (done, total) = shown.progress(unit);
             shown.set_progress(unit, done + more, total, Timestamp::now());
         }
     }
 
     fn waiting(&self, what: &str) {
-        if let Some(mut shown) = self.shown() {
+        if let Some(mut shown) = self.0.as_ref().map(lock) {
             shown.set_waiting(what);
         }
     }

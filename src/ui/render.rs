@@ -59,14 +59,9 @@ impl Renderer {
 
     /// Returns the lines of an event.
     pub(super) fn render(&mut self, event: &Event) -> Vec<Line> {
-        let is_among_checks = matches!(
-            event,
-            Event::Check(_) | Event::Progress { .. } | Event::Waiting { .. }
-        );
-        let mut lines = if is_among_checks {
-            Vec::new()
-        } else {
-            self.end_checks()
+        let mut lines = match event {
+            Event::Check(_) | Event::Progress { .. } | Event::Waiting { .. } => Vec::new(),
+            _ => self.end_checks(),
         };
         lines.extend(self.render_event(event));
         lines

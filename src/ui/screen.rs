@@ -2,13 +2,13 @@
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
 use console::Term;
 use indicatif::{MultiProgress, ProgressBar, ProgressDrawTarget, TermLike};
 
-use super::Sink;
+use super::{Sink, lock};
 
 /// Redraws per second.
 const HERTZ: u8 = 15;
@@ -54,7 +54,7 @@ impl Screen {
 
     /// Writes lines above the bars; while paused they are kept for later.
     pub fn print(&self, text: &str) {
-        let mut held = self.held();
+        let mut held = lock(&self.held);
         if held.paused {
             held.lines.push(text.to_owned());
         } else {
@@ -66,7 +66,7 @@ impl Screen {
     /// Hides the bars and keeps new lines back until the result is dropped.
     #[must_use]
     pub fn pause(&self) -> PausedScreen {
-        let mut held = self.held();
+        let mut held = lock(&self.held);
         held.paused = true;
         // Inside of `suspend` no ticker can draw between the clearing and the muting.
         self.bars
@@ -77,11 +77,11 @@ impl Screen {
     /// The start of the outage, while it lasts.
     #[must_use]
     pub fn outage_since(&self) -> Option<Instant> {
-        self.held().outage
+        lock(&self.held).outage
     }
 
     pub(super) fn set_outage(&self, since: Option<Instant>) {
-        self.held().outage = since;
+        lock(&self.held).outage = since;
     }
 
     /// Adds a moving line below the others.
@@ -99,10 +99,6 @@ impl Screen {
             screen: self.clone(),
         }
     }
-
-    fn held(&self) -> MutexGuard<'_, Held> {
-        self.held.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 /// A screen without moving lines. Dropping it shows them again, and the lines that were kept back.
@@ -111,7 +107,7 @@ pub struct PausedScreen(Screen);
 impl Drop for PausedScreen {
     fn drop(&mut self) {
         let Screen { term, bars, .. } = &self.0;
-        let mut held = self.0.held();
+        let mut held = lock(&self.0.held);
         held.paused = false;
         let lines = std::mem::take(&mut held.lines);
         bars.suspend(|| {
@@ -149,10 +145,6 @@ struct QuietTerm {
 }
 
 impl QuietTerm {
-    fn buffer(&self) -> MutexGuard<'_, String> {
-        self.buffer.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn move_cursor(&self, n: usize, direction: char) -> io::Result<()> {
         match n {
             0 => Ok(()),
@@ -191,7 +183,7 @@ impl TermLike for QuietTerm {
     }
 
     fn write_str(&self, text: &str) -> io::Result<()> {
-        self.buffer().push_str(text);
+        lock(&self.buffer).push_str(text);
         Ok(())
     }
 
@@ -200,7 +192,7 @@ impl TermLike for QuietTerm {
     }
 
     fn flush(&self) -> io::Result<()> {
-        let text = std::mem::take(&mut *self.buffer());
+        let text = std::mem::take(&mut *lock(&self.buffer));
         if !self.muted.load(Ordering::SeqCst) {
             self.out.write(&text);
         }

@@ -1,7 +1,7 @@
 //! Writers that ignore write errors, and the clock.
 
 use std::io::Write;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use jiff::Timestamp;
 
@@ -31,7 +31,7 @@ impl Sink {
 
     /// Writes text and flushes.
     pub fn write(&self, text: &str) {
-        let mut writer = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut writer = lock(&self.0);
         if writer.write_all(text.as_bytes()).is_ok() {
             drop(writer.flush());
         }
@@ -47,6 +47,11 @@ impl std::fmt::Debug for Sink {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("Sink")
     }
+}
+
+/// Locks a part of the output, also after a panic of another thread.
+pub(crate) fn lock<T>(value: &Mutex<T>) -> MutexGuard<'_, T> {
+    value.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Returns the time; tests replace it.

@@ -117,16 +117,8 @@ pub(crate) fn percent(done: u64, total: u64) -> u8 {
 
 /// Replaces control characters, which would move the cursor or change colours. Line ends stay.
 pub(crate) fn clean_text(text: &str) -> String {
-    text.trim_end_matches(['\r', '\n'])
-        .chars()
-        .filter(|c| *c != '\r')
-        .map(|c| match c {
-            '\n' => '\n',
-            '\t' => ' ',
-            c if c.is_control() || is_bidi_control(c) => '\u{fffd}',
-            c => c,
-        })
-        .collect()
+    let text = text.trim_end_matches(['\r', '\n']);
+    clean_document(&text.replace('\r', "").replace('\t', " "))
 }
 
 /// Replaces control characters. Tabs and line ends stay.

@@ -2,11 +2,11 @@
 
 use clap::ArgMatches;
 
-use super::Hosts;
 use super::ssh::Machine;
 use super::status::{Next, Status};
+use super::{Hosts, Outcome, Stop};
 use crate::cli::migrate_seal::read_seal;
-use crate::session::{CommandError, Exit, Result};
+use crate::session::{Exit, Result};
 use crate::ui;
 
 /// The commands, each with the last step of each round. No member restarts before every trial has passed.
@@ -41,47 +41,31 @@ impl Hosts<'_> {
     }
 
     /// Does what is missing of the command on each machine, or rolls it back.
-    pub(super) fn roll(&self, name: &str, given: &ArgMatches) -> Result<Exit> {
-        let has_run = |status: &Status| {
-            status
-                .run
-                .as_ref()
-                .is_some_and(|it| it.runbook == name && !(it.finished && it.rolling_back))
-        };
+    pub(super) fn roll(&self, name: &str, given: &ArgMatches) -> Outcome {
+        let has_run = |status: &Status| status.run_in_force().is_some_and(|it| it.runbook == name);
         if self.command == "rollback" {
             return self.in_order(|status| {
                 // Without its id, a machine whose checks refused the run would undo the one before.
-                let id = status
-                    .run
-                    .as_ref()
-                    .filter(|_| self.run.is_none())
-                    .map(|it| it.id.clone());
-                Ok(
-                    has_run(status)
-                        .then(|| ["rollback".to_owned()].into_iter().chain(id).collect()),
-                )
+                let run = status.run.iter().filter(|_| self.run.is_none());
+                let mut words = vec!["rollback".to_owned()];
+                words.extend(run.map(|it| it.id.clone()));
+                Ok(has_run(status).then_some(words))
             });
         }
         let mut start = vec![name.to_owned()];
         if self.command == name {
-            start.extend(
-                self.flags
-                    .iter()
-                    .filter(|it| !self.shared.contains(it))
-                    .cloned(),
-            );
+            let own = self.flags.iter().filter(|it| !self.shared.contains(it));
+            start.extend(own.cloned());
             if let Some(named) = given.try_get_one::<String>("seal").ok().flatten() {
                 let stanza = read_seal(named)?.0.stanza;
                 start.extend((!stanza.is_empty()).then(|| format!("--seal-stanza={stanza}")));
             }
         }
-        if start.iter().any(|it| {
-            ["--until=", "--from=", "--repo="]
-                .iter()
-                .any(|flag| it.starts_with(flag))
-        }) {
+        let is_given = |flag: &&str| start.iter().any(|it| it.starts_with(flag));
+        if ["--until=", "--from=", "--repo="].iter().any(is_given) {
             let why = "--until, --from and --repo are not for several machines";
-            return Err(CommandError::new(Exit::Usage, why).hint("the same command without them"));
+            let next = "the same command without them";
+            return Exit::Usage.refuse(why, next).map_err(Stop::Failed);
         }
         if self.is_dry_run() {
             return self.in_order(|_| Ok(Some(start.clone())));
@@ -95,13 +79,10 @@ impl Hosts<'_> {
             .iter()
             .any(|it| has_run(&it.1) && it.1.run.as_ref().is_some_and(|it| !it.finished));
         for (round, until) in rounds.enumerate() {
-            let exit = self.in_order(|status| {
+            self.in_order(|status| {
                 let mut words = match status.next() {
                     Next::FinishRollback => {
-                        let why = "a server is being rolled back";
-                        return Err(
-                            CommandError::new(Exit::Preflight, why).hint(self.again("rollback"))
-                        );
+                        return self.refuse("a server is being rolled back", "rollback");
                     }
                     // A run that its checks have refused has nothing to keep, and may have other arguments.
                     Next::Resume | Next::Attach
@@ -121,34 +102,25 @@ impl Hosts<'_> {
                     _ if self.command == name => start.clone(),
                     _ => {
                         let why = "a machine has no run to resume";
-                        return Err(CommandError::new(Exit::Preflight, why)
-                            .hint(format!("the first command again, `baoctl {name}`")));
+                        let next = format!("the first command again, `baoctl {name}`");
+                        return Exit::Preflight.refuse(why, next).map_err(Stop::Failed);
                     }
                 };
                 words.extend(until.map(|it| format!("--until={it}")));
                 Ok(Some(words))
             })?;
-            if exit.code() != 0 {
-                return Ok(exit);
-            }
         }
         ui::print_note(&format!("`baoctl {name}` is done on each machine"));
-        Ok(Exit::Done)
+        Ok(())
     }
 
     /// Runs on each machine what `choose` returns for it, until one fails.
-    fn in_order(&self, choose: impl Fn(&Status) -> Result<Option<Vec<String>>>) -> Result<Exit> {
+    fn in_order(&self, choose: impl Fn(&Status) -> Outcome<Option<Vec<String>>>) -> Outcome {
         for (machine, status) in self.order()? {
-            let Some(words) = choose(&status)? else {
-                continue;
-            };
-            ui::print_note(&format!("{}: baoctl {}", machine.0, words[0]));
-            let words = [&words[..], &["--platform=host".to_owned()], &self.shared].concat();
-            let exit = machine.baoctl(&words, self.keys.as_ref())?;
-            if exit.code() != 0 {
-                return Ok(exit);
+            if let Some(words) = choose(&status)? {
+                self.run_with(machine, &words, &self.shared)?;
             }
         }
-        Ok(Exit::Done)
+        Ok(())
     }
 }

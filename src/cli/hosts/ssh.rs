@@ -7,6 +7,7 @@ use std::process::{Command, Output, Stdio};
 
 use sha2::{Digest as _, Sha256};
 
+use super::{Outcome, Stop};
 use crate::attach::can_ask;
 use crate::context::Keys;
 use crate::model::{VERSION, quote};
@@ -31,8 +32,8 @@ const INSTALL: &str = "cd /usr/local/bin && cat >.baoctl-new && chmod 755 .baoct
 pub(super) struct Machine(pub String);
 
 impl Machine {
-    /// Runs `baoctl` at this terminal, and returns its exit code.
-    pub fn baoctl(&self, words: &[String], keys: Option<&Keys>) -> Result<Exit> {
+    /// Runs `baoctl` at this terminal.
+    pub fn baoctl(&self, words: &[String], keys: Option<&Keys>) -> Outcome {
         let mut command = self.ssh(can_ask(), &self.script(words, keys)?);
         if !can_ask() {
             command.stdin(Stdio::null());
@@ -43,9 +44,10 @@ impl Machine {
                 let name = &self.0;
                 let why = format!("{name}: the connection ended, or baoctl was killed there");
                 let next = "repeat this command    # a run continues there";
-                Err(CommandError::new(Exit::Unknown, why).hint(next))
+                Err(CommandError::new(Exit::Unknown, why).hint(next).into())
             }
-            Some(code) => Ok(exit_of(code)),
+            Some(0) => Ok(()),
+            Some(code) => Err(Stop::Exited(exit_of(code))),
         }
     }
 
@@ -80,8 +82,7 @@ impl Machine {
     pub fn install(&self) -> Result<()> {
         let found = self.run(&format!("{PATH}; {DESCRIBE}"), b"")?;
         let found = self.check(&found, "cannot run commands as root there")?;
-        let program = std::env::current_exe().and_then(std::fs::read);
-        let program = program.or_exit(Exit::Failed, &[])?;
+        let program = std::env::current_exe().and_then(std::fs::read)?;
         if found.contains(&hex::encode(Sha256::digest(&program))) {
             return Ok(());
         }
@@ -101,7 +102,7 @@ impl Machine {
             return Ok(());
         }
         let next = format!("install baoctl {VERSION} there, then repeat this command");
-        Err(CommandError::new(Exit::Usage, why).hint(next))
+        Exit::Usage.refuse(why, next)
     }
 
     fn run(&self, script: &str, input: &[u8]) -> Result<Output> {

@@ -2,6 +2,7 @@
 
 use serde::Deserialize;
 
+use crate::cli::command::ON_RAFT;
 use crate::model::{ClusterAddress, StorageKind};
 
 /// The output of `baoctl status --json`.
@@ -55,7 +56,20 @@ pub(super) enum Next {
     Nothing,
 }
 
+impl Run {
+    /// True if it changes a cluster on Raft as it is.
+    pub fn is_on_raft(&self) -> bool {
+        ON_RAFT.contains(&&*self.runbook)
+    }
+}
+
 impl Status {
+    /// Returns the run, unless it is rolled back.
+    pub fn run_in_force(&self) -> Option<&Run> {
+        let run = self.run.as_ref();
+        run.filter(|it| !(it.finished && it.rolling_back))
+    }
+
     /// True if the server leads.
     pub fn leads(&self) -> bool {
         self.members.iter().any(|it| it.role == "active")

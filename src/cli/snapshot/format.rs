@@ -4,7 +4,7 @@ use clap::ValueEnum;
 use serde_json::{Value, json};
 
 use super::open::read_variable;
-use crate::session::{CommandError, Exit, OrExit, Result};
+use crate::session::{CommandError, Exit, Result};
 use crate::ui::text::escape_controls;
 
 /// Space between the columns of a table.
@@ -32,18 +32,14 @@ pub(super) struct FormatArgs {
 
 impl FormatArgs {
     pub fn choose(&self) -> Result<Format> {
-        match (
-            self.json.then_some(Format::Json).or(self.format),
-            read_variable("FORMAT"),
-        ) {
-            (Some(format), _) => Ok(format),
-            (None, None) => Ok(Format::Table),
-            (None, Some(name)) => Format::from_str(&name, true)
-                .map_err(|_| {
-                    format!("BAO_FORMAT or VAULT_FORMAT is {name}, not table, json or yaml")
-                })
-                .or_exit(Exit::Usage, &["the same command with --format table"]),
-        }
+        let given = self.json.then_some(Format::Json).or(self.format);
+        let Some(name) = read_variable("FORMAT").filter(|_| given.is_none()) else {
+            return Ok(given.unwrap_or(Format::Table));
+        };
+        Format::from_str(&name, true).or_else(|_| {
+            let why = format!("BAO_FORMAT or VAULT_FORMAT is {name}, not table, json or yaml");
+            Exit::Usage.refuse(why, "the same command with --format table")
+        })
     }
 }
 

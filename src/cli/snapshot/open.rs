@@ -8,7 +8,7 @@ use tokio::task::spawn_blocking;
 use zeroize::Zeroizing;
 
 use crate::bao::decode_share;
-use crate::cli::keys::KeysArgs;
+use crate::cli::keys::{KeysArgs, is_stream};
 use crate::model::quote;
 use crate::session::{CommandError, Exit, OrExit, Result, stop_on_signal};
 use crate::storage::StorageError;
@@ -81,12 +81,8 @@ impl SourceArgs {
 
     /// Returns the namespace of the paths, as a directory.
     pub fn namespace(&self) -> String {
-        let named = self.namespace.clone();
-        match to_directory(
-            &named
-                .or_else(|| read_variable("NAMESPACE"))
-                .unwrap_or_default(),
-        ) {
+        let named = self.namespace.clone().or(read_variable("NAMESPACE"));
+        match to_directory(&named.unwrap_or_default()) {
             root if root == "root/" => String::new(),
             other => other,
         }
@@ -116,9 +112,9 @@ impl SourceArgs {
             format!("{at} is a mount of type {kind}, and only KV mounts are read without a server")
         } else {
             let why = format!("no KV mount has the path /{}", path.trim_end_matches('/'));
-            return Err(CommandError::new(Exit::Usage, why).hint(self.suggest_list("")));
+            return Exit::Usage.refuse(why, self.suggest_list(""));
         };
-        Err(CommandError::new(Exit::Usage, why).hint(self.suggest_server()))
+        Exit::Usage.refuse(why, self.suggest_server())
     }
 
     /// Returns the command that lists a resolved path.
@@ -167,25 +163,19 @@ impl SourceArgs {
     fn explain_unseal(&self, error: &OfflineError, doubt: &str) -> CommandError {
         match error {
             OfflineError::Barrier(BarrierError::WrongShares(key)) if key == UNSEAL_KEYS => {
-                CommandError::new(
-                    Exit::Usage,
-                    format!("cannot open {}: {doubt}", self.file.display()),
+                let why = format!("cannot open {}: {doubt}", self.file.display());
+                CommandError::new(Exit::Usage, why).hint(
+                    "the same command with the keys that the server had when the file was saved",
                 )
-                .hint("the same command with the keys that the server had when the file was saved")
             }
             _ => self.explain(error),
         }
     }
 
     fn open(&self) -> Result<SealedKvStore> {
-        let is_stream = self
-            .file
-            .metadata()
-            .is_ok_and(|it| !it.is_file() && !it.is_dir());
-        if is_stream || self.file == Path::new("-") {
+        if is_stream(&self.file) {
             let why = "cannot read a pipe or a device: the input is read more than once";
-            return Err(CommandError::new(Exit::Usage, why)
-                .hint("the same command after you save the input to a file"));
+            return Exit::Usage.refuse(why, "the same command after you save the input to a file");
         }
         let progress = Progress::new("read the keyring and the mounts");
         let sealed = SealedKvStore::open(&self.file).map_err(|it| self.explain(&it))?;
@@ -199,7 +189,6 @@ impl SourceArgs {
     /// Returns the keys for this seal, and the reason to give if they do not fit.
     async fn read_keys(&self, sealed: &SealedKvStore) -> Result<(Vec<Secret>, String)> {
         let (file, threshold) = (self.file.display(), sealed.threshold);
-        let refuse = |why: String, next: &str| Err(CommandError::new(Exit::Usage, why).hint(next));
         match (sealed.seal.as_str(), self.seal_key_file.clone()) {
             ("shamir", _) => {}
             ("static", Some(path)) => {
@@ -207,7 +196,7 @@ impl SourceArgs {
                 return Ok((vec![key], "this is not the key of its seal".to_owned()));
             }
             ("static", None) => {
-                return refuse(
+                return Exit::Usage.refuse(
                     format!(
                         "{file} has a static seal. Its key opens the data; recovery keys do not"
                     ),
@@ -219,13 +208,13 @@ impl SourceArgs {
                     "{file} has a seal of type {other}, which only a server opens; recovery keys do \
                      not. Restore it into a new server with the same seal stanza, and read it there"
                 );
-                return refuse(why, "baoctl docs read-a-snapshot");
+                return Exit::Usage.refuse(why, "baoctl docs read-a-snapshot");
             }
         }
         let next = "the same command with --keys-file FILE, --keys-command COMMAND or --ask-keys";
         let needs = format!("{file} needs {threshold} of its unseal shares");
         let Some(keys) = self.keys.read_shares(threshold).await? else {
-            return refuse(needs, next);
+            return Exit::Usage.refuse(needs, next);
         };
         let mut shares: Vec<Secret> = Vec::new();
         for share in keys.decode_shares() {
@@ -235,7 +224,7 @@ impl SourceArgs {
         }
         let doubt = keys.find_bad_share(threshold);
         if doubt.is_none() && shares.len() < threshold as usize {
-            return refuse(format!("{needs}, and got {}", shares.len()), next);
+            return Exit::Usage.refuse(format!("{needs}, and got {}", shares.len()), next);
         }
         let foreign = || "these are not its unseal shares".to_owned();
         Ok((shares, doubt.unwrap_or_else(foreign)))

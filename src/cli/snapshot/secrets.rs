@@ -11,6 +11,7 @@ use super::open::SourceArgs;
 use crate::cli::args::print_document;
 use crate::session::{CommandError, Exit, Result};
 use crate::storage::barrier::kv::{KvMount, KvStore, SecretMetadata, VersionMetadata};
+use crate::storage::key::split;
 use crate::ui;
 
 /// List KV mounts, secrets or versions in a snapshot or data directory, without a server
@@ -64,11 +65,8 @@ pub(super) fn list(args: ListArgs) -> Result<Exit> {
     args.source.read(move |source, store| {
         let path = source.resolve(args.path.as_deref().unwrap_or_default());
         let is_inside = |at: &String| at.len() > path.len() && at.starts_with(&path);
-        let mut mounts = store
-            .mounts
-            .by_path
-            .keys()
-            .chain(store.mounts.others.keys());
+        let mounts = &store.mounts;
+        let mut mounts = mounts.by_path.keys().chain(mounts.others.keys());
         let text = if args.versions {
             list_versions(&SecretPath::find(source, store, &path)?, format)
         } else if mounts.any(is_inside) {
@@ -139,7 +137,7 @@ impl<'a> SecretPath<'a> {
     fn report_missing(&self) -> CommandError {
         // The path of the API, which `get` prints, has `data/` after the mount.
         let name = self.name.strip_prefix("data/").unwrap_or(self.name);
-        let parent = name.rfind('/').map_or("", |it| &name[..=it]);
+        let parent = split(name).0;
         let next = self
             .source
             .suggest_list(&format!("{}{parent}", self.mount_path));
@@ -167,12 +165,8 @@ fn list_mounts(source: &SourceArgs, store: &KvStore, path: &str, format: Format)
         ));
     }
     let (namespace, mut mounts) = (source.namespace(), Map::new());
-    for (at, mount) in store
-        .mounts
-        .by_path
-        .iter()
-        .filter(|it| it.0.starts_with(path))
-    {
+    let all = store.mounts.by_path.iter();
+    for (at, mount) in all.filter(|it| it.0.starts_with(path)) {
         let options = json!({"version": if mount.is_versioned { "2" } else { "1" }});
         let row = json!({"type": "kv", "description": mount.description, "options": options});
         mounts.insert(at[namespace.len()..].to_owned(), row);
@@ -192,12 +186,9 @@ fn list_names(source: &SourceArgs, store: &KvStore, path: &str, format: Format) 
     if names.is_empty() {
         // Scripts get the empty object that `bao kv list` prints.
         print_document(&format.render(&json!({}), |_| String::new())?)?;
-        let parent = path
-            .trim_end_matches('/')
-            .rfind('/')
-            .map_or("", |it| &path[..=it]);
+        let parent = split(path.trim_end_matches('/')).0;
         let why = format!("no secrets found below {path}");
-        return Err(CommandError::new(Exit::Usage, why).hint(source.suggest_list(parent)));
+        return Exit::Usage.refuse(why, source.suggest_list(parent));
     }
     format.render(&names.into_iter().collect(), format_names)
 }
@@ -280,10 +271,8 @@ fn get_versioned(secret: &SecretPath<'_>, args: &GetArgs, format: Format) -> Res
 fn render_field(fields: &Value, name: &str, format: Format) -> Result<String> {
     let value = fields.get(name).or((name == "data").then_some(fields));
     let Some(value) = value.filter(|it| !it.is_null()) else {
-        return Err(
-            CommandError::new(Exit::Failed, format!("the secret has no field {name}"))
-                .hint("the same command without --field"),
-        );
+        let why = format!("the secret has no field {name}");
+        return Exit::Failed.refuse(why, "the same command without --field");
     };
     let mut text = format.render(value, format_field)?;
     if ui::is_result_on_terminal() && !text.ends_with('\n') {

@@ -32,13 +32,12 @@ impl TargetArgs {
             let program = program.unwrap_or_else(|| "baoctl".into());
             let program = quote(&program.to_string_lossy());
             let next = format!("sudo {program} {}", typed_arguments());
-            return Err(CommandError::new(Exit::Usage, why).hint(next));
+            return Exit::Usage.refuse(why, next);
         }
         let (unit, container) = (self.unit.as_deref(), self.container.as_deref());
         let platform = HostPlatform::find(unit, container, self.work_dir.as_deref());
-        let platform = platform.map_err(|error| CommandError {
-            next: next_commands(&error, &typed_arguments()),
-            ..CommandError::new(Exit::Usage, error)
+        let platform = platform.map_err(|error| {
+            CommandError::new(Exit::Usage, &error).hints(next_commands(&error, &typed_arguments()))
         })?;
         let path = |path: &Option<PathBuf>| path.as_ref().map(|path| path.display().to_string());
         let more = [
@@ -54,8 +53,7 @@ impl TargetArgs {
         let seal = find_seal(&chain);
         if let Some((why, next)) = find_set_back(&platform, &chain, seal.as_ref()) {
             if !accepts_set_back {
-                let error = CommandError::new(Exit::Preflight, why);
-                return Err(CommandError { next, ..error });
+                return Err(CommandError::new(Exit::Preflight, why).hints(next));
             }
             ui::print_note(&format!("warning: {why}:\n  {}", next.join("\n  ")));
         } else if let Some(Ok(Some(why))) = seal.map(|it| platform.describe_lost_seal(&it)) {

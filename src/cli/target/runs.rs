@@ -34,11 +34,8 @@ impl TargetArgs {
         is_new: bool,
         flags: &TargetFlags,
     ) -> Result<Chain> {
-        let journal = self
-            .journal
-            .clone()
-            .unwrap_or_else(|| run_dir.join(JOURNAL));
-        let mut chain = Chain::read(run_dir, &journal, copies);
+        let default = run_dir.join(JOURNAL);
+        let mut chain = Chain::read(run_dir, self.journal.as_ref().unwrap_or(&default), copies);
         if !is_new {
             chain
                 .select(&self.choice)
@@ -65,7 +62,7 @@ impl TargetArgs {
         let (context, namespace) = self.context_and_namespace()?;
         let (read, copies) =
             match Cluster::connect(self.kubeconfig.as_deref(), Some(context), namespace).await {
-                Ok(cluster) => read_copies(&cluster, &self.release_name()).await,
+                Ok(cluster) => read_copies(&cluster, self.release_name()).await,
                 Err(error) => (Err(error), Vec::new()),
             };
         let chain = self.read_chain(&run_dir, copies, false, &flags)?;

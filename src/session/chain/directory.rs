@@ -50,10 +50,8 @@ impl Chain {
 
     fn reload(&mut self) {
         self.runs.clear();
-        let state = journal::read(&self.journal).unwrap_or_default();
-        let top = state.header().map(|it| it.run);
-        self.runs
-            .extend(top.map(|id| ChainRun::new(id, state, self.journal.clone())));
+        self.runs.extend(self.read_top().unwrap_or_default());
+        let top = self.runs.first().map(|it| it.id);
         for (id, directory) in list_ids(&self.directory.join(EARLIER_RUNS), "", "") {
             self.add_journal(id, directory.join(JOURNAL), false);
         }
@@ -99,18 +97,14 @@ impl Chain {
 
     fn add_copy(&mut self, copy: Vec<u8>) {
         let state = journal::parse_copy(&copy).unwrap_or_default();
-        let Some(id) = state
-            .header()
-            .filter(|_| !self.has_records(&state))
-            .map(|it| it.run)
-        else {
-            return;
+        let id = match state.header() {
+            Some(header) if !self.has_records(&state) => header.run,
+            _ => return,
         };
-        let known = self
-            .find(id)
-            .filter(|it| !it.is_archived)
-            .map(|it| it.journal.clone());
-        let journal = known.unwrap_or_else(|| self.directory_of(id).join(JOURNAL));
+        let journal = match self.find(id) {
+            Some(known) if !known.is_archived => known.journal.clone(),
+            _ => self.directory_of(id).join(JOURNAL),
+        };
         self.runs.retain(|it| it.id != id);
         let (newer_copy, run) = (Some(copy), ChainRun::new(id, state, journal));
         self.runs.push(ChainRun { newer_copy, ..run });
@@ -221,15 +215,11 @@ impl Chain {
     /// Returns a copy of a file that has just moved with the run before, if the new run reads it.
     pub(in crate::session) fn copy_back(&self, input: &Path) -> files::Result<()> {
         let name = input.file_name().unwrap_or_default();
-        let mut moved = self
-            .runs
-            .iter()
-            .map(|it| self.directory_of(it.id).join(name));
-        match moved.rfind(|it| it.is_file()).filter(|_| !input.exists()) {
-            Some(moved) => fs::copy(moved, input)
-                .map(drop)
-                .map_err(file_error("write", input)),
-            None => Ok(()),
+        let in_run = |run: &ChainRun| self.directory_of(run.id).join(name);
+        let moved = self.runs.iter().map(in_run).rfind(|it| it.is_file());
+        if let Some(moved) = moved.filter(|_| !input.exists()) {
+            fs::copy(moved, input).map_err(file_error("write", input))?;
         }
+        Ok(())
     }
 }

@@ -85,6 +85,12 @@ impl Chain {
         Uuid::now_v7().max(Uuid::from_u128(last.saturating_add(1)))
     }
 
+    /// Returns the runs that passed their checks, and that a command can still act on.
+    pub(super) fn list_accepted(&self) -> impl DoubleEndedIterator<Item = &ChainRun> {
+        let runs = self.runs.iter();
+        runs.filter(|it| !it.is_closed() && !it.state.is_refused())
+    }
+
     fn list_later(&self, run: &ChainRun) -> impl Iterator<Item = &ChainRun> {
         let id = run.id;
         self.runs.iter().filter(move |it| it.id > id)
