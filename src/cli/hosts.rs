@@ -231,13 +231,16 @@ impl Hosts<'_> {
         format!("baoctl {command} --host {}{keys}", words.join(" "))
     }
 
-    /// Checks the first server unless it has moved, and from the others whether they can join it.
+    /// Checks the first server and each one on Raft, and from the others whether they can join.
     fn check(&self) -> Outcome {
-        let first = self.status(&self.machines[0])?;
-        if first.next() == Next::Start {
-            self.run(&self.machines[0], &["check".to_owned()])?;
+        let (first, mut outcome) = (self.status(&self.machines[0])?, Ok(()));
+        for (index, machine) in self.machines.iter().enumerate() {
+            let next = self.status(machine)?.next();
+            if next == Next::Nothing || index == 0 && next == Next::Start {
+                outcome = outcome.and(self.run(machine, &["check".to_owned()]));
+            }
         }
-        self.check_others(&first)
+        outcome.and_then(|()| self.check_others(&first))
     }
 
     fn check_others(&self, first: &Status) -> Outcome {

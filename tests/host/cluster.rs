@@ -7,7 +7,7 @@ use std::os::unix::fs::PermissionsExt;
 use serde_json::Value;
 
 use crate::machine::{BAOCTL, Container, attempt, image, outage, run, run_until};
-use crate::unit::{CONFIGURATION, assert_old_data_is_whole, assert_serves};
+use crate::unit::{CONFIGURATION, LOG_IN, assert_old_data_is_whole, assert_serves};
 
 const JOIN: &str = "join-host";
 const NAMES: [&str; 3] = ["bao-1", "bao-2", "bao-3"];
@@ -175,6 +175,9 @@ impl Machines {
 #[test]
 fn three_machines_become_one_cluster_and_return_byte_for_byte() {
     let machines = Machines::start();
+    machines.machines[0].shell(&format!(
+        "{LOG_IN}\nhead -c 900000 /dev/urandom | base64 | bao write -address=https://127.0.0.1:8200 cubbyhole/large value=-"
+    ));
     let before = machines.observe();
     // Another program that has this version and none of its commands.
     let version = run(&[BAOCTL, "--version"]);
@@ -204,6 +207,9 @@ fn three_machines_become_one_cluster_and_return_byte_for_byte() {
     machines.assert_one_cluster();
     let status = machines.baoctl(&["status"]);
     assert_eq!(status.matches("finished").count(), 3, "{status}");
+    let health = machines.baoctl(&["check"]);
+    assert_eq!(health.matches("1 may fail").count(), 3, "{health}");
+    third.shell("grep -q max_entry_size /etc/openbao/openbao.hcl");
 
     // On its own, the first machine would leave two voters that serve clients.
     let alone = [
