@@ -73,10 +73,11 @@ impl Action for SuspendAutomation {
         } else {
             "it would switch the release to Raft again. Once its source has file storage, resume it"
         };
-        let mut results = vec![resumed];
         let remind = |it: &Automation| format!("{it} stays suspended: {why}: {}", it.command);
-        results.extend(remind_to_resume(ctx, &all, remind));
-        Ok(results.join("; "))
+        Ok(match remind_to_resume(ctx, &all, remind).join("\n") {
+            reminders if reminders.is_empty() => resumed,
+            reminders => format!("to do: {reminders}"),
+        })
     }
 }
 

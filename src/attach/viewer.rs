@@ -230,7 +230,7 @@ impl Viewer {
                 format!("stop after the current action; `{resume}` continues"),
             ),
             ('p', "pause before the next step".to_owned()),
-            ('r', "roll back to the old storage".to_owned()),
+            ('r', "roll back this run".to_owned()),
             (
                 'd',
                 format!("close this view; the run continues, and `{attach}` shows it"),

@@ -212,7 +212,7 @@ pub struct StepArgs {
     #[arg(long, value_name = "STEP")]
     until: Option<String>,
     /// Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down
-    /// after that time, it rolls back, which takes about another minute
+    /// after that time, it rolls back, and they wait for that too
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     pub(super) max_outage: Option<Duration>,
 }

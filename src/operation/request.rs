@@ -60,7 +60,7 @@ pub(super) fn suggest_next(state: &State) -> Option<String> {
     let next = [
         (
             fact::<AutoSeal>(state).is_none(),
-            "`baoctl migrate-seal` lets the members unseal themselves",
+            "each member needs the shares after a restart, until `baoctl migrate-seal` lets it unseal itself",
         ),
         (
             source.shares == 1,

@@ -9,10 +9,10 @@ use crate::context::{
 };
 use crate::event::RolledBack;
 use crate::journal::State;
-use crate::model::Mode;
+use crate::model::{ActionStatus, Mode};
 use crate::operation;
 use crate::platform::host::find_changed_file;
-use crate::runbook::{Loaded, Step};
+use crate::runbook::{Loaded, ManualStep, Step};
 
 /// Describes the end of a cleanup.
 pub fn describe_cleanup(state: &State) -> String {
@@ -83,6 +83,7 @@ pub(super) fn list_leftovers(state: &State, journal: &Path) -> Vec<String> {
             format!("to do: read the lost writes from {last}, which has more than the export"),
         );
     }
+    leftovers.extend(export.map(|it| format!("what clients wrote since, in {}", it.display())));
     leftovers.extend(fact::<KeptSnapshot>(state).map(|it| it.0));
     if !copies.is_empty() {
         let (directory, copies) = (directory.display(), copies.join(", "));
@@ -119,10 +120,19 @@ fn list_migration_leftovers(state: &State, platform: &str) -> Vec<String> {
     let runbook = state.runbook().and_then(|it| Loaded::recorded(it).ok());
     let steps = runbook.iter().flat_map(|it| &it.runbook.steps);
     let manual = steps.filter(is_after_outage).flat_map(|it| &it.manual);
+    let results = state
+        .actions()
+        .values()
+        .filter(|it| it.kind == "write-repository");
+    let committed = results
+        .flat_map(|it| &it.result)
+        .find(|it| it.status != ActionStatus::NotApplicable);
     let mut leftovers: Vec<String> = manual
+        .filter(|it| **it != ManualStep::UpdateGit || committed.is_none())
         .filter_map(|step| step.instruction(platform))
         .map(|instruction| format!("to do: {instruction}"))
         .collect();
+    leftovers.extend(committed.map(|it| format!("the change in Git: {}", it.summary)));
     let previous = fact(state).filter(|_| platform == "host");
     leftovers.extend(previous.as_ref().and_then(find_changed_file).map(|file| {
         format!("to do: put the changed {file} into its source (Git, Ansible, a template): with the old file the server does not find its data")

@@ -206,8 +206,8 @@ pub(crate) fn describe_uncompared(summary: &Summary) -> &'static str {
     }
 }
 
-/// Says how a finished run ended, the most important part first.
-pub(super) fn format_summary(summary: &Summary, theme: Theme) -> Vec<Line> {
+/// Says how a finished run ended, the most important part first. Its report has the details too.
+pub(super) fn format_summary(summary: &Summary, theme: Theme, is_detailed: bool) -> Vec<Line> {
     let parity = &summary.parity;
     let (mark, role) = if parity.missing == 0 && parity.unexplained == 0 {
         (theme.tick(), Role::Good)
@@ -258,6 +258,7 @@ pub(super) fn format_summary(summary: &Summary, theme: Theme) -> Vec<Line> {
     if !steps.is_empty() {
         rows.push(("steps", steps.into()));
     }
+    rows.retain(|it| is_detailed || it.0 == "members");
     let facts = summary.facts.iter().filter(|(name, _)| *name != RESULT);
     rows.extend(facts.map(|(name, value)| ("result", format!("{name}: {value}").into())));
     rows.extend(format_leftovers(&summary.leftovers));

@@ -18,6 +18,10 @@ use crate::model::{ActionStatus, CheckStatus, Finding, Mode, StepStatus};
 /// Time after which a log says that an action has started. Most have ended by then.
 const A_WHILE: Duration = Duration::from_secs(2);
 
+/// Waits that are unusual. Images, trial members and Jobs take a minute on a busy cluster.
+const PATIENCE: Duration = Duration::from_mins(2);
+const PATIENCE_IN_OUTAGE: Duration = Duration::from_secs(30);
+
 /// Makes the lines of a run, and shows the moving ones at a terminal.
 pub(super) struct Renderer {
     theme: Theme,
@@ -25,6 +29,8 @@ pub(super) struct Renderer {
     screen: Option<Screen>,
     has_live_lines: bool,
     is_verbose: bool,
+    /// Time without progress after which a hint is given.
+    patience: Duration,
     mode: Option<Mode>,
     estimate: Option<f64>,
     /// Group of the last check, when nothing was printed since.
@@ -48,6 +54,7 @@ impl Renderer {
             screen,
             has_live_lines: verbosity > Verbosity::Quiet,
             is_verbose: verbosity == Verbosity::Verbose,
+            patience: PATIENCE,
             passed: Vec::new(),
             mode: None,
             estimate: None,
@@ -105,7 +112,9 @@ impl Renderer {
             }
             Event::RolledBack(end) => return self.end_with(blocks::format_rollback(end, theme)),
             Event::Summary(summary) => {
-                return self.end_with(blocks::format_summary(summary, theme));
+                // The timings are what a rehearsal is for.
+                let is_detailed = self.is_verbose || self.mode == Some(Mode::Rehearsal);
+                return self.end_with(blocks::format_summary(summary, theme, is_detailed));
             }
             Event::StepStarted {
                 step,
@@ -314,7 +323,7 @@ impl Renderer {
         let now = Instant::now();
         let lead = Text::new(Role::Warn, self.theme.symbol("  ⋯ ", "  . "));
         let hint = |running: &mut RunningAction| {
-            let hint = running.stall.hint_when_due(now)?;
+            let hint = running.stall.hint_when_due(now, self.patience)?;
             Some(Line::new(running.id.as_str(), lead.clone(), hint))
         };
         let slow = self
@@ -360,6 +369,7 @@ impl Renderer {
     }
 
     fn begin_outage(&mut self, elapsed: Duration) {
+        self.patience = PATIENCE_IN_OUTAGE;
         let Some(screen) = &self.screen else { return };
         screen.set_outage(Instant::now().checked_sub(elapsed));
         // The old line is removed before the new one is added.
@@ -370,6 +380,7 @@ impl Renderer {
     }
 
     fn end_outage(&mut self) {
+        self.patience = PATIENCE;
         let Some(screen) = &self.screen else { return };
         screen.set_outage(None);
         self.service = None;

@@ -3,14 +3,15 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// Time without progress after which a hint is given.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// Time until a log gets the news of the same wait again.
+const REPEAT: Duration = Duration::from_secs(30);
 
 /// Time of an action's last progress, and what it waits for.
 #[derive(Debug)]
 pub(super) struct Stall {
     last_progress: Instant,
     waiting: String,
+    last_logged: Instant,
     has_hinted: bool,
 }
 
@@ -18,6 +19,7 @@ impl Stall {
     pub(super) fn new(now: Instant) -> Self {
         Self {
             last_progress: now,
+            last_logged: now,
             waiting: String::new(),
             has_hinted: false,
         }
@@ -27,23 +29,27 @@ impl Stall {
         self.last_progress = now;
     }
 
-    /// Records what the action waits for. The same text again is no progress, and returns false.
+    /// Records what the action waits for, as `subject: state`. Returns true if a log is to show it.
     pub(super) fn record_waiting(&mut self, what: &str, now: Instant) -> bool {
-        let is_new = self.waiting != what;
-        if is_new {
-            what.clone_into(&mut self.waiting);
-            self.last_progress = now;
+        if self.waiting == what {
+            return false;
         }
-        is_new
+        let is_other = self.waiting.split(": ").next() != what.split(": ").next();
+        let is_due = is_other || now.duration_since(self.last_logged) >= REPEAT;
+        if is_due {
+            self.last_logged = now;
+        }
+        (self.waiting, self.last_progress) = (what.to_owned(), now);
+        is_due
     }
 
     pub(super) fn waiting(&self) -> &str {
         &self.waiting
     }
 
-    /// Returns the hint, once, after [`PATIENCE`] without progress.
-    pub(super) fn hint_when_due(&mut self, now: Instant) -> Option<String> {
-        if self.has_hinted || now.duration_since(self.last_progress) < PATIENCE {
+    /// Returns the hint, once, after this time without progress.
+    pub(super) fn hint_when_due(&mut self, now: Instant, patience: Duration) -> Option<String> {
+        if self.has_hinted || now.duration_since(self.last_progress) < patience {
             return None;
         }
         self.has_hinted = true;
@@ -53,7 +59,7 @@ impl Stall {
         };
         Some(format!(
             "no progress for {} s{waiting}. Run `baoctl status` in another terminal, and read the server's log.",
-            PATIENCE.as_secs()
+            patience.as_secs()
         ))
     }
 }
@@ -78,6 +84,18 @@ pub(super) fn spawn_watcher<T: Send + Sync + 'static>(watched: &Arc<T>, check: f
 mod tests {
     use super::*;
 
+    const TEN: Duration = Duration::from_secs(10);
+
+    #[test]
+    fn log_repeats_a_wait_at_most_twice_a_minute() {
+        let start = Instant::now();
+        let at = |seconds| start + Duration::from_secs(seconds);
+        let mut stall = Stall::new(start);
+        let shown = (0..60).filter(|it| stall.record_waiting(&format!("index: {it}"), at(*it)));
+        assert_eq!(shown.collect::<Vec<_>>(), [0, 30]);
+        assert!(stall.record_waiting("a leader: none", at(59)));
+    }
+
     #[test]
     fn hint_comes_once_after_ten_seconds_and_names_what_the_action_waits_for() {
         let start = Instant::now();
@@ -85,13 +103,13 @@ mod tests {
         let mut stall = Stall::new(start);
         assert!(stall.record_waiting("2 of 3 voters", at(5)));
         assert!(!stall.record_waiting("2 of 3 voters", at(9)));
-        assert_eq!(stall.hint_when_due(at(14)), None);
-        let hint = stall.hint_when_due(at(15)).unwrap();
+        assert_eq!(stall.hint_when_due(at(14), TEN), None);
+        let hint = stall.hint_when_due(at(15), TEN).unwrap();
         assert!(
             hint.contains("still waiting: 2 of 3 voters") && hint.contains("baoctl status"),
             "{hint}"
         );
-        assert_eq!(stall.hint_when_due(at(99)), None);
+        assert_eq!(stall.hint_when_due(at(99), TEN), None);
     }
 
     #[test]
@@ -100,8 +118,8 @@ mod tests {
         let at = |seconds| start + Duration::from_secs(seconds);
         let mut stall = Stall::new(start);
         stall.record_progress(at(9));
-        assert_eq!(stall.hint_when_due(at(18)), None);
-        let hint = stall.hint_when_due(at(19)).unwrap();
+        assert_eq!(stall.hint_when_due(at(18), TEN), None);
+        let hint = stall.hint_when_due(at(19), TEN).unwrap();
         assert!(hint.starts_with("no progress for 10 s. "), "{hint}");
     }
 }

@@ -360,6 +360,11 @@ pub fn argo_cd_follows_a_migration_an_upgrade_and_a_rollback() -> Figures {
 
     let migrated = platform.run(release, &["migrate-raft"], |_| {});
     let outage = migrated.expect_parity();
+    let left = migrated.summary()["leftovers"].to_string();
+    assert!(
+        left.contains("in Git: branch") && !left.contains("save the new values"),
+        "{left}"
+    );
     let resumed = "was resumed during the run";
     assert!(!migrated.text.contains(resumed), "{}", migrated.text);
     assert_eq!(policies(), off);
@@ -394,6 +399,12 @@ pub fn argo_cd_follows_a_migration_an_upgrade_and_a_rollback() -> Figures {
     let rollback = release.with_consent(&["rollback", "--lose-writes"]);
     let rolled_back = release.run(&rollback).expect(0);
     assert_eq!(policies(), off, "Git has the newer version");
+    let is_reminder = |it: &Value| it["leftovers"].to_string().contains("stays suspended");
+    assert!(
+        rolled_back.events.iter().any(is_reminder),
+        "{}",
+        rolled_back.text
+    );
     platform.shell("git revert --no-edit HEAD && git push --quiet");
     refresh(child);
     platform.await_status(child, "Synced");

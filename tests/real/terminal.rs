@@ -284,7 +284,7 @@ fn second_terminal_answers_questions_and_rolls_back() {
     first.expect(at, "After 5 min without an answer, the run rolls back");
     first.expect(at, "[y/N]");
     first.press("\u{3}");
-    first.expect(at, "roll back to the old storage");
+    first.expect(at, "roll back this run");
     first.press("r");
     let at = first.expect(at, "undo");
     first.expect(at, "Type local to confirm");

@@ -193,7 +193,12 @@ fn terminal_shows_a_run_from_banner_to_summary() {
         raw.contains("clients are served; the run needs no terminal"),
         "{raw}"
     );
-    for text in ["the run needs no terminal", "not needed"] {
+    for text in [
+        "the run needs no terminal",
+        "not needed",
+        "rewritten",
+        "start raft  ",
+    ] {
         assert!(!screen.contains(text), "{screen}");
     }
     for text in [
