@@ -385,7 +385,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__check)
-            opts="-n -q -v -h --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --vault --from-snapshot --cluster-id --keys-file --keys-command --keys-fd --ask-keys --json --quiet --verbose --help"
+            opts="-n -q -v -h --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --vault --from-snapshot --cluster-id --cluster-dir --keys-file --keys-command --keys-fd --ask-keys --json --quiet --verbose --repo --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -475,6 +475,10 @@ _baoctl() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                --cluster-dir)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 --keys-file)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
@@ -484,6 +488,10 @@ _baoctl() {
                     return 0
                     ;;
                 --keys-fd)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --repo)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -607,7 +615,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__docs)
-            opts="-h --help rehearse kubernetes hosts auto-unseal vault gitops rescue when-it-stops roll-back roll-back-by-hand several-runs clean-up scale migrate-seal rotate-keys upgrade restore read-a-snapshot reseed runbooks keys checks limits compatibility policy rbac"
+            opts="-h --help rehearse kubernetes hosts auto-unseal vault gitops rescue when-it-stops roll-back roll-back-by-hand several-runs clean-up health scale migrate-seal rotate-keys upgrade restore read-a-snapshot reseed runbooks keys checks limits compatibility guarantees performance traps policy rbac"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0

@@ -26,7 +26,7 @@ end
 
 complete -c baoctl -n "__fish_baoctl_needs_command" -s h -l help -d 'Print help'
 complete -c baoctl -n "__fish_baoctl_needs_command" -s V -l version -d 'Print version'
-complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "check" -d 'Run the preflight checks, and change nothing'
+complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "check" -d 'Run the preflight checks, or check the health of a cluster on Raft'
 complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "watch" -d 'Estimate the outage on the live data, and change nothing'
 complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "migrate-raft" -d 'Move a server from file storage to a Raft cluster'
 complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "migrate-vault" -d 'Move a HashiCorp Vault to an empty release of OpenBao beside it'
@@ -77,9 +77,11 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l voters -d 'Membe
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l vault -d 'Check the move of this release of HashiCorp Vault to the target, for `baoctl migrate-vault`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l from-snapshot -d 'Use this Raft snapshot instead of a server\'s data' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l cluster-id -d 'Id of the cluster that the snapshot must come from, as `bao status` shows it [default: that of the target\'s last run]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l cluster-dir -d 'Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads, to compare it with the release' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l json -d 'Print one JSON object per line instead of text'
@@ -140,7 +142,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l runbook -
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l voters -d 'Members of the cluster afterwards: 1, 3 or 5 [default: as the runbook says, 3]. A single one has no failover: clients wait while it restarts' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l from -d 'First step to run, if those before it are done. `baoctl runbook show` prints the steps' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l until -d 'Last step to run' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, which takes about another minute' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, and they wait for that too' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
@@ -185,7 +187,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l runbook 
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l voters -d 'Members of the cluster afterwards: 1, 3 or 5 [default: as the runbook says, 3]. A single one has no failover: clients wait while it restarts' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l from -d 'First step to run, if those before it are done. `baoctl runbook show` prints the steps' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l until -d 'Last step to run' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, which takes about another minute' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, and they wait for that too' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
@@ -224,7 +226,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l runbook -d 'Follo
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l voters -d 'Members of the cluster afterwards: 1, 3 or 5 [default: as the runbook says, 3]. A single one has no failover: clients wait while it restarts' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l from -d 'First step to run, if those before it are done. `baoctl runbook show` prints the steps' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l until -d 'Last step to run' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, which takes about another minute' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, and they wait for that too' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
@@ -263,7 +265,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l runbook -d 'Fo
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l voters -d 'Members of the cluster afterwards: 1, 3 or 5 [default: as the runbook says, 3]. A single one has no failover: clients wait while it restarts' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l from -d 'First step to run, if those before it are done. `baoctl runbook show` prints the steps' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l until -d 'Last step to run' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, which takes about another minute' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, and they wait for that too' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
@@ -301,7 +303,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l runbook -d 'Fol
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l voters -d 'Members of the cluster afterwards: 1, 3 or 5 [default: as the runbook says, 3]. A single one has no failover: clients wait while it restarts' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l from -d 'First step to run, if those before it are done. `baoctl runbook show` prints the steps' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l until -d 'Last step to run' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, which takes about another minute' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, and they wait for that too' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
@@ -374,7 +376,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -s v -l verbose -d
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l from -d 'First step to run, if those before it are done. `baoctl runbook show` prints the steps' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l until -d 'Last step to run' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, which takes about another minute' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, and they wait for that too' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l platform -d 'Platform of the server [default: the one that the other flags are for, else local]' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
@@ -603,7 +605,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l runbook -d 'Foll
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l voters -d 'Members of the cluster afterwards: 1, 3 or 5 [default: as the runbook says, 3]. A single one has no failover: clients wait while it restarts' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l from -d 'First step to run, if those before it are done. `baoctl runbook show` prints the steps' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l until -d 'Last step to run' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, which takes about another minute' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, and they wait for that too' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
@@ -645,7 +647,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l runbook -
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l voters -d 'Members of the cluster afterwards: 1, 3 or 5 [default: as the runbook says, 3]. A single one has no failover: clients wait while it restarts' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l from -d 'First step to run, if those before it are done. `baoctl runbook show` prints the steps' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l until -d 'Last step to run' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, which takes about another minute' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, and they wait for that too' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
@@ -688,7 +690,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l runbook -d
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l voters -d 'Members of the cluster afterwards: 1, 3 or 5 [default: as the runbook says, 3]. A single one has no failover: clients wait while it restarts' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l from -d 'First step to run, if those before it are done. `baoctl runbook show` prints the steps' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l until -d 'Last step to run' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, which takes about another minute' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, and they wait for that too' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
@@ -729,7 +731,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l runbook -d 'Fo
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l voters -d 'Members of the cluster afterwards: 1, 3 or 5 [default: as the runbook says, 3]. A single one has no failover: clients wait while it restarts' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l from -d 'First step to run, if those before it are done. `baoctl runbook show` prints the steps' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l until -d 'Last step to run' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, which takes about another minute' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, and they wait for that too' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
@@ -762,7 +764,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l work-dir -d '
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l bao -d 'The `bao` program [default: `$BAOCTL_BAO`, .cache/bao/*/bao below the current directory, then the PATH]' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l from -d 'First step to run, if those before it are done. `baoctl runbook show` prints the steps' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l until -d 'Last step to run' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, which takes about another minute' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, and they wait for that too' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l large -d 'Add a value that exceeds Raft\'s default limit of 1 MiB'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l namespaces -d 'Add child namespaces. They need --runbook migrate-raft-direct or migrate-raft-fast'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
@@ -844,7 +846,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand docs" -s h -l help -d 'Pri
 complete -c baoctl -n "__fish_baoctl_using_subcommand man" -l out -d 'Write the pages to this directory' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand man" -s h -l help -d 'Print help'
 complete -c baoctl -n "__fish_baoctl_using_subcommand completions" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade rehearse snapshot runbook docs man completions help" -f -a "check" -d 'Run the preflight checks, and change nothing'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade rehearse snapshot runbook docs man completions help" -f -a "check" -d 'Run the preflight checks, or check the health of a cluster on Raft'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade rehearse snapshot runbook docs man completions help" -f -a "watch" -d 'Estimate the outage on the live data, and change nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade rehearse snapshot runbook docs man completions help" -f -a "migrate-raft" -d 'Move a server from file storage to a Raft cluster'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade rehearse snapshot runbook docs man completions help" -f -a "migrate-vault" -d 'Move a HashiCorp Vault to an empty release of OpenBao beside it'
