@@ -13,7 +13,7 @@ use crate::bao::{Node, SealStatus, rotation_path};
 use crate::context::token::Needed;
 use crate::context::{
     CheckedCluster, Context, KeyRequest, Keys, Namespaces, Request, Result, Source,
-    UNSEAL_NAMESPACE, name_all, name_image,
+    UNSEAL_NAMESPACE, name_all,
 };
 use crate::files::is_volatile;
 use crate::model::{StorageKind, parse_version};
@@ -283,7 +283,7 @@ async fn check_new_keys(
 async fn check_change(ctx: &Context, before: &str, findings: &mut Findings) -> Result<()> {
     let (id, request) = ("release-change", ctx.request()?);
     let mut changes = [SealStage::Forward, SealStage::Done]
-        .map(|it| name_image(&ctx.state, &request.change_at(it)))
+        .map(|it| ctx.name_image(&request.change_at(it)))
         .to_vec();
     changes.dedup();
     for change in changes {

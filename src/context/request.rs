@@ -103,6 +103,20 @@ pub(crate) fn name_image(state: &State, change: &ServerChange) -> ServerChange {
     named
 }
 
+impl Context {
+    /// Calls [`name_image`]. A dry run has no journal, so it has the image among its facts.
+    pub(crate) fn name_image(&self, change: &ServerChange) -> ServerChange {
+        let mut named = name_image(&self.state, change);
+        let given = self
+            .facts
+            .lock()
+            .ok()
+            .and_then(|it| Some(it.get(IMAGE)?.as_str()?.to_owned()));
+        named.version = named.version.map(|it| given.unwrap_or(it));
+        named
+    }
+}
+
 /// The warnings of the trial of a change.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct TriedChange(pub(crate) Vec<String>);

@@ -229,6 +229,10 @@ impl RunSession {
                 self.count_voters(),
             )
         };
+        let image = self.target.inputs.get_key_value(crate::context::IMAGE);
+        if let Some((name, image)) = image.filter(|_| self.journal.is_none()) {
+            ctx.add_facts([(name.clone(), image.as_str().into())].into());
+        }
         operation::inform(&self.runbook.runbook, ctx)
     }
 

@@ -109,6 +109,8 @@ fn change_all(release: &Release) -> Figures {
     expect_each(release, "type", &json!("static"));
     assert!(share().is_empty() && !settings().1.contains("postStart"));
 
+    let preview = release.run(&[&UPGRADE[..], &["--image=other/bao:2.7.2", "--dry-run"]].concat());
+    assert!(preview.text.contains("other/bao:2.7.2"), "{}", preview.text);
     let image = crate::client::IMAGE.replace("2.6.2", "2.7.2");
     run(release, &[&UPGRADE[..], &["--image", &image]].concat());
     let gap = client.end();

@@ -16,7 +16,7 @@ pub async fn start_on_copy(
     needs_seal: bool,
     armed: &Armed,
 ) -> Result<StartedScratch> {
-    let (copy, change) = (ctx.file(STORE_SNAPSHOT), &name_image(&ctx.state, change));
+    let (copy, change) = (ctx.file(STORE_SNAPSHOT), &ctx.name_image(change));
     let mut options = ScratchOptions::after(change, &copy);
     options.needs_seal = needs_seal;
     Ok(platform::start_trial(ctx.platform.as_ref(), options, armed).await?)

@@ -9,7 +9,7 @@ use crate::platform::{ServerChange, SwitchPlan};
 /// Lists the calls of a change, and its difference.
 pub async fn describe_change(ctx: &Context, change: &ServerChange) -> Result<Vec<String>> {
     let before = ctx.fact::<CheckedCluster>()?.settings;
-    let change = &name_image(&ctx.state, change);
+    let change = &ctx.name_image(change);
     let plan = ctx.settings()?.preview_change(&before, change).await?;
     Ok(list_calls(&plan))
 }
@@ -23,7 +23,7 @@ fn list_calls(plan: &SwitchPlan) -> Vec<String> {
 /// True if the release has this change.
 pub async fn has_change(ctx: &Context, change: &ServerChange) -> Result<bool> {
     let before = ctx.fact::<CheckedCluster>()?.settings;
-    let change = &name_image(&ctx.state, change);
+    let change = &ctx.name_image(change);
     Ok(ctx.settings()?.has_change(&before, change).await?)
 }
 
@@ -34,7 +34,7 @@ pub async fn apply_change(ctx: &Context, change: &ServerChange, armed: &Armed) -
         return Ok(());
     }
     let (before, settings) = (ctx.fact::<CheckedCluster>()?.settings, ctx.settings()?);
-    let change = &name_image(&ctx.state, change);
+    let change = &ctx.name_image(change);
     Pass::forget(ctx)?;
     // A refused preview must not stop a rollback: the change reports what stops it.
     if let Ok(plan) = settings.preview_change(&before, change).await
