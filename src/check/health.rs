@@ -10,10 +10,11 @@ use std::sync::Arc;
 use indicatif::HumanBytes;
 
 use super::{Findings, other_cluster, plan_repository};
-use crate::bao::SealStatus;
+use crate::bao::{SealStatus, read_shares};
 use crate::context::{Context, Result, blocking};
 use crate::event::Fanout;
 use crate::model::{CheckStatus, Finding, StorageKind, parse_version};
+use crate::platform::SecretName;
 use crate::platform::kubernetes::KubernetesPlatform;
 
 /// A server needs room for a second copy of its store, and this much besides.
@@ -59,6 +60,15 @@ impl HealthCheck<'_> {
     pub(crate) async fn run(&self) -> Result<(Vec<Finding>, Vec<NextStep>)> {
         let (ctx, mut found) = (self.ctx, Findings::new(self.ctx.observer.clone()));
         let serving = self.check_members(&mut found).await?;
+        if let Err(error) = ctx.platform.volume(&ctx.first()?).await {
+            let why =
+                format!("not checked if a volume has data that has not moved to Raft: {error}");
+            found.warn(
+                "data-left-behind",
+                why,
+                "if secrets are missing: `baoctl docs rescue`",
+            );
+        }
         let Some((_, status)) = serving.first() else {
             return Ok((found.list, Vec::new()));
         };
@@ -95,6 +105,16 @@ impl HealthCheck<'_> {
         }
         self.check_repository(&mut found).await?;
         let mut next = self.list_improvements(status, voters);
+        if found
+            .list
+            .iter()
+            .any(|it| it.message == super::RETIRED_KEY[0])
+        {
+            next = vec![(
+                "before any other change",
+                (self.command)("rotate-keys --shares N --threshold N"),
+            )];
+        }
         next.retain(|_| found.list.iter().all(|it| it.status != CheckStatus::Fail));
         Ok((found.list, next))
     }
@@ -106,7 +126,13 @@ impl HealthCheck<'_> {
             Some(platform) => platform.find_unsealer().await.map_err(Into::into),
             None => Ok(None),
         };
+        let secret = self.ctx.platform.secret(SecretName::Unseal).await;
+        let in_secret = secret.ok().flatten().map(|it| read_shares(&it).len());
         match found.or_unknown(id, unsealer) {
+            Some(Some(name)) if !status.recovery_seal && in_secret.is_some_and(|it| it < status.t as usize) => {
+                let why = format!("the unseal Secret has fewer than the {} share(s) that {name} needs", status.t);
+                found.warn(id, why, "unless it has them from elsewhere, write today's shares into it");
+            }
             Some(Some(name)) => found.pass(id, format!("{name} unseals a member that restarts")),
             Some(None) => found.warn(
                 id,
@@ -190,6 +216,12 @@ fn judge_space(member: &str, free: u64, data: u64) -> Finding {
             found + ", too little for a snapshot from the leader",
             hint,
         )
+    } else if data == 0 {
+        Finding::warn(
+            id,
+            found + ", and the size of its data is unknown",
+            "give a token that may read snapshots",
+        )
     } else {
         Finding::pass(id, found)
     }
@@ -201,6 +233,7 @@ mod tests {
 
     #[test]
     fn volume_needs_room_for_a_second_copy_of_the_store() {
+        assert_eq!(judge_space("a", 1 << 30, 0).status, CheckStatus::Warn);
         let status = |free: u64| judge_space("a", free << 20, 100 << 20).status;
         assert_eq!(
             [63, 263, 264].map(status),

@@ -46,7 +46,7 @@ pub(super) async fn find(ctx: &Context, findings: &mut Findings) -> Result<Optio
         format!(
             "the release was switched to Raft without this data, which is intact. A new cluster {does}"
         ),
-        "`baoctl migrate-raft`, with the same flags, saves what the new cluster holds, stops it, and moves this data to Raft",
+        "`baoctl migrate-raft`, with the same flags, saves what the new cluster holds, stops it, and moves this data to Raft. If you have moved it by hand, do not run that: move the old files off the volume",
     );
     Ok(Some(other))
 }

@@ -231,12 +231,11 @@ impl Hosts<'_> {
         format!("baoctl {command} --host {}{keys}", words.join(" "))
     }
 
-    /// Checks the first server and each one on Raft, and from the others whether they can join.
+    /// Checks the first server and each one that has joined, and from the others whether they can join.
     fn check(&self) -> Outcome {
         let (first, mut outcome) = (self.status(&self.machines[0])?, Ok(()));
         for (index, machine) in self.machines.iter().enumerate() {
-            let next = self.status(machine)?.next();
-            if next == Next::Nothing || index == 0 && next == Next::Start {
+            if index == 0 || self.status(machine)?.next() != Next::Start {
                 outcome = outcome.and(self.run(machine, &["check".to_owned()]));
             }
         }

@@ -62,16 +62,18 @@ impl HealthCheck<'_> {
         }
         let wanted = platform.release().await?.version;
         // A tag may have fewer numbers than a version, or none.
-        let numbers: Vec<u64> = parse_version(&wanted).into_iter().take(3).collect();
+        let numbers = parse_version(wanted.split('-').next().unwrap_or_default());
         let mut versions = serving.iter().map(|it| (&it.0, &it.1.version));
         if let Some((member, now)) = versions.find(|it| !parse_version(it.1).starts_with(&numbers))
         {
             let why = format!("{member} runs OpenBao {now}, and a restart would start {wanted}");
+            let to = if numbers.len() == 3 {
+                quote(&wanted)
+            } else {
+                "VERSION".to_owned()
+            };
             let hint = if parse_version(now) < numbers {
-                format!(
-                    "`{}`",
-                    (self.command)(&format!("upgrade --to {}", quote(&wanted)))
-                )
+                format!("`{}`", (self.command)(&format!("upgrade --to {to}")))
             } else {
                 format!("do not restart it: return the release to {now} first")
             };

@@ -57,8 +57,12 @@ impl HealthCheck<'_> {
             );
             return Ok(0);
         }
-        saved?;
-        let read = blocking(move || SnapshotFile::read(&path, &SilentMeter)).await;
+        let read = match saved {
+            Err(error) if error.status() == Some(403) => return Err(error.into()),
+            // A server whose seal is away cuts the snapshot off.
+            Err(error) => Err(error.into()),
+            Ok(_) => blocking(move || SnapshotFile::read(&path, &SilentMeter)).await,
+        };
         let hint = self.ctx.platform.diagnosis_hint(member);
         let Some(file) = found.accept(KEYS_SNAPSHOT, read, &hint) else {
             return Ok(0);
