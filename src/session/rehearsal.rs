@@ -177,8 +177,17 @@ async fn read_back(platform: &LocalPlatform, members: &[String], meter: &dyn Met
     for member in members {
         meter.waiting(member);
         let node = platform.http_node(member)?;
-        let active = node.health().await? == Health::Active;
-        checked += verify(&golden, &node, &token, active).await?;
+        let mut tries = 0..20;
+        checked += loop {
+            let active = node.health().await? == Health::Active;
+            match verify(&golden, &node, &token, active).await {
+                // A busy machine may elect another leader meanwhile.
+                Err(Error::Node(error)) if error.is_transient() && tries.next().is_some() => {
+                    tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+                }
+                verified => break verified?,
+            }
+        };
     }
     Ok(checked)
 }
