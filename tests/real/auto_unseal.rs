@@ -196,8 +196,16 @@ fn seal_that_is_down_after_the_trial_is_refused_before_the_outage() {
         &json!({"key": share.expose_secret()}),
     );
     assert_compared(&target.finish());
+    target
+        .run(&["check"])
+        .expect_code(0)
+        .expect_words(&["the seal encrypts"]);
 
     call(&seal.server, "PUT", "sys/seal", &json!({}));
+    target
+        .run(&["check"])
+        .expect_code(5)
+        .expect_words(&["keys-snapshot: fail"]);
     let export = format!("--export={}", target.path("new.snap").display());
     target
         .run(&with(&ROLLBACK, &[&export]))
