@@ -620,6 +620,8 @@ fn comments_on_other_values_stay_and_are_no_task() {
 #[test]
 fn script_of_another_cluster_keeps_its_address() {
     let repository = Repository::case("allowed-in-another-cluster");
+    // Clusters are told from other directories by files of the same name.
+    repository.add("clusters/lab/vault.yaml", "");
     for file in ["clusters/lab/read.sh", "clusters/prod/prüfe.sh"] {
         repository.add(file, "curl http://openbao.vault.svc:8200/v1/kv/a\n");
     }
