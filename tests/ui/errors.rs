@@ -195,13 +195,14 @@ fn scale_on_a_host_names_the_command_for_several_machines_before_it_looks_at_the
 fn command_without_a_run_exits_with_128_plus_the_signal() {
     let directory = tempfile::tempdir().unwrap();
     // Accepts connections and never answers.
-    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
-    let config = write_kubeconfig(
-        directory.path(),
-        &format!("http://{}", silent.local_addr().unwrap()),
-    );
-    let config = config.to_str().unwrap();
     for (name, code) in [("HUP", 129), ("INT", 130), ("TERM", 143)] {
+        // A shared listener may still have a connection of the process before.
+        let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+        let config = write_kubeconfig(
+            directory.path(),
+            &format!("http://{}", silent.local_addr().unwrap()),
+        );
+        let config = config.to_str().unwrap();
         let args = [
             "status",
             "--kubeconfig",
