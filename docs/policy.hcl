@@ -60,3 +60,9 @@ path "sys/storage/raft/snapshot" { capabilities = ["read"] }
 
 # A migration to unseal shares after new recovery keys also needs `update` with `sudo` on
 # "sys/raw/core/shamir-kek".
+
+# `baoctl backup --schedule` also needs these. They let a token give any right to that login.
+#
+# path "sys/policies/acl/baoctl-backup" { capabilities = ["create", "update"] }
+# path "sys/auth/baoctl-backup*" { capabilities = ["create", "update", "sudo"] }
+# path "auth/baoctl-backup/*" { capabilities = ["create", "update"] }

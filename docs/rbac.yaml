@@ -142,6 +142,9 @@ rules:
     resources: [jobs]
     verbs: [get, create, delete]
 
+  # `baoctl backup --schedule` also needs `get`, `create` and `patch` of cronjobs, serviceaccounts
+  # and persistentvolumeclaims.
+
   # --driver manifests: the configuration, and a disruption budget if there is none.
   - apiGroups: [""]
     resources: [configmaps]

@@ -2,6 +2,7 @@
 
 mod ownership;
 mod scratch;
+mod snapshots;
 mod volatile;
 
 use std::fs::{self, DirBuilder, File};
@@ -15,6 +16,7 @@ use tempfile::{NamedTempFile, TempPath};
 pub(crate) use ownership::{copy_access, prepare_content};
 pub use ownership::{copy_owner, replace_content};
 pub(crate) use scratch::{create_scratch, remove_scratch};
+pub(crate) use snapshots::{SNAPSHOT_TIME, list_snapshots};
 pub(crate) use volatile::{is_in_memory, is_volatile};
 
 /// The place in a run directory where each run but the newest has a directory of its own.

@@ -15,6 +15,7 @@ use crate::context::{Context, Result, blocking};
 use crate::event::Fanout;
 use crate::model::{CheckStatus, Finding, StorageKind, parse_version};
 use crate::platform::SecretName;
+use crate::platform::host::check_timer;
 use crate::platform::kubernetes::KubernetesPlatform;
 
 /// A server needs room for a second copy of its store, and this much besides.
@@ -83,19 +84,17 @@ impl HealthCheck<'_> {
             let counted = self.check_voters(&serving[0].0, &keys, &mut found).await;
             voters = found.or_unknown("raft-voters", counted);
         }
-        if let Some(platform) = self.kubernetes {
-            found.extend(
-                platform
-                    .inspect_health(&(self.command)("land --repo DIR"))
-                    .await?,
-            );
-        } else {
-            let hint = "unless it has one, set one up: `baoctl docs health`";
-            found.warn(
+        let [land, schedule] = ["land --repo DIR", "backup --schedule"].map(self.command);
+        match self.kubernetes {
+            Some(platform) => found.extend(platform.inspect_health(&land, &schedule).await?),
+            None if ctx.platform.stops_sealed_source() => {
+                found.add(check_timer(&ctx.first()?, &schedule));
+            }
+            None => found.warn(
                 "raft-backup",
-                "cannot tell if this machine has a job that saves snapshots",
-                hint,
-            );
+                "local servers have no schedule",
+                format!("`{}`", (self.command)("backup")),
+            ),
         }
         for (member, _) in &serving {
             let volume = ctx.platform.volume(member).await.map_err(Into::into);

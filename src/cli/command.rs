@@ -8,7 +8,7 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use super::args::OutputArgs;
 use super::target::RELEASE;
 use super::{
-    attach, check, cleanup, completions, docs, earlier, history, hosts, join, land, man,
+    attach, backup, check, cleanup, completions, docs, earlier, history, hosts, join, land, man,
     migrate_raft, migrate_seal, migrate_vault, rehearse, report, reseed, restore, resume, rollback,
     rotate_keys, runbook, scale, snapshot, status, upgrade, watch,
 };
@@ -91,7 +91,7 @@ const TASKS: [(&str, &[&str]); 8] = [
         &["scale", "migrate-seal", "rotate-keys", "upgrade"],
     ),
     ("Practise on this machine", &["rehearse"]),
-    ("Data", &["snapshot"]),
+    ("Data", &["backup", "snapshot"]),
     ("Write runbooks", &["runbook"]),
     ("Help", &["docs", "man", "completions"]),
 ];
@@ -126,6 +126,7 @@ enum Command {
     RotateKeys(rotate_keys::Args),
     Upgrade(upgrade::Args),
     Rehearse(rehearse::Args),
+    Backup(backup::Args),
     Snapshot(snapshot::Args),
     Runbook(runbook::Args),
     Completions(completions::Args),
@@ -221,6 +222,7 @@ fn run(command: Command) -> Result<Exit> {
         Command::Status(args) => wait_for(status::run(args)),
         // Ctrl-C there offers choices.
         Command::Attach(args) => block_on(attach::run(args)),
+        Command::Backup(args) => wait_for(backup::run(args)),
         Command::Check(args) => wait_for(check::run(args)),
         Command::Watch(args) => wait_for(watch::run(args)),
     }

@@ -12,7 +12,7 @@ macro_rules! topics {
 }
 
 /// The pages by the names that messages use.
-const TOPICS: [(&str, &str); 30] = topics![
+const TOPICS: [(&str, &str); 31] = topics![
     "rehearse" "guide/rehearse.md",
     "kubernetes" "guide/migrate-on-kubernetes.md",
     "hosts" "guide/migrate-on-a-host.md",
@@ -26,6 +26,7 @@ const TOPICS: [(&str, &str); 30] = topics![
     "several-runs" "guide/several-runs.md",
     "clean-up" "guide/clean-up.md",
     "health" "guide/health.md",
+    "backups" "guide/backups.md",
     "scale" "guide/scale.md",
     "migrate-seal" "guide/migrate-seal.md",
     "rotate-keys" "guide/rotate-keys.md",

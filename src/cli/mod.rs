@@ -2,6 +2,7 @@
 
 mod args;
 mod attach;
+mod backup;
 mod check;
 mod cleanup;
 mod command;

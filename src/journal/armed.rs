@@ -23,6 +23,12 @@ impl Armed {
         Self { sequence: 0 }
     }
 
+    /// Creates the token for `baoctl backup`, which is no run: it only writes its own objects, and
+    /// may repeat each write. The same test checks who calls it.
+    pub(crate) const fn for_backup() -> Self {
+        Self { sequence: 0 }
+    }
+
     /// The number of the intent record behind this token.
     pub const fn sequence(&self) -> u64 {
         self.sequence

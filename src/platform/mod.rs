@@ -14,6 +14,7 @@ mod network;
 mod next_start;
 mod pebbledb;
 mod release;
+pub(crate) mod schedule;
 mod scratch;
 mod secrets;
 mod servers;

@@ -157,6 +157,14 @@ fn list_migration_leftovers(state: &State, platform: &str) -> Vec<String> {
     let snapshots = fact::<VerifiedBackups>(state).unwrap_or_default().problems;
     let backups = jobs.into_iter().chain(snapshots);
     leftovers.extend(backups.map(|it| format!("to do: {it}")));
+    let has_moved = state.count_intents("switch-to-raft") > 0;
+    if has_moved
+        && ["kubernetes", "host"].contains(&platform)
+        && fact::<BackupJobs>(state).is_none()
+    {
+        let offer = "to do: unless a job saves snapshots, set one up: `baoctl backup --schedule`";
+        leftovers.push(offer.to_owned());
+    }
     leftovers.extend(problems.map(|(client, problem)| {
         format!("to do: find out why {client} is not healthy: {problem}")
     }));

@@ -34,6 +34,7 @@ pub const COVERAGE: Coverage = &[
             "migrate-seal",
             "upgrade",
             "restore",
+            "backup",
         ],
     ),
     ("reseed_and_rollback", &["reseed"]),
@@ -107,6 +108,7 @@ pub const SHARED: &[Case] = cases![
     trial::full_trial_refuses_a_missing_token_then_joins_by_the_service_name,
     vault::full_vault_moves_to_the_release_beside_it,
     vault::full_vault_on_raft_moves_to_the_release_beside_it,
+    backup::full_schedule_with_tls_survives_kills_and_a_new_leader_and_goes_to_git,
     whole_way::file_storage_becomes_three_voters_on_2_7_whose_snapshot_restores,
 ];
 

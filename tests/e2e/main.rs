@@ -7,6 +7,7 @@ mod api;
 mod argo_cd;
 mod auto_unseal;
 mod automation;
+mod backup;
 #[path = "../behaviour/mod.rs"]
 mod behaviour;
 mod cases;

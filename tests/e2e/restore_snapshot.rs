@@ -58,16 +58,14 @@ pub fn full_snapshot_restores_a_lost_cluster() -> Figures {
     Figures::default()
 }
 
-/// Saves a snapshot, loses all volumes, and restores it into three empty members.
+/// Loses the volumes of all members, and restores a scheduled snapshot into three empty ones.
 pub fn restore_after_loss(release: &Release) {
-    let nightly = release.directory.path().join("nightly.snap");
-    let api = release.api(&release.member(0));
-    std::fs::write(&nightly, api.download("sys/storage/raft/snapshot")).unwrap();
     lose(release);
     let set = release.kind.fullname;
     release.kubectl(&["scale", "statefulset", set, "--replicas=3"]);
     empty(release, "raft", &release.members());
-    let restore = release.with_consent(&["restore", nightly.to_str().unwrap()]);
+    let nightly = crate::backup::fetch(release);
+    let restore = release.with_consent(&["restore", &nightly]);
     restored(release, &release.run(&restore).expect(0));
 }
 
@@ -75,7 +73,7 @@ pub fn restore_after_loss(release: &Release) {
 fn lose(release: &Release) {
     let set = release.kind.fullname;
     release.kubectl(&["scale", "statefulset", set, "--replicas=0"]);
-    release.kubectl(&["delete", "pvc", "--all"]);
+    release.kubectl(&["delete", "pvc", "--selector=!baoctl/backup"]);
     cluster().renew_volumes();
 }
 

@@ -5,6 +5,7 @@ use std::cell::Cell;
 use serde_json::{Value, json};
 
 use crate::auto_unseal::CANARY;
+use crate::backup;
 use crate::client::Client;
 use crate::figures::Figures;
 use crate::release::{PLAIN, Release};
@@ -106,9 +107,11 @@ pub fn file_storage_becomes_three_voters_on_2_7_whose_snapshot_restores() -> Fig
             "0 may fail",
             "a script in its pod unseals",
             "today's shares open",
+            "baoctl backup --schedule",
         ],
     );
     scale_to_three(&release);
+    backup::schedule(&release);
 
     let client = Client::start(&release);
     let rotate = ["rotate-keys", "--shares=5", "--threshold=3", "--out", &keys];
@@ -131,11 +134,12 @@ pub fn file_storage_becomes_three_voters_on_2_7_whose_snapshot_restores() -> Fig
             "1 may fail",
             "on 3 node(s)",
             "the seal unseals",
-            "no active CronJob",
+            "openbao-raft-backup last succeeded",
         ],
     );
 
     clean_up_from_two_machines(&release);
+    backup::await_next(&release);
     restore_after_loss(&release);
     Figures { outage, client }
 }

@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
 mod auto_unseal;
+mod backup;
 mod cluster;
 #[path = "../commands/mod.rs"]
 mod commands;
@@ -37,6 +38,7 @@ const COVERAGE: commands::Coverage = &[
             "rotate-keys",
             "migrate-seal",
             "upgrade",
+            "backup",
         ],
     ),
     (

@@ -1,6 +1,7 @@
 //! Units on Raft get other keys, another seal and a newer package.
 
 use crate::auto_unseal::{CANARY, STATIC, find_canary};
+use crate::backup;
 use crate::cluster::Machines;
 use crate::commands::record;
 use crate::machine::{Container, NEWER_BAO, assert_ends, run};
@@ -72,6 +73,7 @@ fn migrate_in_two_terminals(host: &Container) {
     observe(host, "check", "the cluster is healthy");
     observe(host, "status", "finished");
     observe(host, "report", "migrate-host");
+    observe(host, "report", "baoctl backup --schedule");
 }
 
 /// Puts an earlier configuration back as Git does, and lets the printed repair bring the seal again.
@@ -99,6 +101,7 @@ fn unit_with_an_unseal_script_gets_a_seal_new_keys_and_2_7_and_returns_from_it()
     let host = start_host("rolling");
     host.shell("cp /etc/openbao/openbao.hcl /root/file.hcl");
     migrate_in_two_terminals(&host);
+    backup::schedule(&host);
     host.shell("cp /etc/openbao/openbao.hcl /root/raft.hcl");
     host.shell(&format!("cat >/root/seal.hcl <<'END'\n{STATIC}END"));
     let migrate = "migrate-seal --seal /root/seal.hcl";
@@ -125,6 +128,7 @@ fn unit_with_an_unseal_script_gets_a_seal_new_keys_and_2_7_and_returns_from_it()
     install(&host, NEWER_BAO);
     baoctl(&host, upgrade, 0, &["point of no return is passed"]);
     assert_status(&host, "version", "2.7.2");
+    backup::await_next(&host);
     host.shell("mv /root/bao /usr/bin/bao");
     baoctl(&host, "rollback --lose-writes", 0, &[]);
     assert_status(&host, "version", "2.6.2");
@@ -146,6 +150,13 @@ fn full_three_machines_get_a_seal_and_2_7_with_the_leader_last() {
     let seal = all.own.path().join("seal.hcl");
     std::fs::write(&seal, STATIC).unwrap();
     all.baoctl(&["migrate-raft"]);
+    let standby = &all.machines[2];
+    backup::baoctl(
+        standby,
+        "backup --schedule --yes",
+        0,
+        &["today's shares open"],
+    );
 
     all.machines.iter().for_each(remove_hook);
     all.machines.iter().for_each(add_seal_key);

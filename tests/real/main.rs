@@ -7,6 +7,7 @@
 )]
 
 mod auto_unseal;
+mod backup;
 #[path = "../behaviour/mod.rs"]
 mod behaviour;
 mod cleanup;

@@ -17,7 +17,7 @@ fn sources(directory: &Path, into: &mut Vec<PathBuf>) {
 
 /// The compiler keeps every other layer from [`Armed::by_record`](baoctl::journal::Armed).
 #[test]
-fn only_the_sample_servers_are_changed_without_a_journal() {
+fn only_the_sample_servers_and_backups_are_changed_without_a_journal() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
     let mut files = Vec::new();
     sources(&root, &mut files);
@@ -30,6 +30,12 @@ fn only_the_sample_servers_are_changed_without_a_journal() {
         }
         let text = fs::read_to_string(&file).unwrap();
         let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
+        let is_backup = name.with_extension("").starts_with("cli/backup");
+        assert!(
+            is_backup || !code.contains("Armed::for_backup"),
+            "{}",
+            name.display()
+        );
         if code.contains("for_own_server") {
             callers.insert(name.parent().unwrap().to_owned());
         }

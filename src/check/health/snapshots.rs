@@ -1,15 +1,43 @@
 //! Checks that a snapshot of each member opens with what the operator holds.
 
+use std::sync::Arc;
+
 use super::HealthCheck;
-use crate::bao::{self, read_shares};
+use crate::bao::{self, SealStatus, read_shares};
 use crate::check::keys::{OTHER_TOKEN, TOKEN};
 use crate::check::{Findings, KEYS_SNAPSHOT, RETIRED_KEY, SealedSums, SnapshotFile};
 use crate::context::{Error, Keys, Result, blocking};
+use crate::event::Fanout;
 use crate::files::file_error;
 use crate::model::{Finding, SilentMeter};
 use crate::platform::SecretName;
 
 impl HealthCheck<'_> {
+    /// Returns the member to back up, the leader if possible, and the keys; or what prevents a
+    /// backup.
+    pub(crate) async fn find_backup_source(
+        &self,
+    ) -> Result<std::result::Result<(String, SealStatus, Keys), Vec<Finding>>> {
+        let mut found = Findings::new(Arc::new(Fanout::default()));
+        if let Some((member, status)) = self.check_members(&mut found).await?.into_iter().next()
+            && found.list.iter().all(|it| it.id != "raft-leader")
+            && let Some(keys) = self.find_keys(&member, &mut found).await?
+        {
+            return Ok(Ok((member, status, keys)));
+        }
+        Ok(Err(found.list))
+    }
+
+    /// Judges a saved snapshot of a member.
+    pub(crate) fn judge_backup(&self, member: &str, file: &SnapshotFile, keys: &Keys) -> Finding {
+        judge_snapshot(
+            member,
+            file,
+            keys,
+            &format!("`{}`", (self.command)("check")),
+        )
+    }
+
     /// Returns keys with a token that the member accepts. They may have no shares.
     pub(super) async fn find_keys(
         &self,

@@ -19,6 +19,12 @@ use crate::ui;
 const HINTS: [&str; 2] = ["systemctl list-units --type=service", "podman ps --all"];
 
 impl TargetArgs {
+    /// Finds the server of this machine.
+    pub(in crate::cli) fn find_host(&self) -> crate::platform::Result<HostPlatform> {
+        let (unit, container) = (self.unit.as_deref(), self.container.as_deref());
+        HostPlatform::find(unit, container, self.work_dir.as_deref())
+    }
+
     /// Opens the server that this machine runs as a service.
     pub(super) fn open_host(
         &self,
@@ -34,9 +40,7 @@ impl TargetArgs {
             let next = format!("sudo {program} {}", typed_arguments());
             return Exit::Usage.refuse(why, next);
         }
-        let (unit, container) = (self.unit.as_deref(), self.container.as_deref());
-        let platform = HostPlatform::find(unit, container, self.work_dir.as_deref());
-        let platform = platform.map_err(|error| {
+        let platform = self.find_host().map_err(|error| {
             CommandError::new(Exit::Usage, &error).hints(next_commands(&error, &typed_arguments()))
         })?;
         let path = |path: &Option<PathBuf>| path.as_ref().map(|path| path.display().to_string());

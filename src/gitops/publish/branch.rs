@@ -48,7 +48,7 @@ impl Branch {
         Self::with_message(format!("baoctl/{name}-raft{id}"), &subject, &body, change)
     }
 
-    fn with_message(name: String, subject: &str, body: &str, change: &Change) -> Self {
+    pub(super) fn with_message(name: String, subject: &str, body: &str, change: &Change) -> Self {
         let list =
             |lines: &[String]| -> String { lines.iter().flat_map(|it| ["- ", it, "\n"]).collect() };
         let mut message = format!("{subject}\n\n{body}\n\n{}", list(&change.titles));

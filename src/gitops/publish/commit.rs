@@ -53,9 +53,9 @@ fn create(root: &Path, change: &Change, branch: &Branch) -> Result<()> {
         let blob = git(root, &["hash-object", "-w", &path, &new.to_string_lossy()])?;
         let file = file.to_string_lossy();
         let mode = run(&["ls-files", "--stage", "--full-name", "--", &file])?;
-        let mode = mode.split(' ').next().unwrap_or("100644");
-        let entry = format!("{mode},{},{name}", blob.trim());
-        run(&["update-index", "--cacheinfo", &entry])?;
+        let mode = mode.split(' ').find(|it| !it.is_empty());
+        let entry = format!("{},{},{name}", mode.unwrap_or("100644"), blob.trim());
+        run(&["update-index", "--add", "--cacheinfo", &entry])?;
     }
     let tree = run(&["write-tree"])?;
     let (tree, message) = (tree.trim(), &branch.message);

@@ -3,3 +3,4 @@
 pub mod branch;
 pub mod commit;
 pub mod pull_request;
+mod schedule;

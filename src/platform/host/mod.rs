@@ -18,9 +18,11 @@ mod start;
 mod stopped;
 mod supervisor;
 mod text_files;
+mod timer;
 mod trial;
 mod unit;
 mod writable;
 
 pub use platform::HostPlatform;
 pub(crate) use release::find_changed_file;
+pub(crate) use timer::check_timer;

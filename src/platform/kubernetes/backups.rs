@@ -18,6 +18,7 @@ use super::KubernetesPlatform;
 use super::api::client::{call, change, ignore_existing, ignore_missing, unless_forbidden};
 use super::api::labels::labels;
 use super::automation::backup_jobs::BackupMethod;
+use super::volume::job_files::JobFile;
 use crate::journal::Armed;
 use crate::model::Meter;
 use crate::platform::{BackupSystem, Backups, JobState, Jobs, Result, Servers};
@@ -216,7 +217,7 @@ impl Backups for KubernetesPlatform {
             return Ok(None);
         };
         // Pods are large, and so is a future that holds some.
-        Box::pin(self.fetch_job_file(found, &pvc, age, to, meter, armed))
+        Box::pin(self.fetch_job_file(found, &pvc, JobFile::Within(age), to, meter, armed))
             .await
             .map(Some)
     }

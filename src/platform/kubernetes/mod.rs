@@ -14,6 +14,7 @@ mod secrets;
 mod trial;
 mod volume;
 
+pub(crate) use api::certificate::{matching_name, sample_names};
 pub use api::client::Cluster;
 pub(crate) use api::client::list_contexts;
 pub(crate) use automation::makes_release;

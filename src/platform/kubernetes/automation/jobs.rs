@@ -28,7 +28,7 @@ const LONGEST: usize = 63;
 const DELETE_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// Returns the name of a run's copy of a Job. It is unique to the run.
-fn copy_name(job: &str, run: Uuid) -> String {
+pub(super) fn copy_name(job: &str, run: Uuid) -> String {
     let run = run.simple().to_string();
     let end = &run[run.len() - 8..];
     let room = LONGEST - 1 - end.len();

@@ -2,29 +2,26 @@
 
 use std::collections::BTreeMap;
 
-use indicatif::HumanDuration;
 use k8s_openapi::api::batch::v1::CronJob;
 use k8s_openapi::api::core::v1::Pod;
-use k8s_openapi::jiff::{SignedDuration, Timestamp};
+use k8s_openapi::jiff::Timestamp;
 
 use super::template::has_hook;
 use super::{Findings, pass, warn};
 use crate::model::Finding;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::prelude::*;
+use crate::platform::schedule::judge_age;
 use crate::platform::{Result, SuspendedBy, name_some};
 
-/// A daily backup is never older, also if it takes a while.
-const BACKUP_AGE: SignedDuration = SignedDuration::from_hours(26);
-
 impl KubernetesPlatform {
-    /// Checks the objects around a cluster. `land` is the command that brings a change to Git.
-    pub(crate) async fn inspect_health(&self, land: &str) -> Result<Vec<Finding>> {
+    /// Checks the objects around a cluster. `land` and `schedule` are commands for the hints.
+    pub(crate) async fn inspect_health(&self, land: &str, schedule: &str) -> Result<Vec<Finding>> {
         let mut found = Findings(self.inspect_guard_rails(&[]).await?);
         // It tries a change, for which a reader has no right.
         found.0.retain(|it| it.id != "raft-policies");
         found.add_result("raft-nodes", self.check_spread().await);
-        found.add_result("raft-backup", self.check_backup().await);
+        found.add_result("raft-backup", self.check_backup(schedule).await);
         found.add_result("raft-automation", self.check_suspended(land).await);
         Ok(found.0)
     }
@@ -56,7 +53,7 @@ impl KubernetesPlatform {
         Ok(judge_spread(&nodes))
     }
 
-    async fn check_backup(&self) -> Result<Finding> {
+    async fn check_backup(&self, schedule: &str) -> Result<Finding> {
         let mut jobs = Vec::new();
         for name in self.snapshot_jobs().await? {
             let job = self.cluster.find::<CronJob>(&name).await?;
@@ -65,10 +62,13 @@ impl KubernetesPlatform {
                 name,
             ));
         }
-        Ok(judge_backup(
-            jobs.into_iter().max(),
-            &self.cluster.kubectl(),
-        ))
+        let Some((time, name)) = jobs.into_iter().max() else {
+            let why = "no active CronJob of the namespace saves snapshots";
+            return Ok(warn(why, format!("`{schedule}`")));
+        };
+        let age = time.map(|it| Timestamp::now().duration_since(it).unsigned_abs());
+        let hint = format!("`{} describe cronjob {name}`", self.cluster.kubectl());
+        Ok(judge_age(&format!("CronJob {name}"), age, hint))
     }
 
     async fn check_suspended(&self, land: &str) -> Result<Finding> {
@@ -105,29 +105,6 @@ fn judge_spread(nodes: &[String]) -> Finding {
     }
 }
 
-/// Judges the CronJob with the newest snapshot, by its last success and its name.
-fn judge_backup(newest: Option<(Option<Timestamp>, String)>, kubectl: &str) -> Finding {
-    let Some((time, name)) = newest else {
-        return warn(
-            "no active CronJob of the namespace saves snapshots",
-            "set one up: `baoctl docs health`",
-        );
-    };
-    let hint = format!("`{kubectl} describe cronjob {name}`");
-    let Some(age) = time.map(|it| Timestamp::now().duration_since(it)) else {
-        return warn(format!("CronJob {name} has not succeeded yet"), hint);
-    };
-    let found = format!(
-        "CronJob {name} last succeeded {} ago",
-        HumanDuration(age.unsigned_abs())
-    );
-    if age > BACKUP_AGE {
-        warn(found, hint)
-    } else {
-        pass(found)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -139,15 +116,5 @@ mod tests {
             |nodes: &str| judge_spread(&nodes.chars().map(String::from).collect::<Vec<_>>()).status;
         assert_eq!(["a", "abc", "aabbc"].map(status), [Pass; 3]);
         assert_eq!(["aab", "aabc", "aaabc"].map(status), [Warn; 3]);
-    }
-
-    #[test]
-    fn backup_that_is_missing_or_older_than_a_day_is_a_warning() {
-        let status = |hours: Option<i64>| {
-            let time = hours.map(|it| Timestamp::now() - SignedDuration::from_hours(it));
-            judge_backup(Some((time, "nightly".into())), "kubectl").status
-        };
-        assert_eq!([Some(25), Some(27), None].map(status), [Pass, Warn, Warn]);
-        assert_eq!(judge_backup(None, "kubectl").status, Warn);
     }
 }

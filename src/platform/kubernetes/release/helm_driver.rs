@@ -20,10 +20,10 @@ use crate::platform::kubernetes::pods::members::spec_replicas;
 use crate::platform::{AutomationControl, Error, RaftSwitch, Result, ServerChange, Servers};
 
 /// An upgrade of the installed chart to other values, with the objects that it makes.
-pub(super) struct UpgradePlan {
+pub(crate) struct UpgradePlan {
     installed: Chart,
     upgrade: Upgrade,
-    pub(super) rendered: Rendered,
+    pub(crate) rendered: Rendered,
 }
 
 /// Leaves out values and objects, which may hold secrets.
@@ -114,7 +114,7 @@ impl KubernetesPlatform {
     /// Renders the installed chart with these values.
     ///
     /// The patches are those in the `spec` of a `HelmRelease`, by default of the one in force.
-    pub(super) async fn plan_upgrade(
+    pub(crate) async fn plan_upgrade(
         &self,
         values: Values,
         spec: Option<&Value>,

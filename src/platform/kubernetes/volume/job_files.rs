@@ -18,7 +18,17 @@ use crate::platform::{Error, Result};
 
 /// Prints the largest file that was written in so many minutes: a checksum may be beside it.
 const FIND_FILE: &str = r#"find "$1" -type f -size +0 -mmin "-$2" -exec ls -S {} + | head -n 1"#;
+const FIND_NEWEST: &str = r#"ls -t "$1"/scheduled-*.snap | grep -F -m 1 -e "$2" ||
+    { echo "no such snapshot; the PVC has:" $(ls -t "$1" | head -n 30) >&2; exit 1; }"#;
 const PROGRAMS: [&str; 4] = ["find", "ls", "head", "cat"];
+
+/// A file on a Job's PVC.
+pub(crate) enum JobFile<'a> {
+    /// The largest one that is not older.
+    Within(Duration),
+    /// The newest scheduled snapshot with this text in its name.
+    Newest(&'a str),
+}
 
 impl KubernetesPlatform {
     /// Returns the name of the helper pod beside a Job's PVC.
@@ -26,14 +36,14 @@ impl KubernetesPlatform {
         VolumeAccess::helper_name(&format!("{}-backup", self.layout.set))
     }
 
-    /// Copies the file that a Job wrote within `age`; returns its path in the Job's pods.
+    /// Copies a file that a Job wrote; returns its path in the Job's pods.
     ///
     /// `target` is the volume in the Job's template, and its PVC.
     pub(crate) async fn fetch_job_file(
         &self,
         template: PodTemplateSpec,
         target: &(String, String),
-        age: Duration,
+        wanted: JobFile<'_>,
         to: &Path,
         meter: &dyn Meter,
         armed: &Armed,
@@ -46,7 +56,7 @@ impl KubernetesPlatform {
         self.cluster.discard::<Pod>(&name, 1, armed).await?;
         let fetched = async {
             let shell = self.volumes.open_pod(&pod, &target.1).await?;
-            fetch_file(&shell, &directory, age, to, meter).await
+            fetch_file(&shell, &directory, wanted, to, meter).await
         };
         let fetched = fetched.await;
         self.cluster.discard::<Pod>(&name, 1, armed).await?;
@@ -80,7 +90,7 @@ fn build(
 async fn fetch_file(
     shell: &Shell,
     directory: &str,
-    age: Duration,
+    wanted: JobFile<'_>,
     to: &Path,
     meter: &dyn Meter,
 ) -> Result<String> {
@@ -91,8 +101,11 @@ async fn fetch_file(
         )));
     }
     // The clocks of this machine and of the node are not compared.
-    let minutes = (age.as_secs() / 60 + 1).to_string();
-    let found = shell.run(FIND_FILE, &[directory, &minutes]).await?;
+    let (script, argument) = match wanted {
+        JobFile::Within(age) => (FIND_FILE, (age.as_secs() / 60 + 1).to_string()),
+        JobFile::Newest(text) => (FIND_NEWEST, text.to_owned()),
+    };
+    let found = shell.run(script, &[directory, &argument]).await?;
     let found = String::from_utf8_lossy(&found);
     let found = found.trim_end_matches('\n');
     if found.is_empty() {

@@ -1,0 +1,256 @@
+//! `baoctl backup`.
+
+mod schedule;
+
+use std::fs::{File, TryLockError};
+use std::path::{Path, PathBuf};
+
+use serde_json::{Value, json};
+
+use super::args::{OutputArgs, RepositoryArgs};
+use super::keys::KeysArgs;
+use super::target::TargetArgs;
+use crate::check::{HealthCheck, SnapshotFile};
+use crate::context::{self, Context, DataOrigin, Keys, blocking};
+use crate::event::{Event, Level};
+use crate::files::{self, SNAPSHOT_TIME, file_error};
+use crate::journal::Armed;
+use crate::model::{CheckStatus, Mode, SilentMeter, StorageKind, quote};
+use crate::session::{
+    CommandError, Exit, OpenTarget, Result, RunKind, RunOptions, RunSession, blocks_new_run,
+    check_no_outage,
+};
+use crate::ui;
+
+const STAGING: &str = ".baoctl-backup.part";
+
+/// Save and verify a snapshot of a cluster on Raft, now or on a schedule
+///
+/// It opens the snapshot with your unseal shares, and then removes its own older ones of this
+/// cluster. With --schedule a CronJob or a systemd timer saves them, without baoctl. Repeat the
+/// command to change a schedule, or to complete it.
+#[derive(Debug, clap::Args)]
+#[command(mut_arg("repo", |it| it.requires("schedule").help("Checkout of the Git repository that gets the schedule, on a new branch")))]
+#[command(after_help = "\
+Examples:
+  baoctl backup ~/snapshots --context prod -n vault --keys-file keys.json
+  baoctl backup --schedule --context prod -n vault --keys-file keys.json
+  sudo baoctl backup /mnt/backups --schedule hourly --keep 48 --platform host --ask-keys")]
+pub struct Args {
+    /// Directory for the snapshots [default: the current one; for a timer /var/backups/NAME]
+    #[arg(value_name = "DIR")]
+    directory: Option<PathBuf>,
+    /// Number of snapshots to keep; with --s3, of days
+    #[arg(long, value_name = "N", default_value_t = 14, value_parser = clap::value_parser!(u32).range(1..))]
+    keep: u32,
+    /// Set up a schedule: hourly, daily, or an expression of cron (Kubernetes) or systemd (host)
+    /// [default: daily]
+    #[arg(long, value_name = "WHEN", num_args = 0..=1, default_missing_value = "daily")]
+    schedule: Option<String>,
+    /// Let the chart's snapshot agent upload them, for example to `s3://bucket/openbao`
+    #[arg(long, value_name = "URI", requires_all = ["schedule", "s3_host", "s3_secret"])]
+    s3: Option<String>,
+    /// Host of that store, for example s3.eu-west-1.amazonaws.com
+    #[arg(long, value_name = "HOST", requires = "s3")]
+    s3_host: Option<String>,
+    /// Secret with its `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`
+    #[arg(long, value_name = "NAME", requires = "s3")]
+    s3_secret: Option<String>,
+    /// Copy the newest scheduled snapshot from its PVC, or the newest of a day such as 20270131. It
+    /// needs no server
+    #[arg(long, value_name = "DAY", num_args = 0..=1, require_equals = true, default_missing_value = "")]
+    #[arg(conflicts_with_all = ["schedule", "keep", "dry_run"])]
+    fetch: Option<String>,
+    /// Print what would change, and change nothing
+    #[arg(long)]
+    dry_run: bool,
+    /// Set up the schedule without a question
+    #[arg(short, long)]
+    yes: bool,
+    #[command(flatten)]
+    target: TargetArgs,
+    #[command(flatten)]
+    repository: RepositoryArgs,
+    #[command(flatten)]
+    keys: KeysArgs,
+    #[command(flatten)]
+    output: OutputArgs,
+}
+
+/// A cluster that serves, with the keys for it.
+struct BackupSource<'a> {
+    health: HealthCheck<'a>,
+    member: String,
+    keys: Keys,
+    /// The start of the cluster's id.
+    id: String,
+}
+
+pub(super) async fn run(args: Args) -> Result<Exit> {
+    let runbook = RunKind::Migrate.load(None)?;
+    let first = args.target.open(true, Some(&runbook)).await?;
+    let release = first.platform.release().await.map_err(describe_error)?;
+    let replicas = release.replicas.max(1);
+    let opened = args
+        .target
+        .open_with(args.dry_run, blocks_new_run, Some(replicas));
+    let (target, _) = opened.await?;
+    let directory = args.directory.as_deref().unwrap_or(Path::new("."));
+    if let Some(day) = &args.fetch {
+        return fetch(&args, &target, day, directory).await;
+    }
+    check_no_outage(&target)?;
+    if release.storage != StorageKind::Raft {
+        let why = "the server is not on Raft, so it gives no snapshots";
+        return Err(target.error(Exit::Preflight, why, &["migrate-raft"]));
+    }
+    let mut options = args.keys.add_to(RunOptions::default(), &target).await?;
+    options.repository = args.repository.clone().source()?;
+    let mut session = RunSession::new(target, runbook, Mode::DryRun, options);
+    session.replace_refused_token().await;
+    let (target, output) = (&session.target, args.output.open_in_detail());
+    let ctx = &Context {
+        replicas,
+        kinds: Vec::new(),
+        planned_origin: DataOrigin::Cluster,
+        ..session.context(output.observer())
+    };
+    ctx.observe_auto_seal().await;
+    let health = HealthCheck {
+        ctx,
+        kubernetes: target.kubernetes.as_deref(),
+        command: &|it| target.command(it),
+    };
+    let found = health.find_backup_source().await.map_err(describe_error)?;
+    let (member, status, keys) = found.map_err(|findings| {
+        for finding in findings {
+            ctx.observer.observe(&Event::Check(finding));
+        }
+        let why = "a snapshot needs a cluster that serves, and a token for it";
+        target.error(Exit::Preflight, why, &["check"])
+    })?;
+    let id = status.cluster_id.unwrap_or_default();
+    let id = id.chars().filter(char::is_ascii_hexdigit).take(8).collect();
+    let source = BackupSource {
+        health,
+        member,
+        keys,
+        id,
+    };
+    match &args.schedule {
+        Some(when) => Box::pin(schedule::run(&args, when, target, &source, &output)).await,
+        None => source.save(&args, directory).await,
+    }
+}
+
+fn describe_error(error: impl Into<context::Error>) -> CommandError {
+    let error = error.into();
+    CommandError::new(Exit::of_status(error.status()), error).hints([
+        "the same command, once that is corrected",
+        "baoctl docs backups",
+    ])
+}
+
+impl Args {
+    /// Prints the result: as a sentence, or as the last line of JSON.
+    fn finish(&self, text: &str, mut result: Value) -> Exit {
+        let text = if self.dry_run {
+            "dry run: nothing was changed"
+        } else {
+            text
+        };
+        if self.output.json {
+            result["result"] = json!(text);
+            ui::print_json(&json!({"version": 1, "event": "backup", "backup": result}));
+        } else {
+            ui::print_line(text);
+        }
+        Exit::Done
+    }
+}
+
+/// Locks a directory, and creates one in it for a snapshot that is not verified yet.
+fn create_staging(directory: &Path) -> Result<(File, tempfile::TempDir)> {
+    files::create_private_directory(directory).map_err(describe_error)?;
+    let failed = |it| describe_error(file_error("write to", directory)(it));
+    let lock = File::open(directory).map_err(failed)?;
+    if let Err(TryLockError::WouldBlock) = lock.try_lock() {
+        let why = format!("another backup writes to {}", directory.display());
+        return Exit::Locked.refuse(why, "the same command, once that has ended");
+    }
+    // A killed process leaves it.
+    files::remove_directory(&directory.join(STAGING))?;
+    let mut builder = tempfile::Builder::new();
+    let created = builder.prefix(STAGING).rand_bytes(0).tempdir_in(directory);
+    Ok((lock, created.map_err(failed)?))
+}
+
+/// Reads a snapshot to its end, which verifies its checksums.
+async fn read_snapshot(path: PathBuf) -> Result<SnapshotFile> {
+    let read = blocking(move || SnapshotFile::read(&path, &SilentMeter));
+    read.await.map_err(describe_error)
+}
+
+async fn fetch(args: &Args, target: &OpenTarget, day: &str, directory: &Path) -> Result<Exit> {
+    let Some(platform) = &target.kubernetes else {
+        let why = "--fetch reads a PVC, and a timer saves to a directory of its machine";
+        return Exit::Usage.refuse(why, "baoctl docs backups");
+    };
+    let ((_lock, staging), armed) = (create_staging(directory)?, Armed::for_backup());
+    let part = Box::pin(platform.fetch_backup(day, staging.path(), &armed)).await;
+    let part = read_snapshot(part.map_err(describe_error)?).await?.path;
+    let file = directory.join(part.file_name().unwrap_or_default());
+    files::rename(&part, &file)?;
+    let file = file.to_string_lossy();
+    let restore = target.command(&format!("restore {}", quote(&file)));
+    let text = format!("copied {file}, whose checksums match; next: `{restore}`");
+    Ok(args.finish(&text, json!({"file": file})))
+}
+
+impl BackupSource<'_> {
+    /// Shows if the keys open a snapshot.
+    async fn verify(&self, path: PathBuf) -> Result<CheckStatus> {
+        let file = read_snapshot(path).await?;
+        let finding = self.health.judge_backup(&self.member, &file, &self.keys);
+        let (status, observer) = (finding.status, &self.health.ctx.observer);
+        observer.observe(&Event::Check(finding));
+        Ok(status)
+    }
+
+    /// Saves a snapshot. Those that are not verified have another name, and displace only each
+    /// other.
+    async fn save(&self, args: &Args, directory: &Path) -> Result<Exit> {
+        let (ctx, member, keep) = (self.health.ctx, &self.member, args.keep);
+        let shown = directory.display();
+        let plan = format!("save a snapshot of {member} in {shown}, and keep the newest {keep}");
+        ctx.note(Level::Info, &plan);
+        if args.dry_run {
+            return Ok(args.finish("", json!({"changes": [plan]})));
+        }
+        let (_lock, staging) = create_staging(directory)?;
+        let (node, part) = (ctx.node(member)?, staging.path().join("part"));
+        let saved = node.save_snapshot(&self.keys.token, &part, &SilentMeter);
+        saved.await.map_err(describe_error)?;
+        let status = self.verify(part.clone()).await?;
+        let is_verified = status == CheckStatus::Pass;
+        let kind = if is_verified { "backup" } else { "unverified" };
+        let prefix = format!("{kind}-{}", self.id);
+        let time = jiff::Timestamp::now().strftime(SNAPSHOT_TIME);
+        let path = directory.join(format!("{prefix}{time}"));
+        files::rename(&part, &path)?;
+        let file = path.to_string_lossy();
+        if status == CheckStatus::Fail {
+            let why = format!("{file} does not open, so no older snapshot was removed");
+            return Exit::Failed.refuse(why, (self.health.command)("check"));
+        }
+        let (all, mut removed) = (files::list_snapshots(directory, &prefix)?, Vec::new());
+        // The new one stays, also if the clock was set back.
+        for old in all.iter().filter(|it| **it != path).skip(keep as usize - 1) {
+            files::remove_file(old)?;
+            removed.push(old.to_string_lossy());
+        }
+        let text = format!("saved {file}, and removed {} older", removed.len());
+        let result = json!({"file": file, "verified": is_verified, "removed": removed});
+        Ok(args.finish(&text, result))
+    }
+}
