@@ -1,5 +1,5 @@
 # Two commands do all the set-up: `make rehearse` and `make test`.
-.PHONY: api mutants explore myhostname encryption moto etcd postgresql conda kustomize helm install dist fuzz rehearse check nextest test test-full test-tools e2e-tools draw draw-e2e lint deny bench generated picture bao e2e e2e-full cluster-up cluster-down clean
+.PHONY: promtool bench-cluster api mutants explore myhostname encryption moto etcd postgresql conda kustomize helm install dist fuzz rehearse check nextest test test-full test-tools e2e-tools draw draw-e2e lint deny bench generated picture bao e2e e2e-full cluster-up cluster-down clean
 
 BAO := .cache/bao/2.6.2/bao
 # Serves from `pebbledb`, which 2.6 does not have, and not from `file`.
@@ -65,6 +65,15 @@ myhostname: .cache/libnss-myhostname.deb
 	cd .cache/download/myhostname && { apt-get download libnss-myhostname || { apt-get update && apt-get download libnss-myhostname; }; }
 	mv .cache/download/myhostname/*.deb $@
 
+## Tests the alerts. It is unpacked from Debian's package, which is `prometheus` before Debian 13.
+PROMTOOL ?= .cache/promtool/usr/bin/promtool
+GET_PROMTOOL = apt-get download promtool 2>/dev/null || apt-get download prometheus
+promtool: $(PROMTOOL)
+%/usr/bin/promtool:
+	mkdir -p $*
+	cd $* && { $(GET_PROMTOOL) || { apt-get update && { $(GET_PROMTOOL); }; }; }
+	cd $* && dpkg-deb --fsys-tarfile *.deb | tar -x ./usr/bin/promtool && rm *.deb
+
 ## The property tests of the parsers, with CASES inputs each from a new seed, which it prints.
 CASES ?= 20000
 fuzz:
@@ -126,8 +135,8 @@ draw-e2e: e2e-tools
 SLICE = -E '$(LONG)' --partition slice:$(or $(PART),$(shell echo $$((($(BAOCTL_CRASH_OFFSET) + $(or $(ROUND),0)) % $(PARTS) + 1))))/$(PARTS)
 
 # Another chart may give its objects outside the namespace the same names in each case. GOGC saves helm a quarter of its time.
-RUN_E2E = GOGC=400 BAOCTL_HELM=$(abspath $(HELM)) $(RUN_TESTS) --profile e2e$(if $(BAOCTL_E2E_FULL),-full) $(if $(BAOCTL_E2E_CHART),-j1) --test e2e --test host --test kubernetes_lock
-e2e-tools: nextest bao helm myhostname
+RUN_E2E = GOGC=400 BAOCTL_PROMTOOL=$(abspath $(PROMTOOL)) BAOCTL_HELM=$(abspath $(HELM)) $(RUN_TESTS) --profile e2e$(if $(BAOCTL_E2E_FULL),-full) $(if $(BAOCTL_E2E_CHART),-j1) --test e2e --test host --test kubernetes_lock
+e2e-tools: nextest bao helm myhostname promtool
 	tests/host/image
 ifndef BAOCTL_E2E_KUBECONFIG
 	tests/cluster/cluster up
@@ -167,6 +176,10 @@ $(SEMVER_CHECKS) $(MUTANTS):
 ## Conversion, start-up, journal and outage, each beside what a user would use instead; `BIG=1` adds larger trees.
 bench: bao
 	cargo bench --locked $(ARGS)
+
+## The direct route beside a restart of the pod, as the median of RUNS on the test cluster. It needs root.
+bench-cluster: cluster-up
+	RUNS=$(or $(RUNS),5) cargo test --locked --profile $(or $(PROFILE),bench) --test e2e -- full_direct_route_keeps
 
 ## Writes again what is generated from the program and committed.
 generated:

@@ -7,6 +7,8 @@
 mod hazards;
 #[path = "gitops/installers.rs"]
 mod installers;
+#[path = "gitops/monitoring.rs"]
+mod monitoring;
 
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};

@@ -40,13 +40,13 @@ pub fn pods(namespace: &str) -> kube::Api<Pod> {
 }
 
 /// Forwards each connection to the server's port, or closes it.
-async fn forward(listener: TcpListener, pods: kube::Api<Pod>, pod: String) {
+async fn forward(listener: TcpListener, pods: kube::Api<Pod>, pod: String, port: u16) {
     while let Ok((mut client, _)) = listener.accept().await {
         let (pods, pod) = (pods.clone(), pod.clone());
         client.set_nodelay(true).unwrap();
         tokio::spawn(async move {
-            if let Ok(mut ports) = pods.portforward(&pod, &[8200]).await {
-                let mut server = ports.take_stream(8200).unwrap();
+            if let Ok(mut ports) = pods.portforward(&pod, &[port]).await {
+                let mut server = ports.take_stream(port).unwrap();
                 let _ = tokio::io::copy_bidirectional(&mut client, &mut server).await;
                 ports.abort();
             }
@@ -56,11 +56,15 @@ async fn forward(listener: TcpListener, pods: kube::Api<Pod>, pod: String) {
 
 impl Api {
     pub fn open(namespace: &str, pod: &str, tls: bool, token: &str) -> Self {
+        Self::open_port(namespace, pod, 8200, tls, token)
+    }
+
+    pub fn open_port(namespace: &str, pod: &str, to: u16, tls: bool, token: &str) -> Self {
         let listener = runtime()
             .block_on(TcpListener::bind("127.0.0.1:0"))
             .unwrap();
         let port = listener.local_addr().unwrap().port();
-        let forward = runtime().spawn(forward(listener, pods(namespace), pod.to_owned()));
+        let forward = runtime().spawn(forward(listener, pods(namespace), pod.to_owned(), to));
         let scheme = if tls { "https" } else { "http" };
         // `baoctl` checks the certificate; this client does not have to.
         let client = Client::builder()

@@ -16,6 +16,7 @@
 //! | `jobs` | an annotation that lets changed Jobs be replaced |
 //! | `monitoring` | an alert on the audit volumes |
 
+mod alerts;
 pub mod background;
 pub mod budget;
 pub mod certificate;

@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use super::alerts::add_alerts;
 use super::budget;
 use super::outdated;
 use super::scripts::retry_hook;
@@ -14,7 +15,7 @@ use crate::platform::kubernetes::change::{
     BUDGET, Budget, CONFIG, CurrentRelease, IMAGE_TAG, ON_DELETE, REPLICAS, ReleaseEdit, STRATEGY,
     WantedRelease, change_release, is_on,
 };
-use crate::platform::kubernetes::named_host;
+use crate::platform::kubernetes::{MonitoringEdit, named_host};
 use crate::platform::{self, RaftSwitch};
 
 /// The path of the chart's liveness probe, unless the values name another.
@@ -32,7 +33,9 @@ pub fn change(found: &Values<'_>) -> Result<Part> {
     let version = release.version.as_ref();
     let version = version.filter(|it| found.server()["image"]["tag"] != **it);
     let (mut own, mut image) = (Vec::new(), Vec::new());
-    for (path, value) in &edit.values {
+    let (access, namespace) = (found.config.metrics, &release.namespace);
+    let mut monitoring = MonitoringEdit::new(&found.merged, access, namespace, &found.fullname);
+    for (path, value) in edit.values.iter().chain(&monitoring.label) {
         let variable = found.replicas_variable().filter(|_| *path == REPLICAS);
         let node = match (*path, value) {
             (IMAGE_TAG, _) => {
@@ -83,6 +86,8 @@ pub fn change(found: &Values<'_>) -> Result<Part> {
     if !is_raft {
         let locations = found.others().chain([&found.location]);
         notes.extend(locations.filter_map(outdated::name_above_storage).flatten());
+        changes.extend(add_alerts(found, &mut monitoring));
+        notes.extend(monitoring.notes);
     }
     let mut part = Part::new(title, found.location.edit(changes)?);
     if found.config.has_initialize() {

@@ -2,6 +2,7 @@
 
 pub(in crate::platform) mod edits;
 pub(in crate::platform) mod hcl;
+mod metrics;
 mod new_seal;
 pub(in crate::platform) mod seal;
 
@@ -11,6 +12,7 @@ use std::fmt::Write;
 use serde_json::{Value, json};
 
 use self::hcl::{Block, Object, is_json, is_true};
+pub(crate) use self::metrics::MetricsAccess;
 pub(crate) use self::new_seal::{SHAMIR, change_seals, has_raw_endpoint, list_seals};
 pub(crate) use self::seal::{have_same_seals, is_reference};
 use crate::bao::AuditDevice;
@@ -57,6 +59,8 @@ pub(crate) struct ServerConfig {
     pub(crate) has_retry_join: bool,
     /// `max_entry_size` of a Raft stanza, in bytes.
     pub(crate) max_entry_size: Option<u64>,
+    /// The access of Prometheus.
+    pub(crate) metrics: MetricsAccess,
 }
 
 impl ServerConfig {
@@ -99,6 +103,7 @@ impl ServerConfig {
                 && is_set("tls_require_and_verify_client_cert"),
             cluster_addr: of(body, "cluster_addr").or_else(|| of(storage.object, "cluster_addr")),
             api_addr: of(body, "api_addr").or_else(|| of(storage.object, "redirect_addr")),
+            metrics: MetricsAccess::of(body),
             node_id: of(storage.object, "node_id"),
             has_retry_join: storage.object.attribute("retry_join").is_some(),
             max_entry_size: of(storage.object, "max_entry_size").and_then(|it| it.parse().ok()),

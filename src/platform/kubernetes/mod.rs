@@ -31,4 +31,5 @@ pub use platform::{KubernetesPlatform, Options};
 pub(crate) use release::change;
 pub use release::driver::DriverKind;
 pub(crate) use release::layout::named_host;
+pub(crate) use release::monitoring::{MonitoringEdit, is_filled};
 pub(crate) use release::server_change::change_values;

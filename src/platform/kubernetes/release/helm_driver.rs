@@ -10,11 +10,13 @@ use super::ca_bundles::{keep_ca_bundles, list_webhooks};
 use super::change::{Budget, find_config};
 use super::driver::DriverKind;
 use super::helm::{Chart, ChartSource, History, Rendered, Upgrade, Values};
+use super::monitoring::MonitoringEdit;
 use super::post_render::find_patches;
 use super::record;
 use super::spec::ReleaseSpec;
 use super::target::ReleaseState;
 use crate::journal::Armed;
+use crate::platform::config::ServerConfig;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::pods::members::spec_replicas;
 use crate::platform::{AutomationControl, Error, RaftSwitch, Result, ServerChange, Servers};
@@ -81,8 +83,36 @@ impl KubernetesPlatform {
         } else {
             Budget::OfChart
         };
-        let edit = self.compute_change(switch, &text, register, budget).await?;
-        Ok(Values::Generated(edit.overlay()))
+        let mut edit = self.compute_change(switch, &text, register, budget).await?;
+        let mut monitoring = self.compute_monitoring(&values).await?;
+        edit.values.extend(monitoring.label.take());
+        let mut overlay = edit.overlay();
+        monitoring.add_alerts(&values, &mut overlay);
+        Ok(Values::Generated(overlay))
+    }
+
+    /// Computes the change of the monitoring from the values in force.
+    async fn compute_monitoring(&self, values: &Value) -> Result<MonitoringEdit> {
+        let access = ServerConfig::parse(&self.config_text().await?)?.metrics;
+        let (cluster, set) = (&self.cluster, &self.layout.set);
+        let mut edit = MonitoringEdit::new(values, access, cluster.namespace(), set);
+        let kind = cluster.resource("monitoring.coreos.com", "PrometheusRule");
+        if edit.alerts.is_some() && kind.await?.is_none() {
+            edit.omit_alerts("Kubernetes does not know the kind PrometheusRule");
+        }
+        Ok(edit)
+    }
+
+    /// Describes what the move to Raft does to monitoring, as comments in its difference.
+    pub(super) async fn describe_monitoring(&self) -> Result<String> {
+        let mut values = Value::Null;
+        if self.generates_values() {
+            values = self.helm.values().await?;
+        }
+        let mut edit = self.compute_monitoring(&values).await?;
+        let added = "new alerts: sealed member, no leader, no failure tolerance";
+        edit.notes.extend(edit.alerts.map(|_| added.to_owned()));
+        Ok(edit.notes.iter().flat_map(|it| ["# ", it, "\n"]).collect())
     }
 
     /// Returns the named chart, or the installed one from helm's record.

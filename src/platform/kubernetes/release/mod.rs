@@ -14,6 +14,7 @@ pub mod isolation;
 pub mod layout;
 pub mod manifests;
 pub mod manual;
+pub mod monitoring;
 pub mod objects;
 pub mod patch;
 pub mod pods;

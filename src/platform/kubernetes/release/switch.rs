@@ -52,13 +52,16 @@ impl ReleaseControl for KubernetesPlatform {
 
     /// Tries the writes of the switch and of its rollback.
     async fn preview_switch(&self, switch: &RaftSwitch) -> Result<SwitchPlan> {
-        let plan = self.try_switch(switch).await?;
+        let mut plan = self.try_switch(switch).await?;
         let now = self.release_spec().await?;
         let is_on_raft = ServerConfig::parse(&now.config)?.kind()? == StorageKind::Raft;
         match self.driver {
             DriverKind::Helm | DriverKind::Flux => self.try_restoring_objects(&now).await?,
             DriverKind::Manifests => self.try_previous_manifests(&now).await?,
             DriverKind::Manual => {}
+        }
+        if !is_on_raft {
+            plan.diff += &self.describe_monitoring().await?;
         }
         // A cluster that only gets more members keeps those that it has.
         let grows = is_on_raft && switch.replicas > now.replicas;

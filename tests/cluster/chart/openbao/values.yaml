@@ -157,3 +157,7 @@ server:
     securityContext:
       pod: {}
       container: {}
+
+serverTelemetry:
+  serviceMonitor: {enabled: false, selectors: {}}
+  prometheusRules: {enabled: false, selectors: {}, rules: []}

@@ -62,6 +62,9 @@ metadata:
   namespace: {{ .root.Release.Namespace }}
   labels:
     {{- include "openbao.labels" .root | nindent 4 }}
+    {{- with .labels }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
   {{- with .annotations }}
   annotations:
     {{- toYaml . | nindent 4 }}
