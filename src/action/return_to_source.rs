@@ -22,6 +22,10 @@ pub struct ReturnToSource {
 async fn await_new_key(ctx: &Context, file: Option<&str>) -> Result<()> {
     let root = ctx.repository.as_ref().map(|it| &it.path);
     let observe = async || {
+        ensure!(
+            !ctx.meter.is_interrupted(),
+            "stopped: nothing is resumed. Repeat the command"
+        );
         for (writer, commit) in list_key_writers(ctx).await? {
             if writer.suspended != Some(SuspendedBy::Run) {
                 continue;

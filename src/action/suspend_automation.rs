@@ -73,7 +73,14 @@ impl Action for SuspendAutomation {
         } else {
             "it would switch the release to Raft again. Once its source has file storage, resume it"
         };
-        let remind = |it: &Automation| format!("{it} stays suspended: {why}: {}", it.command);
+        let remind = |it: &Automation| {
+            let mut command = &*it.command;
+            if is_suspended_by_run(it) {
+                ctx.note(Level::Detail, format!("to resume {it} by hand: {command}"));
+                command = "`baoctl land --repo DIR`";
+            }
+            format!("{it} stays suspended: {why}: {command}")
+        };
         Ok(match remind_to_resume(ctx, &all, remind).join("\n") {
             reminders if reminders.is_empty() => resumed,
             reminders => format!("to do: {reminders}"),

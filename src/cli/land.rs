@@ -28,7 +28,9 @@ use crate::ui;
 /// unseal Secret.
 ///
 /// Once it is merged, pull and repeat the command. It compares the release in Git with the one that runs, lets Flux or
-/// Argo CD manage the release again, and watches it.
+/// Argo CD manage the release again, and watches until they have applied Git.
+///
+/// After a rollback it commits nothing, and resumes Flux or Argo CD once Git has the release as it runs.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
@@ -71,8 +73,8 @@ pub struct Args {
     /// Push the branch, and open a pull request with `gh` or `glab`
     #[arg(long)]
     pull_request: bool,
-    /// Time to watch the release once Flux or Argo CD manages it again, for example 90s or 15m
-    #[arg(long, value_name = "TIME", default_value = "15m", value_parser = parse_duration)]
+    /// Time to keep watching the release once Flux or Argo CD has applied Git, for example 90s or 15m
+    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = parse_duration)]
     watch: Duration,
     #[command(flatten)]
     run: ReopenArgs,
@@ -101,11 +103,9 @@ async fn land_in_git(args: &Args) -> Result<bool> {
     let is_harmless = args.network_only || args.dry_run;
     let state = find_run(args)?;
     let has_moved = |it: &State| it.ended_at().is_some() || it.has_started_landing();
-    let has_moved = state
-        .as_ref()
-        .is_some_and(|it| has_moved(it) && !it.is_rolling_back());
+    let is_undone = !is_harmless && state.as_ref().is_some_and(State::is_rolling_back);
     let update = find_update(args, state.as_ref()).await?;
-    if !is_harmless && !has_moved {
+    if !is_harmless && !is_undone && !state.as_ref().is_some_and(has_moved) {
         return refuse_unfinished(update.is_some());
     }
     let (name, namespace) = args.run.target.release_and_namespace()?;
@@ -138,6 +138,9 @@ async fn land_in_git(args: &Args) -> Result<bool> {
         network_only: args.network_only,
         ..GitPlan::new(args.repo.clone(), release)
     };
+    if is_undone {
+        return check_is_reverted(args, plan).await.map(|()| false);
+    }
     // On a thread of its own, so that a signal stops the command.
     let (change, plan) = tokio::task::spawn_blocking(move || (plan.prepare(), plan)).await?;
     drop(shown);
@@ -159,6 +162,21 @@ async fn land_in_git(args: &Args) -> Result<bool> {
     let branch = plan.name_branch(&change, run);
     publish(args, &change, branch).await?;
     Ok(true)
+}
+
+/// Refuses a checkout that has the change of a run that is rolled back.
+///
+/// The cluster does not show that while the parent of what makes the release is suspended.
+async fn check_is_reverted(args: &Args, plan: GitPlan) -> Result<()> {
+    let (target, _) = args.run.target.open_run(true, |_| true).await?;
+    let now = target.platform.release().await.or_exit(Exit::Failed, &[])?;
+    let has_change = tokio::task::spawn_blocking(move || gitops::has_undone_change(&plan, &now));
+    if has_change.await?.or_exit(Exit::Usage, &[])? {
+        let why = "the run was rolled back, but Git has its change, which Flux or Argo CD would apply again";
+        let next = "`git revert` that commit and push, then the same command";
+        return Exit::Preflight.refuse(why, next);
+    }
+    Ok(())
 }
 
 /// Commits the change to its branch, and publishes that as the flags say.
@@ -185,11 +203,11 @@ async fn publish(args: &Args, change: &Change, branch: Branch) -> Result<()> {
     print_change(args, change, &result)
 }
 
-/// Refuses to commit the change of a run that has not ended, or was rolled back.
+/// Refuses to commit the change of a run that has not ended.
 fn refuse_unfinished(is_update: bool) -> Result<bool> {
     let dry_run = "the same command with --dry-run    # shows the change";
     if is_update {
-        let why = "the last run of this release has not ended or was rolled back, so Git must not get its change";
+        let why = "the last run of this release has not ended, so Git must not get its change";
         return Err(why).or_exit(Exit::Preflight, &[dry_run]);
     }
     let why = "found no finished migration of this release on this machine, and the change would start an empty server \

@@ -1,13 +1,32 @@
 //! The return of a migrated release to Flux or Argo CD.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use super::execution_plan::{ExecutionPlan, Step, number_actions};
-use super::{Engine, Result, RunOutcome};
-use crate::action::{Action, Observation, ReturnToSource};
+use tokio::time::Instant;
+
+use super::execution_plan::{ExecutionPlan, Step, StepAction, number_actions};
+use super::replicate::IntentKind;
+use super::{Engine, Error, Interrupt, Result, RunOutcome};
+use crate::action::{Action, Evidence, Observation, Outcome, ReturnToSource};
+use crate::context::Context;
 use crate::event::Level;
 use crate::journal::{LAND, RETURN_TO_SOURCE, Record};
-use crate::model::Impact;
+use crate::model::{ActionStatus, Impact, Meter, SharedMeter, Unit};
+
+/// Shows the waits of a landing, which counts nothing, and ends them at the first signal.
+struct InterruptibleMeter(SharedMeter, Interrupt);
+
+impl Meter for InterruptibleMeter {
+    fn total(&self, _: Unit, _: u64) {}
+    fn advance(&self, _: Unit, _: u64) {}
+    fn waiting(&self, what: &str) {
+        self.0.waiting(what);
+    }
+    fn is_interrupted(&self) -> bool {
+        self.1.raised(1).is_some()
+    }
+}
 
 impl ExecutionPlan {
     /// Creates the plan that returns a release to its source.
@@ -35,7 +54,7 @@ impl Engine {
 
     async fn return_release(&self) -> Result<RunOutcome> {
         for action in self.plan.actions() {
-            let ctx = self.context(action);
+            let mut ctx = self.context(action);
             match self.observe_state(action, &ctx, 1).await? {
                 Observation::Pending => {}
                 Observation::Done(found) => {
@@ -50,10 +69,46 @@ impl Engine {
                 }
             }
             self.record(Record::resumed(None, None, false))?;
+            ctx.meter = Arc::new(InterruptibleMeter(ctx.meter, self.interrupt.clone()));
             self.show_start(action, action.inner.title(&ctx));
-            self.run_action(action, ctx).await?;
-            self.record(Record::Finished)?;
+            let state = self.state();
+            let mut end = Record::Finished;
+            let result = if state.is_rolling_back() && !state.is_cleaning_up() {
+                end = Record::RolledBack;
+                self.return_after_rollback(action, &ctx).await
+            } else {
+                self.run_action(action, ctx).await.map(drop)
+            };
+            match result {
+                // The action has ended by itself, so its outcome is known.
+                Err(Error::Action { source, .. }) if self.interrupt.raised(1).is_some() => {
+                    self.note(Level::Warn, source.to_string());
+                    self.record(action.refused(source.to_string()))?;
+                }
+                // The rollback is as complete as it was.
+                Err(error @ Error::Action { .. }) if matches!(end, Record::RolledBack) => {
+                    return self.record(end).and(Err(error));
+                }
+                result => result?,
+            }
+            self.record(end)?;
         }
         Ok(RunOutcome::Landed)
+    }
+
+    /// Records the return as an undo, that of the suspension: a run that rolls back does nothing else.
+    async fn return_after_rollback(&self, action: &StepAction, ctx: &Context) -> Result<()> {
+        let (started, failed) = (Instant::now(), |source| action.failed(source));
+        let calls = action.inner.describe(ctx).await.map_err(failed)?;
+        let armed = self.arm(action, calls, IntentKind::Undo).await?;
+        let outcome = tokio::select! {
+            returned = action.inner.apply(ctx, armed) => returned.map_err(failed)?,
+            signal = self.interrupt.wait(2) => return Err(Error::interrupted(signal, true)),
+        };
+        let (Outcome::Done(Evidence { summary, .. }) | Outcome::Rewind { why: summary, .. }) =
+            outcome;
+        self.show_result(action, ActionStatus::Done, started, &summary);
+        let action = action.id();
+        self.record(Record::Undone { action, summary })
     }
 }

@@ -40,7 +40,8 @@ pub use self::render::secrets::compare_secret;
 pub(crate) use self::render::secrets::{has_same_file, try_secret};
 use self::render::{compare, flux, helm};
 pub(crate) use self::update::{UnsealField, Update};
-use crate::files;
+use crate::model::StorageKind;
+use crate::{files, platform};
 
 /// Result of this layer.
 pub type Result<T> = std::result::Result<T, Error>;
@@ -176,6 +177,18 @@ pub fn prepare(root: &Path, release: &Release, network_only: bool) -> Result<Cha
     let mut plan = GitPlan::new(root.to_owned(), release.clone());
     plan.network_only = network_only;
     plan.prepare()
+}
+
+/// True if a checkout still has what a rollback has undone. `now` is the release that runs.
+pub(crate) fn has_undone_change(plan: &GitPlan, now: &platform::Release) -> Result<bool> {
+    if plan.update.is_some() {
+        return Ok(plan.prepare()?.is_empty());
+    }
+    let mut checkout = Checkout::open(&plan.root, &plan.release)?;
+    checkout.rendered_paths = flux::render_paths(&checkout)?;
+    let found = choice::find(&checkout, &plan.release)?;
+    Ok(found.is_on_raft()
+        && (now.storage != StorageKind::Raft || found.count_members() > Some(now.replicas)))
 }
 
 /// Prepares the move to Raft, or to more members.

@@ -20,6 +20,11 @@ pub trait Meter: Send + Sync {
     fn advance(&self, unit: Unit, more: u64);
     /// Names what the operation waits for, for example `2 of 3 voters`.
     fn waiting(&self, what: &str);
+    /// True once a signal asks a wait that only watches to end.
+    #[doc(hidden)]
+    fn is_interrupted(&self) -> bool {
+        false
+    }
 }
 
 /// A meter that ignores everything.

@@ -192,7 +192,10 @@ impl RunSession {
                     note(Level::Info, message);
                 }
             }
-            RunOutcome::Landed => {}
+            RunOutcome::Landed => {
+                let signal = engine.interrupt.raised(1).and_then(|it| it.try_into().ok());
+                return Ok(signal.map_or(Exit::Done, Exit::Signal));
+            }
             RunOutcome::Planned => {
                 let wait = self.read_state(|state| describe_grace(&self.command, state));
                 let message = format!("dry run: nothing was changed{}", wait.unwrap_or_default());

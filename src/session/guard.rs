@@ -226,12 +226,11 @@ pub(crate) fn check_command(
             let next = ["cleanup --grace 0s    # without waiting", "status"];
             Err(target.error(Exit::Preflight, why, &next))
         }
+        (RunCommand::Land(_), None) if rolling_back && !state.is_cleaning_up() => {
+            refuse("the rollback has not ended: finish it first", "rollback")
+        }
         (RunCommand::Land(_), None) if state.has_started_landing() => Ok(()),
         (RunCommand::Land(_), None) => refuse("the run has not ended: finish it first", "resume"),
-        (RunCommand::Land(_), Some(_)) if rolling_back => refuse(
-            "this run has ended with a rollback, so its source in Git is right as it is",
-            "status",
-        ),
         (RunCommand::Resume, None) if state.is_cleaning_up() => refuse(
             "the run has ended, and a cleanup has started: finish that",
             "cleanup",

@@ -222,7 +222,7 @@ impl Platform {
                 bring_merge();
             }
         };
-        let landed = self.run(release, &["land", "--watch=1s"], hear);
+        let landed = self.run(release, &["land"], hear);
         assert!(has_waited.get(), "{}", landed.text);
         let returned = landed.finished("return-to-source");
         assert!(returned.ends_with("no server restarted"), "{returned}");
@@ -387,10 +387,14 @@ pub fn argo_cd_follows_a_migration_an_upgrade_and_a_rollback() -> Figures {
     assert_eq!(policies(), off);
     assert_eq!(platform.merge(), "values/openbao.yaml\n");
     // Git then has exactly what runs, so no sync by hand is needed.
-    platform.land(release, || {
-        platform.shell("git push --quiet");
-        refresh(child);
-    });
+    let repository = format!("--repo={}", platform.root().display());
+    release.terminate_at(&["land", &repository], "Git to have what runs");
+    assert_eq!(policies(), off);
+    platform.shell("git push --quiet");
+    release.terminate_at(
+        &["land", "--watch=15m", &repository],
+        "changes of the release",
+    );
     assert_eq!(policies(), on);
     platform.await_status(child, "Synced");
     let gap = client.end();
@@ -405,14 +409,15 @@ pub fn argo_cd_follows_a_migration_an_upgrade_and_a_rollback() -> Figures {
         "{}",
         rolled_back.text
     );
-    platform.shell("git revert --no-edit HEAD && git push --quiet");
-    refresh(child);
-    platform.await_status(child, "Synced");
-    let notes = rolled_back.events.iter().filter(|it| it["event"] == "note");
-    let notes = notes.filter_map(|it| it["message"].as_str());
-    for note in notes.filter(|it| it.contains("stays suspended")) {
-        platform.shell(&find_command(release, note).unwrap());
-    }
+    let early = release.run(&["land", &repository]).expect(5).text;
+    assert!(early.contains("git revert"), "{early}");
+    platform.shell("git revert --no-edit HEAD");
+    release.terminate_at(&["land", &repository], "Git to have what runs");
+    assert_eq!(policies(), off, "the revert is not pushed");
+    platform.land(release, || {
+        platform.shell("git push --quiet");
+        refresh(child);
+    });
     assert_eq!(policies(), on, "{}", rolled_back.text);
     expect_healing(release, || {});
     expect_version(release, "2.6.2");

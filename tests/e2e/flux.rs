@@ -530,8 +530,18 @@ pub fn full_flux_takes_the_release_back_after_the_merge() -> Figures {
 
     let back = ["rollback", "--lose-writes"];
     release.run(&release.with_consent(&back)).expect(0);
+    let early = release.run(&land).expect(5);
+    assert!(early.text.contains("git revert"), "{}", early.text);
     assert_eq!(platform.are_suspended(), [true, true]);
     expect_rolled_back(release);
+    platform.git(&["revert", "--no-edit", "HEAD"]);
+    platform.publish();
+    release.run(&land).expect(0);
+    assert_eq!(platform.are_suspended(), [false, false]);
+    assert_eq!(
+        release.api(&release.member(0)).seal_status()["storage_type"],
+        "file"
+    );
     figures
 }
 

@@ -137,6 +137,26 @@ impl Release {
         self.run_process(args, &self.work(), at)
     }
 
+    /// Sends one SIGTERM to a command that waits with these words. Expects its end, with a known outcome.
+    pub fn terminate_at(&self, args: &[&str], words: &str) {
+        let mut child = self
+            .command(&self.with_consent(args), &self.work())
+            .stderr(Stdio::inherit())
+            .spawn()
+            .unwrap();
+        let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
+        assert!(lines.any(|it| it.unwrap().contains(words)), "no `{words}`");
+        let pid = rustix::process::Pid::from_child(&child);
+        rustix::process::kill_process(pid, rustix::process::Signal::TERM).unwrap();
+        crate::cluster::wait_for("end at the signal", || child.try_wait().unwrap().is_some());
+        assert_eq!(child.wait().unwrap().code(), Some(143));
+        let status = self.run(&["status"]).expect(0).text;
+        assert!(
+            status.contains("finished") && !status.contains("unknown"),
+            "{status}"
+        );
+    }
+
     fn run_process(
         &self,
         args: &[&str],

@@ -86,8 +86,11 @@ impl KubernetesPlatform {
             self.annotate(it, request, armed).await?;
         }
         for it in first {
-            self.toggle(it, armed).await?;
             self.request_source(it, armed).await;
+            self.toggle(it, armed).await?;
+        }
+        for it in last.iter().filter(|it| it.kind == APPLICATION) {
+            self.annotate(it, json!({REFRESH: "normal"}), armed).await?;
         }
         if let Err(error) = self.await_source(&before.spec, first, meter).await {
             for it in &makers {
@@ -115,7 +118,9 @@ impl KubernetesPlatform {
             .iter()
             .filter(|(member, it)| before.servers.get(*member) != Some(*it));
         let restarted: Vec<&str> = restarted.map(|it| it.0.as_str()).collect();
-        let servers = if restarted.is_empty() {
+        let servers = if meter.is_interrupted() {
+            "a signal has ended the watch for changes".to_owned()
+        } else if restarted.is_empty() {
             "no server restarted".to_owned()
         } else {
             format!("restarted: {}", restarted.join(", "))
@@ -223,6 +228,10 @@ impl KubernetesPlatform {
         meter: &dyn Meter,
     ) -> Result<()> {
         let observe = || async {
+            if meter.is_interrupted() {
+                let why = "stopped before Git had what runs: Flux or Argo CD stays suspended. Repeat the command";
+                return Err(Error::Refused(why.to_owned()));
+            }
             let found = match self.find_changes(now).await {
                 Ok(found) if found.is_empty() => return Ok(Ok(())),
                 Ok(mut found) => {
@@ -238,8 +247,8 @@ impl KubernetesPlatform {
         let last = wait_for(SOURCE_LIMIT, PAUSE, observe).await?;
         last.map_err(|found| {
             Error::Refused(format!(
-                "Git would still change the release: {found}. Merge the branch of `baoctl land`, wait \
-                 until Flux or Argo CD has fetched it, then repeat the command"
+                "Git would still change the release: {found}. Merge the branch of `baoctl land`, or \
+                 revert it after a rollback. Wait until Flux or Argo CD has fetched it, then repeat the command"
             ))
         })
     }
@@ -299,7 +308,7 @@ impl KubernetesPlatform {
         armed: &Armed,
     ) -> Result<()> {
         let (began, mut ready) = (Instant::now(), None);
-        loop {
+        while !meter.is_interrupted() {
             let spec = self.release_spec().await;
             if spec.as_ref().is_ok_and(|it| *it != before.spec)
                 && !self.is_as_before(before).await?
@@ -320,10 +329,10 @@ impl KubernetesPlatform {
             {
                 if began.elapsed() >= READY_LIMIT {
                     return Err(Error::Refused(format!(
-                        "Flux manages the release again, but has not applied all of Git: {failure}. See `flux get all -A`"
+                        "Flux or Argo CD manages the release again, but has not applied all of Git: {failure}. See `flux get all -A` or `argocd app list`"
                     )));
                 }
-                meter.waiting(&format!("Flux to apply Git: {failure}"));
+                meter.waiting(&format!("Git to be applied: {failure}"));
             } else if ready.get_or_insert_with(Instant::now).elapsed() >= watch {
                 return Ok(());
             } else {
@@ -334,6 +343,7 @@ impl KubernetesPlatform {
             }
             sleep(PAUSE).await;
         }
+        Ok(())
     }
 
     /// True if only the text of the configuration has changed, such as a comment.
@@ -342,18 +352,39 @@ impl KubernetesPlatform {
         Ok(before.spec.list_changes(&now)?.is_empty())
     }
 
-    /// Returns the first object of Flux that has not applied its last change, with the reason.
+    /// Returns the first reconciler that has not applied its last change, with the reason.
     async fn find_failure(&self, resumed: &[Automation]) -> Result<Option<String>> {
-        for it in resumed.iter().filter(|it| it.kind != APPLICATION) {
+        for it in resumed {
             if let Some(api) = self.api_of(it).await? {
                 let object = call(format!("reading {it}"), api.get(&it.name)).await?;
-                if let Some(why) = why_not_ready(&object) {
+                let why = match &*it.kind {
+                    APPLICATION => needs_sync(&object.data).then(|| "not synced yet".to_owned()),
+                    _ => why_not_ready(&object),
+                };
+                if let Some(why) = why {
                     return Ok(Some(format!("{it}: {why}")));
                 }
             }
         }
         Ok(None)
     }
+}
+
+/// True while an Application syncs, or has yet to apply the commit that it has fetched.
+///
+/// It may stay out of sync afterwards: by objects that it does not prune, or that others change.
+fn needs_sync(application: &Value) -> bool {
+    let status = &application["status"];
+    let last = &status["operationState"];
+    let field = if status["sync"]["revisions"].is_array() {
+        "revisions"
+    } else {
+        "revision"
+    };
+    let has_synced =
+        last["phase"] == "Succeeded" && last["syncResult"][field] == status["sync"][field];
+    let differs = |it: &Value| it["status"] == "OutOfSync" && it["requiresPruning"] != true;
+    !application["operation"].is_null() || !has_synced && list(&status["resources"]).any(differs)
 }
 
 /// Returns why an object of Flux is not ready; `None` if it is.

@@ -123,9 +123,12 @@ impl ReleaseSpec {
     ///
     /// What the release lacks already, such as a `retry_join`, is no change.
     pub(crate) fn list_changes(&self, after: &Self) -> Result<Vec<String>> {
-        let entry_size = ServerConfig::parse(&self.config)?.max_entry_size;
-        let switch = RaftSwitch::new(self.replicas, entry_size);
-        let change = ReleaseChange::SwitchToRaft(&switch);
+        let config = ServerConfig::parse(&self.config)?;
+        let switch = RaftSwitch::new(self.replicas, config.max_entry_size);
+        let change = match config.kind()? {
+            StorageKind::Raft => ReleaseChange::SwitchToRaft(&switch),
+            _ => ReleaseChange::SwitchBack,
+        };
         let known = self.problems_after(change, self);
         let mut found = self.problems_after(change, after);
         found.retain(|it| !known.contains(it));
