@@ -10,14 +10,22 @@ use super::keys::KeysArgs;
 use crate::attach::{self, Host, Viewer};
 use crate::context::{RepositorySource, SnapshotSource, Source};
 use crate::engine::{StepRange, fact};
+use crate::event::Answer;
 use crate::gitops;
-use crate::operation::choose_route;
+use crate::operation::{choose_route, faster_runbook};
 use crate::runbook::Loaded;
 use crate::session::{
     CLUSTER_ID, CommandError, Exit, OpenTarget, OrExit, Result, RunKind, RunOptions, check_range,
     load_runbook,
 };
 use crate::ui::{self, Clock, Output};
+
+/// The routes of a migration, with their outage on Kubernetes as `docs/performance.md` has it.
+const ROUTES: [(&str, u32, &str); 3] = [
+    ("migrate-raft-direct", 7, "writes the store of one member"),
+    ("migrate-raft-fast", 10, "restores into one member"),
+    ("migrate-raft", 31, "the nine steps: restores into all"),
+];
 
 /// Prints a document that may be saved in a file: a cut-off one is an error.
 pub(super) fn print_document(text: &str) -> Result<Exit> {
@@ -155,6 +163,39 @@ impl RunbookArgs {
         }
         ui::print_note(&format!("{why}: using the runbook {name}"));
         Ok(chosen)
+    }
+
+    /// Lets the operator at a terminal choose the route, unless a flag or the source has done so.
+    pub(super) async fn ask_route(
+        &self,
+        default: Loaded,
+        range: &StepRange,
+        run: &RunArgs,
+    ) -> Result<Loaded> {
+        let is_open = self.runbook.is_none() && faster_runbook(&default.runbook.name).is_some();
+        // Only a live run at a terminal has a process of its own.
+        if !is_open || run.yes || run.output.json || !attach::is_run_process() {
+            return Ok(default);
+        }
+        let (mut routes, mut choices) = (Vec::new(), Vec::new());
+        for (name, seconds, how) in ROUTES {
+            let route = self.set_voters(load_runbook(name)?)?;
+            if check_range(&route, range, None).is_ok() {
+                routes.push(route);
+                choices.push(format!("{name:<21}about {seconds:>2} s  {how}"));
+            }
+        }
+        if routes.len() < 2 {
+            return Ok(default);
+        }
+        let title = "Which route? These outages are typical on Kubernetes; yours is estimated before it starts";
+        let exit = match ui::Prompt::new().select(title, &choices).await {
+            Ok(index) => return Ok(routes.swap_remove(index)),
+            Err(Answer::Interrupted) => Exit::Signal(2),
+            Err(_) => Exit::Declined,
+        };
+        let next = "the same command with --runbook migrate-raft-direct";
+        exit.refuse("you chose no route; nothing was changed", next)
     }
 
     /// Sets the number of voters of the loaded runbook, if there is one.

@@ -11,6 +11,9 @@ use crate::session::{Exit, Result, RunOptions};
 /// namespace, and the outage starts. You can stop it at any time: `baoctl resume` continues, `baoctl rollback` returns to
 /// the old storage.
 ///
+/// At a terminal it first asks for the route, unless --runbook names one. With --yes, with --json or without a terminal it
+/// follows the nine steps of the runbook migrate-raft.
+///
 /// A server with auto-unseal keeps its seal, and needs no recovery keys: see `baoctl docs auto-unseal`.
 ///
 /// It also moves the data of a server that does not run, for example because OpenBao 2.7 stopped it with `unknown storage

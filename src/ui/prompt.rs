@@ -123,15 +123,7 @@ impl Prompt {
     /// Offers choices by a key each. Ctrl-C is the first one, any other key is none.
     pub async fn choose(&self, title: &str, choices: &[(char, String)]) -> Option<char> {
         let _paused = self.screen.as_ref().map(Screen::pause);
-        let lead = Text::new(Role::Accent, "? ");
-        let mut lines = vec![Line::for_terminal_only(lead, title).after_gap()];
-        lines.extend(choices.iter().map(|(key, text)| {
-            Line::for_terminal_only(
-                Text::new(Role::Strong, format!("    {key}  ")),
-                text.as_str(),
-            )
-        }));
-        self.write(&lines);
+        self.show_choices(title, choices.iter().map(|(key, text)| (*key, text)));
         let first = choices.first().map(|(key, _)| *key);
         let known: Vec<char> = choices.iter().map(|(key, _)| *key).collect();
         let pressed = self.at_terminal(move |_, keys| match keys.next() {
@@ -140,6 +132,38 @@ impl Prompt {
             _ => None,
         });
         pressed.await.flatten()
+    }
+
+    /// Offers numbered choices, and returns the index of one. Enter alone is the first.
+    pub(crate) async fn select(&self, title: &str, choices: &[String]) -> Result<usize, Answer> {
+        self.show_choices(title, ('1'..).zip(choices));
+        let count = choices.len();
+        let ask = move |prompt: &Self, keys: &Keys| {
+            for _ in 0..MAX_ATTEMPTS {
+                prompt.out.write(&format!("  Type 1 to {count} [1]: "));
+                match keys.read_line(&prompt.out) {
+                    Input::Line(line) if line.trim().is_empty() => return Ok(0),
+                    Input::Line(line) => match line.trim().parse::<usize>() {
+                        Ok(number @ 1..) if number <= count => return Ok(number - 1),
+                        _ => {}
+                    },
+                    Input::Cancelled => break,
+                    Input::Interrupted => return Err(Answer::Interrupted),
+                }
+            }
+            Err(Answer::Declined)
+        };
+        self.at_terminal(ask).await.unwrap_or(Err(Answer::Declined))
+    }
+
+    fn show_choices<'a>(&self, title: &str, choices: impl Iterator<Item = (char, &'a String)>) {
+        let lead = Text::new(Role::Accent, "? ");
+        let mut lines = vec![Line::for_terminal_only(lead, title).after_gap()];
+        lines.extend(choices.map(|(key, text)| {
+            let lead = Text::new(Role::Strong, format!("    {key}  "));
+            Line::for_terminal_only(lead, text.as_str())
+        }));
+        self.write(&lines);
     }
 
     fn write(&self, lines: &[Line]) {

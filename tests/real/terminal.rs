@@ -116,14 +116,49 @@ fn assert_finished(target: &TestTarget) {
 /// Migrates fast and answers every question.
 const FAST: [&str; 2] = ["--runbook", "migrate-raft-fast"];
 
+/// The end of the question for the route.
+const ROUTE: &str = "Type 1 to 3 [1]:";
+
+#[test]
+fn first_question_offers_the_routes_unless_a_flag_answers() {
+    let target = TestTarget::with_source(&["--entries", "20"]);
+    let args = ["migrate-raft", "--platform=local", "--until=backup"];
+    let mut session = Session::start(&target, &args);
+    let mut at = session.expect(0, "about 31 s");
+    for wrong in ["0", "4", "y"] {
+        at = session.expect(at, ROUTE);
+        session.answer(wrong);
+    }
+    session.expect(at, "you chose no route");
+    assert_eq!(session.end(), 3);
+    for (flags, answer, runbook) in [
+        (&[][..], Some(""), "migrate-raft-direct"),
+        (&[], Some("2"), "migrate-raft-fast"),
+        (&["--yes"], None, "migrate-raft"),
+    ] {
+        let mut session = Session::start(&target, &[&args, flags].concat());
+        if let Some(answer) = answer {
+            session.expect(0, ROUTE);
+            session.answer(answer);
+        }
+        session.expect(0, "stopped after step `backup`");
+        assert_eq!(session.end(), 0);
+        target
+            .run(&["status"])
+            .expect_words(&[&format!("of {runbook}:")]);
+    }
+}
+
 /// The operator's shell shows again what is typed.
 #[test]
 fn signal_at_a_question_restores_the_terminal_settings() {
     let target = TestTarget::with_source(&["--entries", "20"]);
     for (args, question, number) in [
-        (&["--ask-keys"][..], "unseal share 1 of 1", 2),
-        (&["--ask-keys"], "unseal share 1 of 1", 15),
-        (&[], "[y/N]", 15),
+        (&["--ask-keys", "--yes"][..], "unseal share 1 of 1", 2),
+        (&["--ask-keys", "--yes"], "unseal share 1 of 1", 15),
+        (&[], ROUTE, 2),
+        (&[], ROUTE, 15),
+        (&FAST, "[y/N]", 15),
     ] {
         let args = [&["migrate-raft", "--platform", "local"], args].concat();
         let before = open_terminal().master.get_termios().unwrap();
@@ -148,6 +183,8 @@ fn signal_at_a_question_restores_the_terminal_settings() {
 fn declined_outage_leaves_the_source_serving() {
     let target = TestTarget::with_source(&["--entries", "50"]);
     let mut session = Session::start(&target, &["migrate-raft", "--platform", "local"]);
+    session.expect(0, ROUTE);
+    session.answer("3");
     let at = session.expect(0, "Plan");
     let at = session.expect(at, "once: never repeated without");
     // Backups need no confirmation; the trial restore changes a scratch node.
