@@ -11,8 +11,18 @@ use crate::rollback::expect_rolled_back;
 
 const DIRECT: [&str; 3] = ["migrate-raft", "--runbook", "migrate-raft-direct"];
 
-/// The hook unseals each restarted voter afterwards.
+/// The hook unseals each restarted voter afterwards. `RUNS` repeats it, for `make bench-cluster`.
 pub fn full_direct_route_keeps_each_acknowledged_write() -> Figures {
+    let count = std::env::var("RUNS").map_or(1, |it| it.parse().unwrap());
+    let mut runs: Vec<_> = (0..count).map(|_| migrate_after_restart()).collect();
+    runs.sort_by(|one, other| one.0.total_cmp(&other.0));
+    let (more, figures) = runs[count / 2];
+    println!("    more than a restart, median of {count}: {more:.1} s");
+    figures
+}
+
+/// Also returns the seconds that a client waits longer than for a restart of the pod.
+fn migrate_after_restart() -> (f64, Figures) {
     let release = Release::install(
         "direct",
         Kind {
@@ -23,14 +33,15 @@ pub fn full_direct_route_keeps_each_acknowledged_write() -> Figures {
     // The least that any route takes.
     let client = Client::start(&release);
     release.restart_and_unseal();
-    println!("    after the deletion of the pod: {:.1} s", client.end());
+    let restart = client.end();
+    println!("    after the deletion of the pod: {restart:.1} s");
     let client = Client::start(&release);
     let output = release.run(&release.with_consent(&DIRECT)).expect(0);
     let client = Some(client.end());
     let figures = verify_migration(&release, &output);
     release.expect_hook_unseals();
     release.verify();
-    Figures { client, ..figures }
+    (client.unwrap() - restart, Figures { client, ..figures })
 }
 
 pub fn full_direct_route_is_rolled_back_then_killed_in_each_step() -> Figures {

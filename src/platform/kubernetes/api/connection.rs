@@ -18,6 +18,8 @@ pub(super) fn build_client(config: &Config) -> kube::Result<Client> {
     let resolver = service_fn(|name: Name| resolve(name.to_string(), 0));
     let mut tcp = HttpConnector::new_with_resolver(resolver);
     tcp.enforce_http(false);
+    // As in Go: else the second of two small writes may wait 40 ms for a delayed acknowledgement.
+    tcp.set_nodelay(true);
     match config.proxy_url.clone() {
         None => build_over(tcp, config),
         Some(it) if it.scheme_str() == Some("socks5") => build_over(SocksV5::new(it, tcp), config),

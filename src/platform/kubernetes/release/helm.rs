@@ -312,7 +312,7 @@ impl Helm {
         })
     }
 
-    /// Upgrades the release.
+    /// Upgrades the release, after a [`Self::dry_run`] of the same upgrade.
     pub(crate) async fn upgrade(&self, upgrade: &Upgrade, _: &Armed) -> Result<()> {
         self.run_upgrade("upgrade", upgrade).await.map(drop)
     }
@@ -334,6 +334,8 @@ impl Helm {
             .arg(chart)
             .args(["--version", &upgrade.version, reuse, "--output=json", "-f"])
             .arg(file);
+        // The dry run has validated these objects. Again, that would be over half of helm's time.
+        command.args((name == "upgrade").then_some("--disable-openapi-validation"));
         if let Some(patches) = &patches {
             patches.add_to(&mut command, self.is_helm_4().await?);
         }
@@ -417,6 +419,8 @@ impl Helm {
     /// Builds `helm NAME RELEASE` for the release's cluster and namespace.
     fn command(&self, name: &str) -> Command {
         let mut command = Command::new(&self.program);
+        // Fewer garbage collections save a quarter of its time.
+        command.env("GOGC", std::env::var_os("GOGC").unwrap_or("400".into()));
         command.args(name.split(' ')).arg(&self.release);
         command.args(["--kube-context", &self.context, "-n", &self.namespace]);
         if let Some(path) = &self.kubeconfig {
