@@ -473,6 +473,21 @@ spec:
     assert_eq!(policies(), [self_heal(), self_heal()]);
     platform.await_status(parent, "Synced");
     release.verify();
+
+    release
+        .run(&release.with_consent(&["rollback", "--lose-writes"]))
+        .expect(0);
+    let repository = format!("--repo={}", platform.root().display());
+    let early = release.run(&["land", &repository]).expect(5).text;
+    assert!(early.contains("git revert"), "{early}");
+    platform.shell("git revert --no-edit HEAD && git push --quiet");
+    platform.land(release, || sync(parent));
+    assert_eq!(policies(), [self_heal(), self_heal()]);
+    assert_eq!(
+        release.api(&release.member(0)).seal_status()["storage_type"],
+        "file"
+    );
+    release.run(&["report"]).expect(0);
     Figures {
         outage: Some(outage),
         client: None,

@@ -152,7 +152,7 @@ impl Release {
         assert_eq!(child.wait().unwrap().code(), Some(143));
         let status = self.run(&["status"]).expect(0).text;
         assert!(
-            status.contains("finished") && !status.contains("unknown"),
+            !status.contains("next:") && !status.contains("unknown"),
             "{status}"
         );
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::ResourceExt;
-use kube::api::DynamicObject;
+use kube::api::{DynamicObject, ListParams};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
@@ -356,10 +356,14 @@ impl KubernetesPlatform {
     async fn find_failure(&self, resumed: &[Automation]) -> Result<Option<String>> {
         for it in resumed {
             if let Some(api) = self.api_of(it).await? {
-                let object = call(format!("reading {it}"), api.get(&it.name)).await?;
-                let why = match &*it.kind {
-                    APPLICATION => needs_sync(&object.data).then(|| "not synced yet".to_owned()),
-                    _ => why_not_ready(&object),
+                let why = if it.kind == APPLICATION {
+                    // The least Role lists Applications, and gets none.
+                    let named = ListParams::default().fields(&format!("metadata.name={}", it.name));
+                    let found = call(format!("reading {it}"), api.list(&named)).await?;
+                    let is_behind = found.iter().any(|it| needs_sync(&it.data));
+                    is_behind.then(|| "not synced yet".to_owned())
+                } else {
+                    why_not_ready(&call(format!("reading {it}"), api.get(&it.name)).await?)
                 };
                 if let Some(why) = why {
                     return Ok(Some(format!("{it}: {why}")));
@@ -483,5 +487,21 @@ mod tests {
         );
         // A change that Flux has not seen yet.
         assert!(why_not_ready(&object(1, "True", "Applied revision: main")).is_some());
+    }
+
+    #[test]
+    fn application_needs_a_sync_until_it_has_applied_its_commit() {
+        let mut it = json!({"status": {
+            "sync": {"revisions": ["1.0", "new"]},
+            "operationState": {"phase": "Succeeded", "syncResult": {"revisions": ["1.0", "old"]}},
+            "resources": [{"status": "OutOfSync", "requiresPruning": true}],
+        }});
+        assert!(!needs_sync(&it));
+        it["status"]["resources"][0] = json!({"status": "OutOfSync"});
+        assert!(needs_sync(&it));
+        it["status"]["operationState"]["syncResult"] = it["status"]["sync"].clone();
+        assert!(!needs_sync(&it));
+        it["operation"] = json!({"sync": {}});
+        assert!(needs_sync(&it));
     }
 }
