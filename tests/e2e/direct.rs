@@ -37,11 +37,12 @@ fn migrate_after_restart() -> (f64, Figures) {
     println!("    after the deletion of the pod: {restart:.1} s");
     let client = Client::start(&release);
     let output = release.run(&release.with_consent(&DIRECT)).expect(0);
-    let client = Some(client.end());
+    let gap = client.end();
+    let client = Some(gap);
     let figures = verify_migration(&release, &output);
     release.expect_hook_unseals();
     release.verify();
-    (client.unwrap() - restart, Figures { client, ..figures })
+    (gap - restart, Figures { client, ..figures })
 }
 
 pub fn full_direct_route_is_rolled_back_then_killed_in_each_step() -> Figures {
