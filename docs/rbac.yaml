@@ -128,6 +128,9 @@ rules:
   - apiGroups: [rbac.authorization.k8s.io]
     resources: [roles, rolebindings]
     verbs: [get, list, create, update, patch, delete]
+  - apiGroups: [monitoring.coreos.com]
+    resources: [servicemonitors, prometheusrules]
+    verbs: [get, create, update, patch, delete]
   # The chart's injector and Ingress.
   - apiGroups: [apps]
     resources: [deployments]

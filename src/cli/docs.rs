@@ -12,7 +12,9 @@ macro_rules! topics {
 }
 
 /// The pages by the names that messages use.
-const TOPICS: [(&str, &str); 31] = topics![
+const TOPICS: [(&str, &str); 35] = topics![
+    "whole-way" "guide/whole-way.md",
+    "platforms" "platforms.md",
     "rehearse" "guide/rehearse.md",
     "kubernetes" "guide/migrate-on-kubernetes.md",
     "hosts" "guide/migrate-on-a-host.md",
@@ -27,6 +29,8 @@ const TOPICS: [(&str, &str); 31] = topics![
     "clean-up" "guide/clean-up.md",
     "health" "guide/health.md",
     "backups" "guide/backups.md",
+    "monitoring" "guide/monitoring.md",
+    "alerts" "alerts.yaml",
     "scale" "guide/scale.md",
     "migrate-seal" "guide/migrate-seal.md",
     "rotate-keys" "guide/rotate-keys.md",

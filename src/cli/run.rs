@@ -106,6 +106,7 @@ impl StartArgs {
             .inputs
             .extend(self.image.map(|it| (IMAGE.to_owned(), it)));
         let runbook = self.runbook.choose_route(runbook, &target, &range).await?;
+        let runbook = self.runbook.ask_route(runbook, &range, &self.run).await?;
         let own = own(&target)?;
         let own = RunOptions {
             range,

@@ -56,7 +56,8 @@ pub(super) fn list_leftovers(state: &State, journal: &Path) -> Vec<String> {
         return Vec::new();
     }
     let mut leftovers = state.undo_summaries().to_vec();
-    leftovers.retain(|it| it.starts_with("to do: "));
+    let has_landed = leftovers.join("").contains("manage the release again");
+    leftovers.retain(|it| it.starts_with("to do: ") && !(has_landed && it.contains("baoctl land")));
     let operation = operation::of_run(state);
     // No server ran on Raft before the release was switched to it. Lost writes are in such files.
     let starts_raft = operation.profile().starts_raft;

@@ -27,6 +27,7 @@ mod hindered;
 mod journal;
 mod max_outage;
 mod migration;
+mod monitoring;
 mod namespaces;
 mod operator;
 mod other_systems;
