@@ -191,6 +191,8 @@ mod tests {
         const RBAC: &str = "rbac.authorization.k8s.io";
         const CSI: &str = "secrets-store.csi.x-k8s.io";
         const SNAPSHOTS: &str = "snapshot.storage.k8s.io";
+        const MONITORING: &str = "monitoring.coreos.com";
+        const OF_CHART: &str = "get create update patch delete";
         let mut wanted = BTreeSet::new();
         for &(group, resource, verbs) in EVERY_RUN
             .iter()
@@ -220,6 +222,8 @@ mod tests {
                 "list",
             ),
             ("Role", "apps", "deployments", "get patch"),
+            ("Role", MONITORING, "servicemonitors", OF_CHART),
+            ("Role", MONITORING, "prometheusrules", OF_CHART),
             ("Role", "networking.k8s.io", "ingresses", "get list patch"),
             ("Role", "gateway.networking.k8s.io", "httproutes", "list"),
             ("Role", "gateway.networking.k8s.io", "tlsroutes", "list"),
