@@ -18,7 +18,9 @@ use super::support::entry_paths::SOURCE_PATHS;
 use super::support::key_files::WRITTEN_KEYS;
 use super::support::return_point::RETURN_POINT;
 use super::support::rolling::OUTDATED;
-use super::support::run_files::{BACKUP_SNAPSHOT, JOB_SNAPSHOT, STORE_SNAPSHOT, WRITTEN_STORE};
+use super::support::run_files::{
+    BACKUP_SNAPSHOT, JOB_SNAPSHOT, MEMBER_STORES, STORE_SNAPSHOT, WRITTEN_STORE,
+};
 use super::support::voters::observe_voters;
 use crate::files::remove_file;
 
@@ -252,6 +254,7 @@ pub(crate) fn list_copies_in(directory: &Path) -> Vec<PathBuf> {
     let names = COPIES
         .into_iter()
         .chain(STORES)
+        .chain(MEMBER_STORES)
         .chain(OF_REQUESTS)
         .chain(LISTS);
     let paths =

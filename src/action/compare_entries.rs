@@ -62,6 +62,11 @@ impl Action for CompareEntries {
         if let Some(skipped) = skip_without_token(ctx).await? {
             return Ok(skipped);
         }
+        if ctx.is_repair() && ctx.followers().is_empty() {
+            return Ok(Observation::NotApplicable(
+                "the target has one member".to_owned(),
+            ));
+        }
         Ok(Observation::of_fact(ctx, evidence))
     }
 

@@ -12,11 +12,18 @@ pub struct CompareMembers;
 
 #[async_trait]
 impl Action for CompareMembers {
+    fn applies(&self, ctx: &Context) -> bool {
+        !ctx.is_repair() || ctx.cluster_address.is_some()
+    }
+
     fn title(&self, _: &Context) -> String {
         "compare every entry with the cluster's".to_owned()
     }
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
+        if !self.applies(ctx) {
+            return Ok(Vec::new());
+        }
         let (first, at) = (ctx.first()?, &ctx.cluster()?.api);
         Ok(calls![
             "{at}: PUT sys/wrapping/wrap, valid for one second",
@@ -25,6 +32,11 @@ impl Action for CompareMembers {
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
+        if !self.applies(ctx) {
+            return Ok(Observation::NotApplicable(
+                "no other machine is named".to_owned(),
+            ));
+        }
         Ok(Observation::of_fact(ctx, evidence))
     }
 

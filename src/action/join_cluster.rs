@@ -4,10 +4,10 @@
 //! entries. Until then nothing depends on it, and it can be restarted.
 
 use super::prelude::*;
-use super::support::cluster::{rollback_label, unseal_node};
+use super::support::cluster::{join_and_unseal, rollback_label, unseal_node};
 use super::support::release::{apply_switch, start_dependents};
 use super::support::voters::{advance_index, await_applied_index, find_remaining_members};
-use crate::bao::{self, Node, RaftServer, Tunnel};
+use crate::bao::{self, Node, RaftServer};
 use crate::platform::{PreviousRelease, RaftSwitch};
 
 /// See [`super::ActionSpec::JoinCluster`].
@@ -89,21 +89,7 @@ async fn start_member(ctx: &Context, keys: &Keys, armed: &Armed) -> Result<()> {
         let label = format!("interrupted-join-{}", ctx.run);
         ctx.platform.restart_empty(&first, &label, armed).await?;
     }
-    let tunnel = match &cluster.certificate {
-        Some(pem) => Some(Tunnel::open(&cluster.api, pem.as_bytes()).await?),
-        None => None,
-    };
-    let address = tunnel.as_ref().map_or(&*cluster.api, Tunnel::address);
-    node.join_raft(address, armed).await?;
-    // The server answers the challenge through the tunnel when it is unsealed.
-    match unseal_node(ctx, node.as_ref(), keys, armed).await {
-        Err(Error::Stuck { what, last, after }) => {
-            let why = "the leader of the cluster connects to its port 8201: open it";
-            let what = format!("{what} ({why})");
-            Err(Error::Stuck { what, last, after })
-        }
-        unsealed => unsealed,
-    }
+    join_and_unseal(ctx, node.as_ref(), cluster, keys, armed).await
 }
 
 /// Returns the change that lets this server store all that the cluster does.

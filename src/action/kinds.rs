@@ -24,6 +24,8 @@ pub(crate) enum Property {
     Harmless,
     /// It finds problems that `baoctl check` does not.
     Unchecked,
+    /// It is newer than the released [`ActionSpec`], which cannot grow: `Part` holds its name.
+    Unlisted,
 }
 
 impl Property {
@@ -93,10 +95,22 @@ impl ActionKind {
     }
 }
 
+const fn is_name(one: &str, other: &str) -> bool {
+    one.eq_ignore_ascii_case(other)
+}
+
+const fn find_row(name: &str) -> &'static ActionKind {
+    let mut at = 0;
+    while !is_name(KINDS[at].name, name) {
+        at += 1;
+    }
+    &KINDS[at]
+}
+
 /// Makes [`KINDS`] and methods of [`ActionSpec`]. A variant without a row does not compile.
 macro_rules! kinds {
     (|$voters:ident| $(
-        $variant:ident $fields:tt: $name:expr, $impact:ident, $undo:ident, [$($property:ident),*]
+        $variant:ident $fields:tt $(by $part:ident)?: $name:expr, $impact:ident, $undo:ident, [$($property:ident),*]
             => $action:expr $(, $rule:ident $texts:tt $(if $applies:expr)?)*;
     )*) => {
         const KINDS: &[ActionKind] = &[$(ActionKind {
@@ -107,10 +121,10 @@ macro_rules! kinds {
         }),*];
 
         impl ActionSpec {
+            #[expect(unused_variables, reason = "few rows depend on a parameter")]
             const fn row(&self) -> &'static ActionKind {
-                enum Index { $($variant),* }
                 match self {
-                    $(Self::$variant { .. } => &KINDS[Index::$variant as usize],)*
+                    $(Self::$variant $fields $(if is_name($part.as_str(), $name))? => const { find_row($name) },)*
                 }
             }
 
@@ -119,7 +133,7 @@ macro_rules! kinds {
             pub(crate) fn rules(&self) -> Vec<Rule> {
                 let mut rules = Vec::new();
                 match self.clone() {
-                    $(Self::$variant $fields => {
+                    $(Self::$variant $fields $(if is_name(&$part, $name))? => {
                         $($(if $applies)? { rules.push(Rule::$rule $texts); })*
                     })*
                 }
@@ -129,7 +143,7 @@ macro_rules! kinds {
             /// Builds the action with its parameters. `voters` is the number of its runbook.
             pub fn build(&self, $voters: u32) -> Box<dyn Action> {
                 match self.clone() {
-                    $(Self::$variant $fields => Box::new($action),)*
+                    $(Self::$variant $fields $(if is_name(&$part, $name))? => Box::new($action),)*
                 }
             }
         }
@@ -175,7 +189,7 @@ kinds! { |voters|
     ResumeAutomation {}: "resume-automation", Change, Ordered, [Single]
         => suspend_automation::ResumeAutomation,
         Prerequisite("suspend-automation", "nothing is suspended before that"),
-        Prerequisite("restore or operator-migrate or write-store or store-keys or add-members or roll-members: {to: all} or activate-keys",
+        Prerequisite("restore or operator-migrate or write-store or store-keys or add-members or roll-members: {to: all} or activate-keys or rejoin-members",
             "a Job could initialise the empty server");
 
     RouteToFirst {}: "route-to-first", Change, Ordered, [Single, ForFollowers]
@@ -300,7 +314,7 @@ kinds! { |voters|
         FollowUp("compare-members", "missing entries would go unnoticed");
 
     CompareMembers {}: "compare-members", Change, Ordered, [] => compare_members::CompareMembers,
-        Prerequisite("join-cluster", "there is nothing to compare before that");
+        Prerequisite("join-cluster or rejoin-members", "there is nothing to compare before that");
 
     Unseal { members, key }: "unseal", Change, Ordered, [] => unseal::Unseal { members, key },
         Prerequisite("init", "the temporary key comes from it") if key == Key::Temporary,
@@ -340,7 +354,7 @@ kinds! { |voters|
         Prerequisite("unseal: {key: old}", "they are needed until the old key works");
 
     CompareEntries {}: "compare-entries", Change, Ordered, [] => compare_entries::CompareEntries,
-        Prerequisite("unseal: {key: old} or add-members", "only unsealed data can be compared");
+        Prerequisite("unseal: {key: old} or add-members or rejoin-members", "only unsealed data can be compared");
 
     CompareConfiguration {}: "compare-configuration", Change, Ordered, []
         => compare_configuration::CompareConfiguration,
@@ -429,6 +443,23 @@ kinds! { |voters|
 
     Pause { question, skippable }: "pause", Read, Ordered, []
         => pause::Pause { question, skippable };
+
+    Part { part } by part: "examine-members", Change, Leftover, [Unlisted, Single, Harmless]
+        => repair::Repair::Examine,
+        Prerequisite("preflight", "the release must be on Raft");
+
+    Part { part } by part: "plan-repair", Read, Ordered, [Unlisted] => repair::Repair::Plan,
+        Prerequisite("examine-members", "it needs the diagnosis");
+
+    Part { part } by part: "save-stores", Outage, Ordered, [Unlisted, Single] => repair::Repair::Save,
+        Prerequisite("plan-repair", "the consent shows the plan"),
+        Prerequisite("suspend-automation", "a Job could initialise an empty member");
+
+    Part { part } by part: "recover-quorum", Outage, Ordered, [Unlisted] => repair::Repair::Recover,
+        Prerequisite("save-stores", "it needs the saved store");
+
+    Part { part } by part: "rejoin-members", Change, Ordered, [Unlisted] => repair::Repair::Rejoin,
+        Prerequisite("recover-quorum", "members need a leader to join");
 
     Part { part }: crate::earlier::PART, Read, Ordered, [] => pause::Part(part);
 }

@@ -30,6 +30,7 @@ mod prelude;
 mod prepare_followers;
 mod prepare_snapshot;
 mod read_keys;
+mod repair;
 mod replace_source;
 mod restore;
 mod return_to_source;

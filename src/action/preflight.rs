@@ -33,7 +33,8 @@ impl Action for Preflight {
             }
             (None, Some(source)) if failed.is_empty() => {
                 let (entries, bytes) = (source.entries, HumanBytes(source.bytes));
-                Evidence::new(format!("{passed}; {entries} entries, {bytes}"))
+                let size = (!ctx.is_repair()).then(|| format!("; {entries} entries, {bytes}"));
+                Evidence::new(passed + &size.unwrap_or_default())
                     .with(&source)
                     .with(&ctx.platform.release().await?)
                     .with_optional(ctx.find::<CheckedCluster>())
@@ -65,6 +66,9 @@ fn describe_group(ctx: &Context, group: CheckGroup) -> Result<Vec<String>> {
     ];
     Ok(match group {
         CheckGroup::Platform | CheckGroup::PlatformWithKey | CheckGroup::Repository => Vec::new(),
+        CheckGroup::Server if ctx.is_repair() => {
+            calls!["each member: GET sys/seal-status, sys/leader"]
+        }
         CheckGroup::Server => [of_server, on_raft].concat(),
         CheckGroup::Source => [of_server, of_members].concat(),
         CheckGroup::OtherRelease => [of_server, on_raft, of_members].concat(),

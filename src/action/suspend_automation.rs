@@ -22,6 +22,12 @@ fn is_suspended_by_run(automation: &Automation) -> bool {
     automation.suspended == Some(SuspendedBy::Run)
 }
 
+/// True for a reconciler that has to wait for Git. A repair gives Git nothing new.
+fn awaits_git(ctx: &Context, automation: &Automation) -> bool {
+    let is_held = |it: Diagnosis| it.held.contains(&automation.to_string());
+    automation.reconciles && ctx.find().is_none_or(is_held)
+}
+
 #[async_trait]
 impl Action for SuspendAutomation {
     fn title(&self, _: &Context) -> String {
@@ -57,6 +63,9 @@ impl Action for SuspendAutomation {
     }
 
     async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+        if ctx.is_repair() {
+            return resume(ctx, &armed, |it| !awaits_git(ctx, it)).await;
+        }
         if ctx.find::<SuspendedReconcilers>().is_none() {
             let all = ctx.platform.find_automation().await?;
             if all.iter().any(|it| it.reconciles) {
@@ -106,7 +115,11 @@ async fn suspend_all(ctx: &Context, armed: &Armed) -> Result<String> {
 }
 
 /// Resumes automation that this run suspended and that is `wanted`.
-async fn resume(ctx: &Context, armed: &Armed, wanted: fn(&Automation) -> bool) -> Result<String> {
+async fn resume(
+    ctx: &Context,
+    armed: &Armed,
+    wanted: impl Fn(&Automation) -> bool,
+) -> Result<String> {
     let mut all = ctx.platform.find_automation().await?;
     all.retain(|it| is_suspended_by_run(it) && wanted(it));
     for automation in &all {
@@ -134,7 +147,7 @@ impl Action for ResumeAutomation {
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
         let all = ctx.platform.find_automation().await?;
-        let can_resume = |it: &Automation| is_suspended_by_run(it) && !it.reconciles;
+        let can_resume = |it: &Automation| is_suspended_by_run(it) && !awaits_git(ctx, it);
         Ok(if all.iter().any(can_resume) {
             Observation::Pending
         } else if all.is_empty() {
@@ -145,7 +158,7 @@ impl Action for ResumeAutomation {
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
-        resume(ctx, &armed, |it| !it.reconciles).await?;
+        resume(ctx, &armed, |it| !awaits_git(ctx, it)).await?;
         Ok(evidence(ctx, &ctx.platform.find_automation().await?).into())
     }
 

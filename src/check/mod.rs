@@ -15,6 +15,7 @@ mod other_cluster;
 mod other_release;
 mod reachable;
 mod release;
+mod repair;
 mod repository;
 mod request;
 mod seal;
@@ -157,6 +158,7 @@ pub async fn run_checks(ctx: &Context) -> Result<Checked> {
             CheckGroup::Source => source = check_source(ctx, findings).await?,
             CheckGroup::OtherRelease => source = other_release::check(ctx, findings).await?,
             CheckGroup::NewMembers => source = cluster::check(ctx, findings).await?,
+            CheckGroup::Server if ctx.is_repair() => source = repair::check(ctx, findings).await?,
             CheckGroup::Server => source = cluster::check_server(ctx, findings).await?,
             CheckGroup::Request => {
                 if next_start::has_unloaded_seal(ctx, findings).await? {

@@ -9,8 +9,8 @@ use super::args::OutputArgs;
 use super::target::RELEASE;
 use super::{
     attach, backup, check, cleanup, completions, docs, earlier, history, hosts, join, land, man,
-    migrate_raft, migrate_seal, migrate_vault, rehearse, report, reseed, restore, resume, rollback,
-    rotate_keys, runbook, scale, snapshot, status, upgrade, watch,
+    migrate_raft, migrate_seal, migrate_vault, rehearse, repair, report, reseed, restore, resume,
+    rollback, rotate_keys, runbook, scale, snapshot, status, upgrade, watch,
 };
 use crate::attach::{can_ask, is_run_process};
 use crate::session::{Exit, OrExit, Result, stop_on_signal};
@@ -50,7 +50,7 @@ Exit codes:
 Documentation: `baoctl docs` lists the guides, and `man baoctl` has the commands";
 
 /// The commands that change a cluster on Raft as it is.
-pub(super) const ON_RAFT: [&str; 3] = ["migrate-seal", "rotate-keys", "upgrade"];
+pub(super) const ON_RAFT: [&str; 4] = ["repair", "migrate-seal", "rotate-keys", "upgrade"];
 
 /// True for a flag that a command shares with others and has no use for.
 fn is_useless(command: &str, flag: &str) -> bool {
@@ -88,7 +88,7 @@ const TASKS: [(&str, &[&str]); 8] = [
     ("After it", &["history", "report", "land", "cleanup"]),
     (
         "Change a cluster on Raft",
-        &["scale", "migrate-seal", "rotate-keys", "upgrade"],
+        &["scale", "migrate-seal", "rotate-keys", "upgrade", "repair"],
     ),
     ("Practise on this machine", &["rehearse"]),
     ("Data", &["backup", "snapshot"]),
@@ -125,6 +125,7 @@ enum Command {
     MigrateSeal(migrate_seal::Args),
     RotateKeys(rotate_keys::Args),
     Upgrade(upgrade::Args),
+    Repair(repair::Args),
     Rehearse(rehearse::Args),
     Backup(backup::Args),
     Snapshot(snapshot::Args),
@@ -214,6 +215,7 @@ fn run(command: Command) -> Result<Exit> {
         Command::MigrateSeal(args) => launch(args.start.live_output(), migrate_seal::run(args)),
         Command::RotateKeys(args) => launch(args.start.live_output(), rotate_keys::run(args)),
         Command::Upgrade(args) => launch(args.start.live_output(), upgrade::run(args)),
+        Command::Repair(args) => launch(args.start.live_output(), repair::run(args)),
         Command::Join(args) => launch(args.start.live_output(), join::run(args)),
         Command::Rehearse(args) => launch(Some(args.output.clone()), rehearse::run(args)),
         Command::Resume(args) => launch(args.run.live_output(false), resume::run(args)),

@@ -3,6 +3,7 @@
 //! Each machine runs its own `baoctl`, with its own journal. This process asks each where it stands, and
 //! starts or resumes what is missing, in order. It keeps nothing, so it can be killed and started again.
 
+mod repair;
 mod rolling;
 mod ssh;
 mod status;
@@ -23,7 +24,8 @@ use crate::ui;
 /// The flag that names the machines.
 pub(super) const HOST: &str = "host";
 /// The commands that have this flag.
-pub(super) const COMMANDS: [&str; 9] = [
+pub(super) const COMMANDS: [&str; 10] = [
+    "repair",
     "history",
     "check",
     "upgrade",
@@ -129,7 +131,7 @@ pub(super) async fn run(matches: ArgMatches, root: clap::Command) -> Result<Exit
     }
     if let Some(run) = hosts.run {
         if !COMMANDS.contains(&run.as_str()) && hosts.machines.len() > 1 {
-            let why = "each machine has ids of its own: name the run as migrate-raft, migrate-seal or upgrade";
+            let why = "each machine has ids of its own: name the run as migrate-raft, migrate-seal, upgrade or repair";
             return Exit::Usage.refuse(why, hosts.again("history"));
         }
         hosts.flags.push(run.clone());
@@ -152,6 +154,7 @@ pub(super) async fn run(matches: ArgMatches, root: clap::Command) -> Result<Exit
     }
     let rolling = hosts.find_rolling()?;
     let outcome = match name {
+        "repair" | "resume" if rolling == Some("repair") => hosts.repair(given),
         _ if let Some(rolling) = rolling => hosts.roll(rolling, given),
         "status" | "history" | "cleanup" => hosts.each(),
         "rollback" => hosts.roll_back(given),

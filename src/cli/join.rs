@@ -28,7 +28,8 @@ pub struct Args {
     pub(super) start: StartArgs,
 }
 
-pub(super) async fn run(args: Args) -> Result<Exit> {
+/// Returns the address of a cluster, with the certificate of a file or a text.
+pub(super) fn read_address(api: String, certificate: Option<String>) -> Result<ClusterAddress> {
     let read = |given: String| -> Result<String> {
         if given.contains("-----BEGIN") {
             return Ok(given);
@@ -36,9 +37,13 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
         let file = check_readable("--certificate", Path::new(&given))?;
         Ok(crate::files::read_saved_text(&file)?)
     };
-    let pem = args.certificate.map(read).transpose()?;
+    let pem = certificate.map(read).transpose()?;
+    Ok(ClusterAddress::new(api, pem.as_deref()))
+}
+
+pub(super) async fn run(args: Args) -> Result<Exit> {
     let options = RunOptions {
-        cluster_address: Some(ClusterAddress::new(args.address, pem.as_deref())),
+        cluster_address: Some(read_address(args.address, args.certificate)?),
         ..RunOptions::default()
     };
     args.start.on_host()?.start(RunKind::Join, options).await

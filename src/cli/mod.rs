@@ -19,6 +19,7 @@ mod migrate_raft;
 mod migrate_seal;
 mod migrate_vault;
 mod rehearse;
+mod repair;
 mod report;
 mod reseed;
 mod restore;

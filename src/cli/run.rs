@@ -8,6 +8,7 @@ use crate::attach::Host;
 use crate::context::{IMAGE, Request};
 use crate::journal::State;
 use crate::model::Mode;
+use crate::operation::Command;
 use crate::session::{
     CleanupOptions, CommandError, Exit, OpenTarget, OrExit, Result, RunCommand, RunKind,
     RunOptions, RunSession, check_range, show_error,
@@ -20,9 +21,9 @@ pub struct StartArgs {
     pub(super) target: TargetArgs,
     #[command(flatten)]
     pub(super) runbook: RunbookArgs,
-    /// The image of `upgrade --image`.
+    /// An input that only one command has, by its name: `upgrade --image`, `repair --gone`.
     #[arg(skip)]
-    pub(super) image: Option<String>,
+    pub(super) input: Option<(String, String)>,
     /// Print each call and change nothing
     #[arg(long)]
     dry_run: bool,
@@ -49,7 +50,11 @@ impl StartArgs {
     }
 
     /// Starts a run of this kind and runs it to its end. `own` has the options of the command itself.
-    pub(super) async fn start(self, kind: RunKind, own: RunOptions) -> Result<Exit> {
+    pub(super) async fn start(
+        self,
+        kind: impl Into<&'static Command>,
+        own: RunOptions,
+    ) -> Result<Exit> {
         // A run is large, and so is a future that holds one.
         Box::pin(self.start_with(kind, |_| Ok(own))).await
     }
@@ -61,20 +66,7 @@ impl StartArgs {
         repository: RepositoryArgs,
         request: impl AsyncFnOnce(&OpenTarget) -> Result<Request>,
     ) -> Result<Exit> {
-        if self.steps.max_outage.is_some() {
-            let why = format!(
-                "`baoctl {}` has no outage that --max-outage could limit",
-                kind.command()
-            );
-            return Exit::Usage.refuse(why, "the same command without it");
-        }
-        let target = Box::pin(self.target.open(true, None)).await?;
-        let status = target.command("status");
-        let release = target.platform.release().await;
-        let members = release.or_exit(Exit::Failed, &[&status])?.replicas;
-        let voters = parse_voters(&members.to_string())
-            .map_err(|why| format!("the release has {members} members, and {why}"));
-        self.runbook.voters = Some(voters.or_exit(Exit::Preflight, &[&status])?);
+        let target = self.count_members(kind.command()).await?;
         let options = RunOptions {
             request: Some(request(&target).await?),
             repository: repository.source()?,
@@ -84,27 +76,44 @@ impl StartArgs {
         self.start(kind, options).await
     }
 
+    /// Gives the run as many voters as the release has members. Returns the target to observe.
+    pub(super) async fn count_members(&mut self, command: &str) -> Result<OpenTarget> {
+        if self.steps.max_outage.is_some() {
+            let why = format!("`baoctl {command}` has no outage that --max-outage could limit");
+            return Exit::Usage.refuse(why, "the same command without it");
+        }
+        let target = Box::pin(self.target.open(true, None)).await?;
+        let status = target.command("status");
+        let release = target.platform.release().await;
+        let members = release.or_exit(Exit::Failed, &[&status])?.replicas;
+        let voters = parse_voters(&members.to_string())
+            .map_err(|why| format!("the release has {members} members, and {why}"));
+        self.runbook.voters = Some(voters.or_exit(Exit::Preflight, &[&status])?);
+        Ok(target)
+    }
+
     /// Starts a run with options that depend on the target.
     pub(super) async fn start_with(
         self,
-        kind: RunKind,
+        kind: impl Into<&'static Command>,
         own: impl FnOnce(&OpenTarget) -> Result<RunOptions>,
     ) -> Result<Exit> {
-        let other_command = kind.details().on_host;
-        if let Some(next) = other_command.filter(|_| self.target.kind() == PlatformKind::Host) {
-            let why = format!("`baoctl {}` works on Kubernetes only", kind.command());
+        let command: &Command = kind.into();
+        if let Some(next) = command
+            .on_host
+            .filter(|_| self.target.kind() == PlatformKind::Host)
+        {
+            let why = format!("`baoctl {}` works on Kubernetes only", command.name);
             return Exit::Usage.refuse(why, next);
         }
         let named = self.runbook.runbook.as_deref();
-        let named = self.target.runbook(kind, named);
-        let runbook = self.runbook.set_voters(kind.load(named)?)?;
+        let named = self.target.runbook(command.kind, named);
+        let runbook = self.runbook.set_voters(command.load(named)?)?;
         let range = self.steps.range();
         check_range(&runbook, &range, None)?;
         let mut target = self.target.open(self.dry_run, Some(&runbook)).await?;
         target.inputs.remove(IMAGE);
-        target
-            .inputs
-            .extend(self.image.map(|it| (IMAGE.to_owned(), it)));
+        target.inputs.extend(self.input);
         let runbook = self.runbook.choose_route(runbook, &target, &range).await?;
         let runbook = self.runbook.ask_route(runbook, &range, &self.run).await?;
         let own = own(&target)?;

@@ -53,7 +53,7 @@ pub struct TargetArgs {
     )]
     pub container: Option<String>,
     /// Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check,
-    /// migrate-raft, migrate-seal, upgrade, status, history, resume, rollback and cleanup
+    /// migrate-raft, migrate-seal, upgrade, repair, status, history, resume, rollback and cleanup
     #[arg(
         long,
         value_name = "USER@HOST,…",

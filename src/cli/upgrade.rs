@@ -2,7 +2,7 @@
 
 use super::args::RepositoryArgs;
 use super::run::StartArgs;
-use crate::context::Request;
+use crate::context::{IMAGE, Request};
 use crate::session::{Exit, Result, RunKind};
 
 /// Upgrade a cluster on Raft, one member at a time
@@ -49,7 +49,7 @@ fn parse_image(given: &str) -> std::result::Result<String, &'static str> {
 }
 
 pub(super) async fn run(mut args: Args) -> Result<Exit> {
-    args.start.image = args.image;
+    args.start.input = args.image.map(|it| (IMAGE.to_owned(), it));
     let request = async |_: &_| Ok(Request::Version(args.to));
     args.start
         .start_request(RunKind::Upgrade, args.repository, request)

@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::{
-    Achievement, AutoSeal, AwaitedPromotion, CheckedCluster, Error, FormerImage, FormerShares,
-    NewShares, RestartFindings, Result, RetiredShares, ReturnPoint, RolledMembers, SilentMounts,
-    Timings, TriedChange, VerifiedKeys,
+    Achievement, AutoSeal, AwaitedPromotion, CheckedCluster, ChosenStore, Diagnosis, Error,
+    FormerImage, FormerShares, NewShares, RecoveredIndex, RestartFindings, Result, RetiredShares,
+    ReturnPoint, RolledMembers, SilentMounts, Timings, TriedChange, VerifiedKeys,
 };
 use crate::bao::{AuditDevice, Mount};
 use crate::journal::State;
@@ -113,6 +113,9 @@ facts! {
     FormerShares: "former-shares" from "update-unseal-secret",
     RetiredShares: "retired-shares" from "update-unseal-secret",
     VerifiedKeys: "verified-keys" from "verify-keys",
+    Diagnosis: "diagnosis" from "examine-members",
+    ChosenStore: "chosen-store" from "save-stores",
+    RecoveredIndex: "recovered-index" from "recover-quorum",
     KeptSnapshot: "kept-snapshot" from "keep-snapshot",
     Achievement: "achievement" from "roll-members` or `activate-keys",
 }

@@ -12,6 +12,7 @@ mod members;
 pub mod migration_lock;
 mod namespaces;
 mod origin;
+mod repair;
 mod request;
 mod run_context;
 pub mod sealed_data;
@@ -29,6 +30,10 @@ pub use keys::{Keys, ROOT_TOKEN, UNSEAL_KEY, decode_share, read_shares};
 pub use member_health::{MemberHealth, observe_member_health};
 pub(crate) use namespaces::{MountedPlugin, Namespaces, UNSEAL_NAMESPACE, name_all};
 pub use origin::{CheckGroup, DataOrigin};
+pub(crate) use repair::{
+    ChosenStore, Diagnosis, EXAMINE_MEMBERS, GONE, MemberStore, REPAIR_AGAIN, RecoveredIndex,
+    format_gone,
+};
 pub(crate) use request::{
     Achievement, CheckedCluster, FormerImage, FormerShares, IMAGE, NewShares, RestartFindings,
     RetiredShares, ReturnPoint, RolledMembers, SilentMounts, TriedChange, VerifiedKeys, name_image,

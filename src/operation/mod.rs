@@ -7,6 +7,7 @@ mod keys;
 mod migrate;
 mod plain;
 mod progress;
+mod repair;
 mod request;
 mod reseed;
 mod restore;
@@ -19,6 +20,7 @@ mod vault;
 
 pub(crate) use migrate::faster_runbook;
 pub(crate) use progress::{Progress, Started};
+pub(crate) use repair::REPAIR;
 pub(crate) use reseed::is_cluster_of_run;
 pub(crate) use route::choose_route;
 pub use {join::has_joined, source::had_no_clients, source::has_other_cluster};
@@ -92,6 +94,11 @@ impl Profile {
     pub(crate) fn is_started_by(&self, command: &str) -> bool {
         let joins = self.command.kind == RunKind::Join && command == migrate::COMMAND.name;
         joins || self.marker.is_some() && command == self.command.name
+    }
+
+    /// True if it leaves the release as it is, so that Git needs nothing of it.
+    pub(crate) fn keeps_release(&self) -> bool {
+        *self.command == REPAIR
     }
 
     /// True if the target has other data afterwards.
@@ -234,8 +241,15 @@ impl RunKind {
     }
 }
 
+impl From<RunKind> for &'static Command {
+    fn from(kind: RunKind) -> Self {
+        kind.details()
+    }
+}
+
 /// The operations with a marker. Those before the migration seal a source too.
-const MARKED: [&dyn Operation; 9] = [
+const MARKED: [&dyn Operation; 10] = [
+    &repair::Repair,
     &vault::VAULT,
     &restore::Restore,
     &reseed::RESEED,
@@ -284,7 +298,7 @@ pub(crate) fn inform(runbook: &Runbook, ctx: Context) -> Context {
         kinds: list_kinds(runbook).collect(),
         children: find_children(|kind| has(runbook, kind)),
         stops_other_cluster: has(runbook, "stop-other-cluster"),
-        adds_members: profile.command.kind == RunKind::Scale,
+        adds_members: *profile.command == scale::COMMAND,
         ..ctx
     }
 }

@@ -36,6 +36,11 @@ pub const EMBEDDED: [(&str, &str); 14] = embed![
     "upgrade",
 ];
 
+/// Lists all built-in runbooks. [`EMBEDDED`] is released, and cannot grow.
+pub(crate) fn list_embedded() -> impl Iterator<Item = (&'static str, &'static str)> {
+    EMBEDDED.into_iter().chain(embed!["repair",])
+}
+
 /// A runbook with its text and its file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Loaded {
@@ -65,12 +70,12 @@ impl Loaded {
 
     /// Loads a built-in runbook.
     pub fn named(name: &str) -> Result<Self> {
-        let Some((_, text)) = EMBEDDED.iter().find(|(known, _)| *known == name) else {
-            let known = EMBEDDED.map(|(known, _)| known);
+        let Some((_, text)) = list_embedded().find(|(known, _)| *known == name) else {
+            let known: Vec<&str> = list_embedded().map(|(known, _)| known).collect();
             return Err(Error::Unknown {
                 name: name.to_owned(),
                 hint: suggest(name, &known),
-                known: known.to_vec(),
+                known,
             });
         };
         Self::parse(text, name, None)

@@ -134,13 +134,13 @@ mod tests {
     use std::fmt::Write;
 
     use super::*;
-    use crate::runbook::{EMBEDDED, Loaded};
+    use crate::runbook::{Loaded, list_embedded};
 
     /// Each action that the built-in runbooks use, by its name; they use all that have rules but one.
     fn actions() -> BTreeMap<&'static str, ActionSpec> {
         let storage = StorageKind::File;
-        let books = EMBEDDED.map(|(name, _)| Loaded::named(name).unwrap().runbook);
-        let steps = books.into_iter().flat_map(|book| book.steps);
+        let books = list_embedded().map(|(name, _)| Loaded::named(name).unwrap().runbook);
+        let steps = books.flat_map(|book| book.steps);
         let actions = steps.flat_map(|step| step.actions);
         let actions = actions.chain([ActionSpec::AwaitStorage { storage }]);
         actions.map(|it| (it.rule_name(), it)).collect()

@@ -10,7 +10,7 @@ use serde_saphyr::Spanned;
 
 use super::manual::ManualStep;
 use super::model::{Runbook, Step};
-use crate::action::ActionSpec;
+use crate::action::{ActionSpec, Property};
 
 /// The version, which is read first: a later format may have any other fields.
 #[derive(Deserialize)]
@@ -109,6 +109,9 @@ impl<'de> Visitor<'de> for ActionVisitor {
     }
 
     fn visit_str<E: de::Error>(self, kind: &str) -> Result<ActionSpec, E> {
+        if Property::Unlisted.is_of(kind) {
+            return Ok(ActionSpec::Part { part: kind.into() });
+        }
         let nothing = BTreeMap::<&str, u32>::new();
         let map = BTreeMap::from([(kind, nothing)]).into_deserializer();
         ActionSpec::deserialize(MapAccessDeserializer::new(map))

@@ -18,7 +18,7 @@ pub(super) async fn check_new_run(
 ) -> Result<()> {
     if profile.replaces_data() {
         check_not_migrated(target, chain, options.snapshot.as_ref()).await?;
-    } else {
+    } else if !profile.keeps_release() {
         check_has_landed(target, chain, options).await?;
     }
     // A change of a cluster on Raft neither reads nor writes those Secrets.
@@ -82,6 +82,9 @@ pub(super) fn check_selected(
             let why = format!("{later} follows {run}: roll that back first");
             Err(target.error_of(later, why, &["rollback", "history"]))
         }
+        (RunCommand::Land(_), _) if chain.find_last_change().is_some_and(|it| it.id == run.id) => {
+            Ok(())
+        }
         (_, Some(_)) => refuse(format!("a later run has started since {run}")),
     }
 }
@@ -109,7 +112,7 @@ pub(super) fn check_is_current(
 
 /// Refuses a new run while Git lacks the change of the last one: `land` writes that of one run.
 async fn check_has_landed(target: &OpenTarget, chain: &Chain, options: &RunOptions) -> Result<()> {
-    let last = chain.list_accepted().next_back();
+    let last = chain.find_last_change();
     let Some(last) = last.filter(|it| it.has_finished() && !it.state.is_cleaning_up()) else {
         return Ok(());
     };

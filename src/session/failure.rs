@@ -17,6 +17,7 @@ use crate::model::{Failure, Finding, Impact, Mode, quote};
 use crate::operation::{RunKind, faster_runbook};
 
 const PREFLIGHT: &str = "preflight";
+const DIAGNOSIS: [&str; 2] = [context::EXAMINE_MEMBERS, "plan-repair"];
 const STILL_SERVES: &str = "still-serves";
 const ABANDON_DATA: &str = "abandon-data";
 
@@ -111,6 +112,10 @@ fn next_commands(
         (Error::RollingBack, _) => vec![on_run("rollback")],
         (Error::WouldLoseWrites { .. }, _) => [lose_writes(), vec![command("report")]].concat(),
         (Error::ExportFailed { .. }, _) => lose_writes(),
+        // A new run examines the members again, and takes other flags.
+        (Error::Action { kind, .. }, _) if DIAGNOSIS.contains(&&**kind) => {
+            vec![command(&start_command(&session.runbook, &inputs))]
+        }
         // The same keys would fail again.
         (Error::CannotRollBack { source } | Error::Action { source, .. }, _)
             if needs_other_keys(source) =>
@@ -157,6 +162,12 @@ fn next_commands(
                 if why.contains(ROLLBACK_HINT) && in_outage && !is_rolling_back =>
             {
                 Vec::new()
+            }
+            Some(context::Error::Refused { why }) if why.ends_with(context::REPAIR_AGAIN) => {
+                vec![
+                    on_run("rollback"),
+                    command(&start_command(&session.runbook, &inputs)),
+                ]
             }
             _ => vec![resume],
         },
@@ -288,7 +299,9 @@ fn exit_of(error: &Error, has_changes: bool) -> Exit {
         | Error::CleanedUp
         | Error::NothingToRollBack
         | Error::EstimateTooLong { .. } => Exit::Preflight,
-        Error::Action { kind, .. } if kind == PREFLIGHT => Exit::Preflight,
+        Error::Action { kind, .. } if kind == PREFLIGHT || DIAGNOSIS.contains(&&**kind) => {
+            Exit::Preflight
+        }
         Error::Conflict { .. } if !has_changes => Exit::Preflight,
         _ => match action_error(error) {
             Some(context::Error::Node(node)) if node.is_outcome_unknown() => Exit::Unknown,

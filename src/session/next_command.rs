@@ -9,7 +9,7 @@ use super::inputs::{
 use super::{DRIVER, Inputs, RunCommand, RunSession, join_flags};
 use crate::journal::State;
 use crate::model::quote;
-use crate::operation::RunKind;
+use crate::operation::{self, REPAIR};
 use crate::runbook::Loaded;
 
 /// Stands in a command for keys other than those that failed.
@@ -29,7 +29,8 @@ const COMMON: [&str; 8] = [
     "helper-image",
 ];
 /// Further inputs of the commands that start, try and resume a run.
-const START: [&str; 9] = [
+const START: [&str; 10] = [
+    crate::context::GONE,
     crate::context::IMAGE,
     VAULT,
     CLUSTER_ID,
@@ -72,7 +73,7 @@ pub(super) fn with_other_keys(inputs: &Inputs) -> Inputs {
 
 /// Returns `--runbook` and `--voters`, unless the command has them by default.
 ///
-/// A run with a request counts the voters itself.
+/// A repair or a run with a request counts the voters itself.
 fn runbook_flags(runbook: &Loaded, default: &str, inputs: &Inputs) -> String {
     let (name, voters) = (&runbook.runbook.name, runbook.runbook.replicas);
     let (named, own) = match &runbook.file {
@@ -80,7 +81,8 @@ fn runbook_flags(runbook: &Loaded, default: &str, inputs: &Inputs) -> String {
         None => (name.clone(), Loaded::named(name)),
     };
     let has_other_voters = own.is_ok_and(|own| own.runbook.replicas != voters)
-        && super::find_request(inputs).is_none();
+        && super::find_request(inputs).is_none()
+        && default != REPAIR.runbook;
     join_flags([
         ("runbook", Some(named).filter(|it| it != default)),
         ("voters", has_other_voters.then(|| voters.to_string())),
@@ -95,26 +97,26 @@ pub(super) fn replace_runbook(runbook: &Loaded, name: &str) -> Option<Loaded> {
 
 /// Returns the command that starts the same run again.
 pub(super) fn start_command(runbook: &Loaded, inputs: &Inputs) -> String {
-    let kind = RunKind::of(&runbook.runbook);
+    let command = operation::of(&runbook.runbook).profile().command;
     let argument = inputs.get(FROM_SNAPSHOT).or(inputs.get(CLUSTER_ADDRESS));
     let argument = argument.map(|it| format!(" {}", quote(it)));
     let argument = argument
         .or_else(|| super::find_request(inputs).map(|it| it.to_flags()))
         .unwrap_or_default();
-    let runbook = runbook_flags(runbook, kind.default_runbook(), inputs);
+    let runbook = runbook_flags(runbook, command.runbook, inputs);
     let flags = format_flags(inputs, &START);
     // The journal has the certificate itself, and not its file.
     let certificate = inputs
         .get(CLUSTER_CERTIFICATE)
         .map_or("", |_| " --certificate FILE");
-    format!("{}{argument}{runbook}{flags}{certificate}", kind.command())
+    format!("{}{argument}{runbook}{flags}{certificate}", command.name)
 }
 
 /// Returns the command that tries the same run: `check` or `rehearse`.
 ///
 /// It is a dry run where those lack a flag of the run.
 pub(super) fn trial_command(command: &str, runbook: &Loaded, inputs: &Inputs) -> String {
-    let default = RunKind::of(&runbook.runbook).details().checked_by;
+    let default = operation::of(&runbook.runbook).profile().command.checked_by;
     let Some(default) = default.filter(|_| !inputs.contains_key(REPOSITORY)) else {
         return format!("{} --dry-run", start_command(runbook, inputs));
     };

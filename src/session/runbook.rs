@@ -9,10 +9,16 @@ use crate::runbook::{self, Loaded};
 impl RunKind {
     /// Loads the named runbook, or the default one. A runbook of another kind is refused with its own command.
     pub fn load(self, name_or_file: Option<&str>) -> Result<Loaded> {
-        let loaded = load(name_or_file.unwrap_or(self.default_runbook()))?;
+        self.details().load(name_or_file)
+    }
+}
+
+impl operation::Command {
+    pub(crate) fn load(&self, name_or_file: Option<&str>) -> Result<Loaded> {
+        let loaded = load(name_or_file.unwrap_or(self.runbook))?;
         let profile = operation::of(&loaded.runbook).profile();
         let (found, does, name) = (profile.command, profile.purpose, &loaded.runbook.name);
-        if found == self.details() {
+        if found == self {
             return Ok(loaded);
         }
         let mut next = format!("baoctl {}{}", found.name, found.arguments);
@@ -21,7 +27,7 @@ impl RunKind {
         }
         let why = format!(
             "the runbook `{name}` {does}, which `baoctl {}` does not do",
-            self.command()
+            self.name
         );
         Exit::Usage.refuse(why, next)
     }

@@ -51,9 +51,9 @@ pub use snapshot::{
     Diff, Inspection, SnapshotDigests, SnapshotReader, Verified, diff_entries, inspect,
     read_raft_tls, verify,
 };
-pub(crate) use store_writer::write_edited_store;
 #[doc(hidden)]
 pub use store_writer::{StoreVoter, write_store};
+pub(crate) use store_writer::{write_edited_store, write_recovered_store};
 
 /// Waits for a thread, and passes its panic on.
 fn join<T>(thread: std::thread::ScopedJoinHandle<'_, T>) -> T {

@@ -14,9 +14,9 @@ use super::barrier::offline::EntryEdits;
 use super::error::{Result, StorageError};
 use super::raft_store::{
     BRANCH, BUCKET, CONFIG, ConfigurationValue, DATA, HEADER, IndexValue, LAST_INDEX, LEAF, MAGIC,
-    MEMBERS, Server, VERSION, checksum,
+    MEMBERS, Server, VERSION, checksum, read_store,
 };
-use super::snapshot::SnapshotReader;
+use super::snapshot::{RAFT_TLS, SnapshotDigests, SnapshotReader, merge_digests};
 use crate::files::{PrivateFile, file_error};
 
 /// A server with larger pages takes the size from the file.
@@ -56,6 +56,39 @@ pub(crate) fn write_edited_store(
     voters: &[StoreVoter],
     out: &Path,
 ) -> Result<()> {
+    write_store_at(snapshot, edits, (voters, INDEX), out)
+}
+
+/// Writes the store that a lost cluster continues from, and compares it with the snapshot.
+///
+/// It has no Raft TLS keyring, so its server makes a new one. That keeps out members of the lost
+/// cluster, which could elect a leader and overwrite it.
+pub(crate) fn write_recovered_store(
+    snapshot: &Path,
+    voter: StoreVoter,
+    index: u64,
+    out: &Path,
+) -> Result<()> {
+    let edits = [(RAFT_TLS.to_owned(), None)].into();
+    write_store_at(snapshot, &edits, (&[voter], index), out)?;
+    let (mut source, mut is_same) = (SnapshotDigests(SnapshotReader::open(snapshot)?), true);
+    read_store(out, |store| {
+        merge_digests(&mut source, store, &mut |key, one, other| {
+            is_same &= one == other || key == RAFT_TLS
+        })
+    })?;
+    let (path, part) = (out.to_owned(), "an entry");
+    is_same
+        .then_some(())
+        .ok_or(StorageError::RaftStore { path, part })
+}
+
+fn write_store_at(
+    snapshot: &Path,
+    edits: &EntryEdits,
+    (voters, index): (&[StoreVoter], u64),
+    out: &Path,
+) -> Result<()> {
     let failed = |error: io::Error| StorageError::from(file_error("write", out)(error));
     let mut pages = Pages {
         file: PrivateFile::create(out)?,
@@ -80,12 +113,12 @@ pub(crate) fn write_edited_store(
     })?;
     pending.try_for_each(|(key, value)| push(key, value.as_deref()))?;
     let root = data.finish(&mut pages).map_err(failed)?;
-    write_top(&mut pages, root, voters).map_err(failed)?;
+    write_top(&mut pages, root, voters, index).map_err(failed)?;
     Ok(pages.file.publish()?)
 }
 
 /// Writes what is above the entries: the configuration, the buckets and the meta pages.
-fn write_top(pages: &mut Pages, data: u64, voters: &[StoreVoter]) -> io::Result<()> {
+fn write_top(pages: &mut Pages, data: u64, voters: &[StoreVoter], index: u64) -> io::Result<()> {
     let server = |voter: &StoreVoter| {
         let address = voter.address.rsplit("://").next().unwrap_or_default();
         Server {
@@ -97,10 +130,7 @@ fn write_top(pages: &mut Pages, data: u64, voters: &[StoreVoter]) -> io::Result<
         index: 1,
         servers: voters.iter().map(server).collect(),
     };
-    let index = IndexValue {
-        term: 1,
-        index: INDEX,
-    };
+    let index = IndexValue { term: 1, index };
     let config = [
         (MEMBERS, members.encode_to_vec()),
         (LAST_INDEX, index.encode_to_vec()),

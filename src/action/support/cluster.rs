@@ -10,7 +10,7 @@ use tokio::time::timeout;
 use super::auto_unseal::await_own_unseal;
 use super::majority::ask_all;
 use crate::action::prelude::*;
-use crate::bao::{self, Health, Node, SealStatus};
+use crate::bao::{self, Health, Node, SealStatus, Tunnel};
 use crate::context::migration_lock::remove_own_lock;
 
 /// Time for a member to find its leader, or to take its shares.
@@ -251,6 +251,31 @@ pub async fn unseal_node(ctx: &Context, node: &dyn Node, keys: &Keys, armed: &Ar
     let what = format!("{} to be unsealed", node.name());
     await_status(ctx, node, &what, JOIN_LIMIT, |it| !it.sealed).await?;
     Ok(())
+}
+
+/// Lets an empty server ask a cluster for its challenge, and answer it.
+pub async fn join_and_unseal(
+    ctx: &Context,
+    node: &dyn Node,
+    cluster: &ClusterAddress,
+    keys: &Keys,
+    armed: &Armed,
+) -> Result<()> {
+    let tunnel = match &cluster.certificate {
+        Some(pem) => Some(Tunnel::open(&cluster.api, pem.as_bytes()).await?),
+        None => None,
+    };
+    let address = tunnel.as_ref().map_or(&*cluster.api, Tunnel::address);
+    node.join_raft(address, armed).await?;
+    // The server answers the challenge through the tunnel when it is unsealed.
+    match unseal_node(ctx, node, keys, armed).await {
+        Err(Error::Stuck { what, last, after }) => {
+            let why = "the leader of the cluster connects to its port 8201: open it";
+            let what = format!("{what} ({why})");
+            Err(Error::Stuck { what, last, after })
+        }
+        unsealed => unsealed,
+    }
 }
 
 /// Gives a sealed node the key once, in as many shares as it expects.

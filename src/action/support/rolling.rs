@@ -62,6 +62,7 @@ pub fn has_remote_voters(ctx: &Context) -> bool {
     let checked = ctx.find::<CheckedCluster>();
     checked.is_some_and(|it| it.voters > ctx.platform.members().len())
         || ctx.has_action(JOIN_CLUSTER)
+        || ctx.is_repair() && ctx.followers().is_empty()
 }
 
 /// Returns the member that leads, if one of this platform does.

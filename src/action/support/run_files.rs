@@ -15,6 +15,14 @@ pub const JOB_SNAPSHOT: &str = "job.snap";
 pub const STORE_SNAPSHOT: &str = "trial-store.snap";
 /// The store of `write-store`, until it is in place.
 pub const WRITTEN_STORE: &str = "final.db";
+/// The store of each member, as a repair has found it.
+pub const MEMBER_STORES: [&str; 5] = [
+    "member-0.snap",
+    "member-1.snap",
+    "member-2.snap",
+    "member-3.snap",
+    "member-4.snap",
+];
 
 /// Paths of the sealed copy, its manifest and its digests.
 pub struct SealedCopyFiles {

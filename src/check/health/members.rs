@@ -21,15 +21,20 @@ impl HealthCheck<'_> {
     ) -> Result<Vec<(String, SealStatus)>> {
         let (id, platform) = ("server-reachable", self.ctx.platform.as_ref());
         let (running, mut serving) = (self.ctx.running().await?, Vec::new());
+        let repair = self.repair_command();
         for member in platform.members() {
-            let (node, mut hint) = (self.ctx.node(&member)?, platform.diagnosis_hint(&member));
+            let node = self.ctx.node(&member)?;
+            let mut hint = format!("{}; then `{repair}`", platform.diagnosis_hint(&member));
             if !running.contains(&member) {
                 found.fail(id, format!("{member} is down"), hint);
                 continue;
             }
             let problem = match (node.seal_status().await, node.leader().await) {
                 (Ok(status), _) if status.sealed && status.initialized => {
-                    hint = describe_unseal(platform, &member, &status)?;
+                    hint = format!(
+                        "{}; or `{repair}`",
+                        describe_unseal(platform, &member, &status)?
+                    );
                     "is sealed".to_owned()
                 }
                 (Ok(status), _) if status.sealed => "is empty: it has joined no cluster".to_owned(),
@@ -50,8 +55,7 @@ impl HealthCheck<'_> {
         }
         let clusters: BTreeSet<_> = serving.iter().flat_map(|it| &it.1.cluster_id).collect();
         if serving.is_empty() {
-            let hint = "start and unseal a majority of the members. If their data is lost: `baoctl docs restore`";
-            found.fail("raft-leader", NO_LEADER, hint);
+            found.fail("raft-leader", NO_LEADER, format!("`{repair}`"));
         } else if clusters.len() > 1 {
             let why = format!("the members serve {} different clusters", clusters.len());
             let hint = format!(
@@ -80,6 +84,13 @@ impl HealthCheck<'_> {
             found.warn("server-version", why, hint);
         }
         Ok(serving)
+    }
+
+    fn repair_command(&self) -> String {
+        if self.ctx.platform.stops_sealed_source() {
+            return "baoctl repair --host MACHINE,MACHINE,MACHINE --keys-file FILE".to_owned();
+        }
+        (self.command)("repair")
     }
 
     /// Checks all peers, also those on other machines. Returns the number of voters.
@@ -124,8 +135,7 @@ fn judge_voters(peers: &BTreeMap<String, VoterState>, add: &str) -> Finding {
         .map(|it| &*it.id)
         .collect();
     if !down.is_empty() {
-        let hint =
-            "start and unseal it. If it is gone for good: `bao operator raft remove-peer NAME`";
+        let hint = "`baoctl repair` brings it back, and with `--gone NAME` removes a lost machine";
         Finding::fail(
             id,
             format!("{found}; not healthy: {}", down.join(", ")),

@@ -28,6 +28,7 @@ pub(super) struct Run {
     /// True if it has changes that must be finished or undone.
     #[serde(rename = "blocks_new_run")]
     pub has_changes: bool,
+    pub diagnosis: Option<crate::context::Diagnosis>,
 }
 
 #[derive(Debug, Default, Deserialize)]

@@ -57,6 +57,11 @@ impl Chain {
         })
     }
 
+    /// Returns the last run whose change Git may need.
+    pub(crate) fn find_last_change(&self) -> Option<&ChainRun> {
+        self.list_accepted().rfind(|it| !it.profile.keeps_release())
+    }
+
     /// Passes over no run but refused ones, so that a repeated command never goes further back.
     fn find_default(&self, purpose: Purpose) -> Option<&ChainRun> {
         let current = self.find_current()?;
@@ -68,6 +73,9 @@ impl Chain {
                 before.filter(|it| it.has_finished() && !it.state.is_cleaning_up())
             }
             Purpose::CleanUp => self.list_uncleaned().find(|it| !it.has_ended()).or(before),
+            Purpose::Land if before.unwrap_or(current).profile.keeps_release() => {
+                self.find_last_change()
+            }
             Purpose::Land => before,
         };
         other.or(Some(current))

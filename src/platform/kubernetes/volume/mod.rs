@@ -26,6 +26,7 @@ use crate::journal::Armed;
 use crate::model::{Meter, Unit};
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::exec::ScriptExit;
+use crate::platform::kubernetes::release::layout::{NODE_ID, has_env, server_in};
 use crate::platform::migration::{MigrationLog, PARALLEL};
 use crate::platform::{Error, Result, Servers, Volume, Volumes};
 use crate::storage::key::parent_directories;
@@ -225,8 +226,14 @@ impl Volumes for KubernetesPlatform {
 
     async fn identify_voter(&self, member: &str) -> Result<StoreVoter> {
         let template = self.stateful_set().await?.spec.unwrap_or_default().template;
+        let mut id = member.to_owned();
+        if !server_in(&template).is_some_and(|it| has_env(it, &NODE_ID))
+            && let Some(own) = read_file(&self.volumes, member, "node-id").await?
+        {
+            String::from_utf8_lossy(&own).trim().clone_into(&mut id);
+        }
         Ok(StoreVoter {
-            id: member.to_owned(),
+            id,
             address: migrator_pod::find_address(&template, member, &self.layout.service),
         })
     }

@@ -1,0 +1,156 @@
+//! The actions of `baoctl repair`. The diagnosis of the first decides what the others do.
+
+mod diagnosis;
+mod quorum;
+mod rejoin;
+mod stores;
+
+use super::prelude::*;
+use super::support::release::start_dependents;
+
+/// The stages of a repair, in order.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Repair {
+    Examine,
+    Plan,
+    Save,
+    Recover,
+    Rejoin,
+}
+
+/// True if this run makes a new leader. With an address, the run on that machine does.
+fn is_recovery(ctx: &Context, found: &Diagnosis) -> bool {
+    !found.has_leader && ctx.cluster_address.is_none()
+}
+
+/// Returns the label of the Raft files that the members had before the repair.
+fn broken_label(ctx: &Context) -> String {
+    format!("before-repair-{}", ctx.run)
+}
+
+/// Says what the repair does, a line each; none if it has nothing to do.
+fn plan_repair(ctx: &Context) -> Result<Vec<String>> {
+    let (found, gone) = (ctx.fact::<Diagnosis>()?, ctx.list_gone());
+    let mut lines = Vec::new();
+    if is_recovery(ctx, &found) {
+        let MemberStore { member, index, .. } = found.choose_store(&gone)?;
+        lines.extend(calls![
+            "the quorum is lost: all members stop, and the cluster continues from the store of {member}",
+            "writes after its Raft index {index} may be missing, revocations too: all that {member} had not applied",
+        ]);
+    } else if !found.has_leader {
+        let at = &ctx.cluster()?.api;
+        lines.extend(calls![
+            "this server stops until {at} leads, and then gets the data from there"
+        ]);
+    }
+    let broken = found.broken.keys();
+    lines.extend(broken.map(|it| format!("the Raft files of {it} move aside, and it joins again")));
+    let absent = gone.iter().filter(|it| !found.members.contains(it));
+    lines.extend(
+        absent
+            .map(|it| format!("{it} is no member afterwards, and must not start on its old data")),
+    );
+    Ok(lines)
+}
+
+#[async_trait]
+impl Action for Repair {
+    fn applies(&self, ctx: &Context) -> bool {
+        *self != Self::Save || !plan_repair(ctx).is_ok_and(|it| it.is_empty())
+    }
+
+    fn title(&self, _: &Context) -> String {
+        String::from(match self {
+            Self::Examine => "start, unseal and examine each member",
+            Self::Plan => "decide what to repair",
+            Self::Save => "save the data as it is",
+            Self::Recover => "continue from the most advanced store",
+            Self::Rejoin => "let members join again, until all vote",
+        })
+    }
+
+    async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
+        let first = ctx.first()?;
+        Ok(match self {
+            Self::Examine => calls![
+                "each member: start if it is down, PUT sys/unseal if it is sealed, read its store"
+            ],
+            Self::Plan => Vec::new(),
+            Self::Save => calls![
+                "with a leader: GET sys/storage/raft/snapshot",
+                "without: stop each member, and save its store",
+            ],
+            Self::Recover => calls![
+                "without a leader: move all Raft files aside, and write a store for {first} alone"
+            ],
+            Self::Rejoin => calls![
+                "each broken member: PUT sys/storage/raft/remove-peer, move its Raft files aside, restart, join, unseal"
+            ],
+        })
+    }
+
+    fn describe_consequences(&self, ctx: &Context) -> Vec<String> {
+        match self {
+            Self::Examine => calls!["no member that serves is stopped, and no store is replaced"],
+            Self::Save => plan_repair(ctx).unwrap_or_default(),
+            Self::Plan | Self::Recover | Self::Rejoin => Vec::new(),
+        }
+    }
+
+    async fn observe(&self, ctx: &Context) -> Result<Observation> {
+        let skip = |why: &str| Ok(Observation::NotApplicable(why.to_owned()));
+        let is_done = match self {
+            Self::Plan | Self::Save if plan_repair(ctx)?.is_empty() => {
+                return skip("no member is broken");
+            }
+            Self::Plan => return Ok(Observation::done_if(true, plan_repair(ctx)?.join("; "))),
+            Self::Recover if !is_recovery(ctx, &ctx.fact()?) => {
+                return skip("the leader has the data");
+            }
+            Self::Examine => ctx.find::<Diagnosis>().is_some(),
+            Self::Save => ctx.find::<ChosenStore>().is_some(),
+            Self::Recover => ctx.find::<RecoveredIndex>().is_some(),
+            Self::Rejoin => ctx.find::<Achievement>().is_some(),
+        };
+        Ok(Observation::done_if(is_done, "done"))
+    }
+
+    async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
+        match self {
+            Self::Examine => diagnosis::examine_members(ctx, &armed).await,
+            Self::Plan => bail!("the plan changes nothing"),
+            Self::Save => quorum::save_stores(ctx, &armed).await,
+            Self::Recover => quorum::place_store(ctx, &armed).await,
+            Self::Rejoin => rejoin::rejoin_members(ctx, &armed).await,
+        }
+    }
+
+    fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {
+        Ok(match self {
+            Self::Save => calls!["each member: start if it is down, unseal if it is sealed"],
+            Self::Recover => {
+                calls!["unless the repaired cluster has served: return each member's Raft files"]
+            }
+            Self::Examine => {
+                calls![if ctx.find::<Diagnosis>().is_none() => "remove the scratch node"]
+            }
+            Self::Plan | Self::Rejoin => Vec::new(),
+        })
+    }
+
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+        if *self == Self::Recover {
+            return quorum::return_stores(ctx, &armed).await;
+        } else if *self == Self::Examine {
+            ctx.platform.discard_scratch(&armed).await?;
+            return Ok("there is no scratch node".to_owned());
+        }
+        let broken = Vec::from_iter(diagnosis::open_members(ctx, &armed).await?.into_keys());
+        start_dependents(ctx, &armed).await?;
+        Ok(match broken.join(", ") {
+            names if names.is_empty() => "each member is unsealed".to_owned(),
+            names => format!("to do: `baoctl repair`, for {names}"),
+        })
+    }
+}

@@ -1,0 +1,192 @@
+//! Finds out which members are broken, by trying to start and unseal each.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use tokio::time::timeout;
+
+use super::stores::{describe_stores, read_store, read_stores};
+use crate::action::prelude::*;
+use crate::action::support::cluster::active_member;
+use crate::action::support::opening::{read_file, save_member};
+use crate::action::support::rolling::open_server;
+use crate::action::support::trial::{TrialData, test_seal};
+use crate::bao::{Health, Node};
+use crate::files::remove_file;
+use crate::platform::SuspendedBy;
+
+/// Time for a member to start and be unsealed.
+const OPEN_LIMIT: Duration = Duration::from_mins(2);
+/// Time for two elections with OpenBao's default `performance_multiplier`.
+const ELECTIONS: Duration = Duration::from_secs(25);
+
+/// Returns the leader, or a member that forwards to the leader on another machine.
+pub(super) async fn find_leader(ctx: &Context) -> Result<Option<Arc<dyn Node>>> {
+    let node: Arc<dyn Node> = match (&ctx.cluster_address, active_member(ctx).await?) {
+        (Some(cluster), _) => Arc::new(cluster.connect()?),
+        (None, Some(leader)) => return ctx.node(&leader).map(Some),
+        (None, None) if ctx.running().await? == [ctx.first()?] => ctx.node(&ctx.first()?)?,
+        (None, None) => return Ok(None),
+    };
+    // `sys/leader` still names a leader that is lost.
+    let token = Keys::find_old(ctx).await?.token;
+    let has_leader = matches!(node.health().await, Ok(Health::Active))
+        || node
+            .autopilot_state(&token)
+            .await
+            .is_ok_and(|it| !it.is_empty());
+    Ok(has_leader.then_some(node))
+}
+
+/// Waits through an election.
+pub(super) async fn await_leader(ctx: &Context) -> Result<Arc<dyn Node>> {
+    let observe = async || {
+        let none = Readiness::NotYet("none leads".to_owned());
+        Ok(find_leader(ctx).await?.map_or(none, Readiness::Ready))
+    };
+    let pause = Duration::from_millis(500);
+    ctx.wait_for("a leader", ELECTIONS, pause, observe).await
+}
+
+/// Returns the id of a member among the peers, which may differ from its name.
+pub(super) async fn read_raft_id(ctx: &Context, member: &str) -> Result<String> {
+    Ok(match ctx.platform.identify_voter(member).await {
+        Err(error) if !error.is_transient() => ctx.platform.node_id(member)?,
+        voter => voter?.id,
+    })
+}
+
+/// Starts and unseals the members. Returns the fault of each with which that fails.
+pub(super) async fn open_members(ctx: &Context, armed: &Armed) -> Result<BTreeMap<String, String>> {
+    let (platform, keys) = (&ctx.platform, Keys::find_old(ctx).await?);
+    let (is_ordered, mut broken) = (platform.has_ordered_start().await?, BTreeMap::new());
+    for member in platform.members() {
+        let open = async {
+            if platform.instance(&member).await?.is_none() {
+                ensure!(
+                    !is_ordered || broken.is_empty(),
+                    "it cannot start before those ahead of it"
+                );
+                ensure!(
+                    platform.has_controller() || platform.volume(&member).await?.raft_files,
+                    "it has no store"
+                );
+                platform.start_server(&member, armed).await?;
+            }
+            open_server(ctx, ctx.node(&member)?.as_ref(), &keys, false, armed).await
+        };
+        let fault = match timeout(OPEN_LIMIT, open).await {
+            Ok(Ok(())) => continue,
+            Ok(Err(error @ Error::Platform(crate::platform::Error::Cluster { .. }))) => {
+                return Err(error);
+            }
+            Ok(Err(error)) => error.to_string(),
+            Err(_) => "it does not start, or stays sealed".to_owned(),
+        };
+        broken.insert(platform.node_id(&member)?, fault);
+    }
+    Ok(broken)
+}
+
+/// Adds the members that run, and yet do not follow the leader or have damaged entries.
+async fn examine_followers(ctx: &Context, leader: &dyn Node, found: &mut Diagnosis) -> Result<()> {
+    let (keys, gone) = (Keys::find_old(ctx).await?, ctx.list_gone());
+    let known = Vec::from_iter(found.broken.keys().cloned());
+    let health = observe_member_health(ctx, leader, &keys.token, &known).await?;
+    let peers = leader.raft_configuration(&keys.token).await?.servers;
+    for name in gone.iter().filter(|it| !found.members.contains(it)) {
+        ensure!(
+            !health.up.contains(name),
+            "{name} is not gone: it follows the leader"
+        );
+    }
+    for (member, name) in ctx.platform.members().iter().zip(&found.members) {
+        let (id, leads) = (read_raft_id(ctx, member).await?, member == leader.name());
+        // A Job may have initialised an empty member, whose cluster leads now.
+        ensure!(
+            peers.iter().any(|it| it.node_id == id)
+                || gone.contains(name)
+                || read_store(ctx, member, CLUSTER_SNAPSHOT).await?.is_none(),
+            "{name} has data, and is no peer of {}: it was removed, or one of them is in another cluster. If its data is the \
+             wrong one, add {}. If not, stop the others and move their Raft files away",
+            leader.name(),
+            format_gone(&gone, &[name])
+        );
+        let fault = if known.contains(name) {
+            found.broken.remove(name)
+        } else if health.up.contains(&id) {
+            match save_member(ctx, member, &keys).await {
+                Ok(snapshot) => snapshot.find_flaw(&keys)?,
+                // A standby may give none. The run ends with a test of each.
+                Err(error) => matches!(error, Error::Storage(_)).then(|| error.to_string()),
+            }
+        } else {
+            Some("it does not follow the leader".to_owned())
+        };
+        if let Some(fault) = &fault {
+            ensure!(
+                !leads,
+                "the others would get their data from {name}, but {fault}. `bao operator step-down` lets another member lead"
+            );
+        }
+        found.broken.extend(fault.map(|it| (name.clone(), it)));
+    }
+    Ok(remove_file(&ctx.file(CLUSTER_SNAPSHOT))?)
+}
+
+/// Refuses a member whose files cannot move aside. It has to be replaced before the run stops any.
+async fn check_volume(ctx: &Context, member: &str, is_needed: bool) -> Result<()> {
+    let why = match ctx.platform.volume(member).await {
+        Ok(volume) if volume.exists || !is_needed => return Ok(()),
+        Ok(_) => "it does not exist".to_owned(),
+        Err(error) => error.to_string(),
+    };
+    bail!(
+        "cannot reach the volume of {member}: {why}. If it is gone for good, give the member an empty one: `baoctl docs repair`"
+    )
+}
+
+pub(super) async fn examine_members(ctx: &Context, armed: &Armed) -> Result<Outcome> {
+    let (members, mut found) = (ctx.platform.members(), Diagnosis::default());
+    found.broken = open_members(ctx, armed).await?;
+    let may_elect = 2 * found.broken.len() < members.len() && ctx.cluster_address.is_none();
+    let leader = match find_leader(ctx).await? {
+        None if may_elect => await_leader(ctx).await.ok(),
+        leader => leader,
+    };
+    for member in &members {
+        let name = ctx.platform.node_id(member)?;
+        if ctx.list_gone().contains(&name) {
+            found
+                .broken
+                .insert(name.clone(), "--gone names it".to_owned());
+        }
+        if found.broken.contains_key(&name) {
+            check_volume(ctx, member, leader.is_none() && *member == members[0]).await?;
+        }
+        found.members.push(name);
+    }
+    let summary = if let Some(leader) = leader {
+        found.has_leader = true;
+        examine_followers(ctx, leader.as_ref(), &mut found).await?;
+        format!(
+            "there is a leader, and {} broken member(s)",
+            found.broken.len()
+        )
+    } else {
+        found.stores = read_stores(ctx).await?;
+        // A member that is unsealed now may never be again (trap 71).
+        if let Some(newest) = found.find_newest().filter(|_| ctx.auto_seal().is_some()) {
+            let snapshot = read_file(ctx, ctx.file(&newest.file)).await?.to_snapshot();
+            test_seal(ctx, TrialData::Snapshot(snapshot), None, armed).await?;
+        }
+        format!("there is no leader; {}", describe_stores(&found.stores))
+    };
+    for (name, fault) in &found.broken {
+        ctx.note(Level::Warn, format!("{name} is broken: {fault}"));
+    }
+    let mut held = ctx.platform.find_automation().await?;
+    held.retain(|it| it.reconciles && it.suspended == Some(SuspendedBy::Run));
+    found.held = held.iter().map(ToString::to_string).collect();
+    Ok(Evidence::new(summary).with(&found).into())
+}

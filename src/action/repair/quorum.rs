@@ -1,0 +1,143 @@
+//! Makes a cluster of one voter from the most advanced store, and returns the old stores.
+//!
+//! The first member gets it, whoever had it: a StatefulSet may start no other pod before that one.
+
+use super::diagnosis::find_leader;
+use super::stores::{describe_stores, read_store, read_stores};
+use super::{broken_label, is_recovery};
+use crate::action::prelude::*;
+use crate::action::support::cluster::rollback_label;
+use crate::action::support::opening::read_file;
+use crate::action::support::run_files::{BACKUP_SNAPSHOT, WRITTEN_STORE};
+use crate::files::remove_file;
+use crate::storage::write_recovered_store;
+
+/// The distance of the new store's Raft index from the old one.
+///
+/// It tells the stores apart after a crash, and a lost member that returns is not taken for newer.
+const INDEX_GAP: u64 = 1_000_000;
+
+/// Saves a snapshot of the leader. Without one, stops all members and saves their stores.
+pub(super) async fn save_stores(ctx: &Context, armed: &Armed) -> Result<Outcome> {
+    let (mut found, leader) = (ctx.fact::<Diagnosis>()?, find_leader(ctx).await?);
+    ensure!(
+        found.has_leader == leader.is_some(),
+        "the cluster has lost or elected a leader since its diagnosis. {REPAIR_AGAIN}"
+    );
+    if let Some(leader) = leader {
+        let (keys, file) = (Keys::find_old(ctx).await?, ctx.file(BACKUP_SNAPSHOT));
+        leader
+            .save_snapshot(&keys.token, &file, ctx.meter.as_ref())
+            .await?;
+        let summary = format!("the leader's snapshot is {}", file.display());
+        if let Some(flaw) = read_file(ctx, file).await?.find_flaw(&keys)? {
+            bail!("{summary}, but {flaw}");
+        }
+        return Ok(Evidence::new(summary).with(&ChosenStore(None)).into());
+    }
+    let agreed = found.find_newest().map(|it| it.index);
+    ctx.stop_members(armed).await?;
+    found.stores = read_stores(ctx).await?;
+    ensure!(
+        found.find_newest().map(|it| it.index) >= agreed,
+        "the most advanced store is gone. {REPAIR_AGAIN}"
+    );
+    let chosen = is_recovery(ctx, &found).then(|| found.choose_store(&ctx.list_gone()).cloned());
+    let evidence = Evidence::new(describe_stores(&found.stores)).with(&found);
+    Ok(evidence.with(&ChosenStore(chosen.transpose()?)).into())
+}
+
+fn find_chosen(ctx: &Context) -> Result<MemberStore> {
+    let chosen = ctx.fact::<ChosenStore>()?.0;
+    chosen.ok_or_else(|| Error::refused("the run has chosen no store"))
+}
+
+/// Returns the Raft index of a stopped member; 0 without a store.
+async fn read_index(ctx: &Context, member: &str) -> Result<u64> {
+    let read = read_store(ctx, member, CLUSTER_SNAPSHOT).await;
+    remove_file(&ctx.file(CLUSTER_SNAPSHOT))?;
+    match read {
+        // The files of a member that was given up, or half of a move. The new store can be read.
+        Err(Error::Refused { why }) if why.contains("--gone") => Ok(0),
+        read => Ok(read?.map_or(0, |it| it.index)),
+    }
+}
+
+/// Moves all Raft files aside, and gives the first member the chosen store. None starts yet.
+pub(super) async fn place_store(ctx: &Context, armed: &Armed) -> Result<Outcome> {
+    let (platform, first, chosen) = (&ctx.platform, ctx.first()?, find_chosen(ctx)?);
+    let index = chosen.index + INDEX_GAP;
+    let summary = format!("{first} has each entry of the store of {}", chosen.member);
+    let done = Evidence::new(summary).with(&RecoveredIndex(index));
+    if ctx.state.was_done_earlier("save-stores") || ctx.earlier_intents() > 0 {
+        ensure!(
+            find_leader(ctx).await?.is_none(),
+            "a member was started meanwhile, and leads. {REPAIR_AGAIN}"
+        );
+        ctx.stop_members(armed).await?;
+        for member in platform.members() {
+            let (found, name) = (read_index(ctx, &member).await?, platform.node_id(&member)?);
+            if found == index {
+                return Ok(done.into());
+            }
+            ensure!(
+                found <= chosen.index || found < index && ctx.list_gone().contains(&name),
+                "{name} has applied more writes since its store was saved. {REPAIR_AGAIN}"
+            );
+        }
+    }
+    let (snapshot, store) = (ctx.file(&chosen.file), ctx.file(WRITTEN_STORE));
+    ensure!(
+        snapshot.is_file(),
+        "this machine lacks {}. {REPAIR_AGAIN}",
+        snapshot.display()
+    );
+    let (voter, out) = (platform.identify_voter(&first).await?, store.clone());
+    blocking(move || write_recovered_store(&snapshot, voter, index, &out)).await?;
+    let (members, label) = (platform.members(), broken_label(ctx));
+    platform
+        .stop_and_move_raft_aside(&members, &label, armed)
+        .await?;
+    platform
+        .place_raft_store(&first, &store, &label, ctx.meter.as_ref(), armed)
+        .await?;
+    remove_file(&store)?;
+    Ok(done.into())
+}
+
+/// Returns the old Raft files, unless the new cluster may have writes that they lack.
+pub(super) async fn return_stores(ctx: &Context, armed: &Armed) -> Result<String> {
+    let (platform, first) = (&ctx.platform, ctx.first()?);
+    let kept = || Ok("the cluster has served since, and keeps its stores".to_owned());
+    if ctx.find::<Achievement>().is_some() || find_leader(ctx).await?.is_some() {
+        return kept();
+    }
+    ctx.stop_members(armed).await?;
+    let (written, found) = (
+        find_chosen(ctx)?.index + INDEX_GAP,
+        read_index(ctx, &first).await?,
+    );
+    // A store that a server has got and that is unreadable now may have writes too.
+    let was_started = ctx.state.count_intents("rejoin-members") > 0;
+    let label = rollback_label(ctx);
+    let is_returning = platform
+        .volume(&first)
+        .await?
+        .raft_aside
+        .iter()
+        .any(|it| it.contains(&label));
+    if found == written {
+        platform
+            .stop_and_move_raft_aside(&platform.members(), &label, armed)
+            .await?;
+    } else if found > written || was_started && !is_returning {
+        return kept();
+    }
+    platform.discard_migration(&first, armed).await?;
+    for member in platform.members() {
+        platform
+            .return_raft_files(&member, &broken_label(ctx), armed)
+            .await?;
+    }
+    Ok("each member has its own Raft files again".to_owned())
+}

@@ -1,0 +1,132 @@
+//! Lets members join the leader without their old Raft files, one at a time.
+
+use super::diagnosis::{await_leader, find_leader, open_members, read_raft_id};
+use super::{broken_label, is_recovery};
+use crate::action::prelude::*;
+use crate::action::support::cluster::{
+    await_status, join_and_unseal, start_and_unseal, unseal_node,
+};
+use crate::action::support::voters::find_remaining_members;
+
+/// Time for `retry_join` to find the leader, if the configuration has it.
+const RETRY_JOIN: Duration = Duration::from_secs(15);
+/// Time for the members to get the data, and for autopilot to promote them.
+const VOTE_LIMIT: Duration = Duration::from_mins(5);
+
+async fn is_peer(ctx: &Context, id: &str, keys: &Keys) -> Result<bool> {
+    let peers = await_leader(ctx)
+        .await?
+        .raft_configuration(&keys.token)
+        .await?;
+    Ok(peers.servers.iter().any(|it| it.node_id == id))
+}
+
+/// Removes a peer. One that forgets its log while it votes could elect a leader that lacks writes.
+async fn remove_peer(ctx: &Context, id: &str, keys: &Keys, armed: &Armed) -> Result<()> {
+    if is_peer(ctx, id, keys).await? {
+        let leader = await_leader(ctx).await?;
+        find_remaining_members(ctx, leader.as_ref(), &keys.token, &[id.to_owned()]).await?;
+        leader.remove_peer(&keys.token, id, armed).await?;
+    }
+    Ok(())
+}
+
+/// Starts a member without its old files, and brings it into the cluster unless it is there.
+async fn join(ctx: &Context, member: &str, keys: &Keys, armed: &Armed) -> Result<()> {
+    ctx.platform.start_server(member, armed).await?;
+    let (node, what) = (ctx.node(member)?, format!("{member} to find its leader"));
+    let (node, named) = (node.as_ref(), ctx.cluster_address.clone());
+    let limit = named
+        .as_ref()
+        .map_or(RETRY_JOIN, |_| Duration::from_secs(1));
+    if await_status(ctx, node, &what, limit, |it| it.initialized)
+        .await
+        .is_ok()
+    {
+        unseal_node(ctx, node, keys, armed).await?;
+    } else {
+        let own = ClusterAddress::new(
+            await_leader(ctx).await?.leader().await?.leader_address,
+            None,
+        );
+        join_and_unseal(ctx, node, &named.unwrap_or(own), keys, armed).await?;
+    }
+    let id = read_raft_id(ctx, member).await?;
+    ensure!(
+        is_peer(ctx, &id, keys).await?,
+        "{member} is unsealed, and no peer of the leader"
+    );
+    Ok(())
+}
+
+async fn replace_member(
+    ctx: &Context,
+    member: &str,
+    was_emptied: bool,
+    armed: &Armed,
+) -> Result<()> {
+    let (keys, label) = (&Keys::find_old(ctx).await?, broken_label(ctx));
+    let aside = async || ctx.platform.volume(member).await.map(|it| it.raft_aside);
+    let is_empty = was_emptied || aside().await?.iter().any(|it| it.contains(&label));
+    // A join that was interrupted cannot be completed, and starts again.
+    if await_leader(ctx).await?.name() == member
+        || is_empty && join(ctx, member, keys, armed).await.is_ok()
+    {
+        return Ok(());
+    }
+    remove_peer(ctx, &read_raft_id(ctx, member).await?, keys, armed).await?;
+    ctx.platform.restart_empty(member, &label, armed).await?;
+    join(ctx, member, keys, armed).await
+}
+
+pub(super) async fn rejoin_members(ctx: &Context, armed: &Armed) -> Result<Outcome> {
+    let (found, keys) = (ctx.fact::<Diagnosis>()?, Keys::find_old(ctx).await?);
+    let (members, was_emptied) = (ctx.platform.members(), is_recovery(ctx, &found));
+    if was_emptied {
+        start_and_unseal(ctx, &members[..1], &keys, armed).await?;
+    }
+    // Voters may have restarted since an earlier process.
+    if ctx.earlier_intents() > 0
+        && ctx.cluster_address.is_none()
+        && find_leader(ctx).await?.is_none()
+    {
+        open_members(ctx, armed).await?;
+    }
+    for id in ctx
+        .list_gone()
+        .iter()
+        .filter(|it| found.has_leader && !found.members.contains(it))
+    {
+        remove_peer(ctx, id, &keys, armed).await?;
+    }
+    let (mut ids, mut joined) = (Vec::new(), 0);
+    for (member, name) in members.iter().zip(&found.members) {
+        let is_seed = was_emptied && *member == members[0];
+        if !is_seed && (!found.has_leader || found.broken.contains_key(name)) {
+            replace_member(ctx, member, was_emptied, armed).await?;
+            joined += 1;
+        }
+        ids.push(read_raft_id(ctx, member).await?);
+    }
+    let observe = async || {
+        start_and_unseal(ctx, &members, &keys, armed).await?;
+        let leader = await_leader(ctx).await?;
+        let health = leader.autopilot_state(&keys.token).await?;
+        let mut voters = leader.raft_configuration(&keys.token).await?.servers;
+        let all = voters.len();
+        voters.retain(|it| it.voter && health.get(&it.node_id).is_some_and(|it| it.healthy));
+        let seen = format!("{} of {all} peer(s) are healthy voters", voters.len());
+        let holds = ids
+            .iter()
+            .all(|id| voters.iter().any(|it| it.node_id == *id));
+        Ok(Readiness::ready_if(holds, (leader, seen.clone()), seen))
+    };
+    let pause = Duration::from_secs(1);
+    let (leader, seen) = ctx
+        .wait_for("the members to vote", VOTE_LIMIT, pause, observe)
+        .await?;
+    let mut source: Source = ctx.fact()?;
+    source.cluster_id = leader.seal_status().await?.cluster_id.unwrap_or_default();
+    let result = Achievement(format!("{seen}; {joined} joined again"));
+    Ok(Evidence::new(&result.0).with(&source).with(&result).into())
+}

@@ -1,0 +1,123 @@
+//! `repair` on several machines: each examines its server, then the others join the one with the data.
+
+use clap::ArgMatches;
+
+use super::ssh::Machine;
+use super::status::{Next, Status};
+use super::{Hosts, Outcome, Stop, join_command};
+use crate::context::{Diagnosis, GONE, REPAIR_AGAIN};
+use crate::session::{Exit, OrExit, Result};
+use crate::ui;
+
+fn is_under_way(status: &Status) -> bool {
+    let run = status.run.as_ref();
+    run.is_some_and(|it| it.runbook == "repair" && it.has_changes)
+}
+
+fn diagnosis_of(status: &Status) -> Diagnosis {
+    let found = status.run.as_ref().and_then(|it| it.diagnosis.clone());
+    found.unwrap_or_default()
+}
+
+impl Hosts<'_> {
+    /// Does what is missing of a repair. Any number of its runs may have begun.
+    pub(super) fn repair(&self, given: &ArgMatches) -> Outcome {
+        let gone = given.try_get_many::<String>(GONE).ok().flatten();
+        let gone: Vec<String> = gone.into_iter().flatten().cloned().collect();
+        if let Some(flag) = self
+            .flags
+            .iter()
+            .find(|it| !self.shared.contains(it) && !it.starts_with("--gone="))
+        {
+            let why = format!("{flag} is not for a repair of several machines");
+            return Exit::Usage
+                .refuse(why, "the same command without it")
+                .map_err(Stop::Failed);
+        }
+        for machine in &self.machines {
+            if self.is_dry_run() || !is_under_way(&self.status(machine)?) {
+                self.repair_one(
+                    machine,
+                    &[],
+                    &gone,
+                    (!self.is_dry_run()).then_some("diagnose"),
+                )?;
+            }
+        }
+        if self.is_dry_run() {
+            return Ok(());
+        }
+        let (source, status, members) = self.find_source(&gone)?;
+        let others = || self.machines.iter().filter(|it| *it != source);
+        let address = others()
+            .next()
+            .map(|_| join_command(&status, source))
+            .transpose()?;
+        let address = address.as_ref().map_or(&[][..], |it| &it[1..]);
+        let is_first = !status.leads() || is_under_way(&status);
+        if !status.leads() {
+            others().try_for_each(|it| self.repair_one(it, address, &gone, Some("save")))?;
+            if self.find_source(&gone)?.0 != source {
+                let why = format!("another store has got ahead. {REPAIR_AGAIN}");
+                return self.refuse(&why, "rollback");
+            }
+        }
+        if is_first {
+            self.repair_one(source, &[], &[gone.clone(), members].concat(), None)?;
+        }
+        others().try_for_each(|it| self.repair_one(it, address, &gone, None))?;
+        if !is_first {
+            self.repair_one(source, &[], &gone, None)?;
+        }
+        ui::print_note(&format!(
+            "each machine is a voter; next: {}",
+            self.again("check")
+        ));
+        Ok(())
+    }
+
+    /// Returns the machine that leads or has the most advanced store, and the other members.
+    fn find_source(&self, gone: &[String]) -> Result<(&Machine, Status, Vec<String>)> {
+        let all = self.machines.iter().map(|it| self.status(it));
+        let (mut all, mut found) = (all.collect::<Result<Vec<_>>>()?, Diagnosis::default());
+        for own in all.iter().map(diagnosis_of) {
+            found.members.extend(own.members);
+            found.broken.extend(own.broken);
+            found.stores.extend(own.stores);
+        }
+        let mut at = all.iter().position(Status::leads);
+        if at.is_none() {
+            let store = found
+                .choose_store(gone)
+                .or_exit(Exit::Preflight, &[&self.again("repair")])?;
+            at = all
+                .iter()
+                .position(|it| diagnosis_of(it).members.contains(&store.member));
+        }
+        let at = at.unwrap_or_default();
+        let own = diagnosis_of(&all[at]).members;
+        found.members.retain(|it| !own.contains(it));
+        Ok((&self.machines[at], all.swap_remove(at), found.members))
+    }
+
+    /// Resumes the repair of a machine, or starts one with these arguments.
+    fn repair_one(
+        &self,
+        machine: &Machine,
+        address: &[String],
+        gone: &[String],
+        until: Option<&str>,
+    ) -> Outcome {
+        let (status, mut words) = (self.status(machine)?, vec!["repair".to_owned()]);
+        if status.next() == Next::FinishRollback {
+            return self.refuse("a server is being rolled back", "rollback");
+        } else if is_under_way(&status) && !self.is_dry_run() {
+            words = vec!["resume".to_owned()];
+        } else {
+            words.extend_from_slice(address);
+            words.extend(gone.iter().map(|it| format!("--gone={it}")));
+        }
+        words.extend(until.map(|it| format!("--until={it}")));
+        self.run_with(machine, &words, &self.shared)
+    }
+}
