@@ -21,7 +21,7 @@ path "sys/policies/acl" { capabilities = ["list"] }
 # `baoctl reseed` also needs `list` on "<mount>/metadata/*" of each versioned key-value mount, to
 # list the lost secrets by name.
 
-# `baoctl scale`, `baoctl join` and `--host` with several machines also need `update` on
+# `baoctl scale`, `repair`, `join` and `--host` with several machines also need `update` on
 # "sys/storage/raft/remove-peer", and `update` with `sudo` on "sys/step-down": a rollback removes the
 # new members.
 

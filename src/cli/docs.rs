@@ -12,7 +12,7 @@ macro_rules! topics {
 }
 
 /// The pages by the names that messages use.
-const TOPICS: [(&str, &str); 35] = topics![
+const TOPICS: [(&str, &str); 36] = topics![
     "whole-way" "guide/whole-way.md",
     "platforms" "platforms.md",
     "rehearse" "guide/rehearse.md",
@@ -31,6 +31,7 @@ const TOPICS: [(&str, &str); 35] = topics![
     "backups" "guide/backups.md",
     "monitoring" "guide/monitoring.md",
     "alerts" "alerts.yaml",
+    "repair" "guide/repair.md",
     "scale" "guide/scale.md",
     "migrate-seal" "guide/migrate-seal.md",
     "rotate-keys" "guide/rotate-keys.md",

@@ -242,6 +242,10 @@ impl Hosts<'_> {
                 outcome = outcome.and(self.run(machine, &["check".to_owned()]));
             }
         }
+        if outcome.is_err() && first.next() != Next::Start {
+            let repair = self.again("repair");
+            ui::print_note(&format!("next, if a member does not serve: `{repair}`"));
+        }
         outcome.and_then(|()| self.check_others(&first))
     }
 

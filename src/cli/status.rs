@@ -292,6 +292,7 @@ fn print_json(target: &OpenTarget, status: &Status) {
             "finished": state.ended_at().is_some(),
             "rolling_back": state.is_rolling_back(),
             "blocks_new_run": blocks_new_run(state),
+            "diagnosis": fact::<crate::context::Diagnosis>(state),
             "running": status.locked_by.is_some(),
             "progress": describe_progress(target, status, state),
             "in_outage": state.is_in_outage(),

@@ -5,7 +5,7 @@ use std::time::Duration;
 use secrecy::SecretString;
 
 use super::{Context, Error, Readiness, Result};
-use crate::bao::Node;
+use crate::bao::{Health, Node};
 
 /// Time for a new leader to learn who is up. Until then it calls all others unhealthy.
 const ELECTION: Duration = Duration::from_secs(15);
@@ -49,5 +49,19 @@ pub async fn observe_member_health(
     match ctx.wait_for(what, ELECTION, pause, all_up).await {
         Err(Error::Stuck { .. }) => read().await,
         health => health,
+    }
+}
+
+/// True if the node leads or follows, as Raft itself sees it.
+///
+/// `sys/leader` still names a leader that is lost, and one without a quorum can call itself active
+/// for minutes.
+pub(crate) async fn has_quorum(node: &dyn Node, token: &SecretString) -> bool {
+    match node.raft_configuration(token).await {
+        Ok(peers) => peers.servers.iter().any(|it| it.leader),
+        Err(error) if error.status() == Some(403) => {
+            matches!(node.health().await, Ok(Health::Active))
+        }
+        Err(_) => false,
     }
 }

@@ -27,6 +27,7 @@ pub(crate) use error::{bail, ensure};
 pub use estimate::{EstimateBuilder, SLEEP, Timings};
 pub use facts::*;
 pub use keys::{Keys, ROOT_TOKEN, UNSEAL_KEY, decode_share, read_shares};
+pub(crate) use member_health::has_quorum;
 pub use member_health::{MemberHealth, observe_member_health};
 pub(crate) use namespaces::{MountedPlugin, Namespaces, UNSEAL_NAMESPACE, name_all};
 pub use origin::{CheckGroup, DataOrigin};

@@ -104,8 +104,8 @@ impl Context {
     /// Lists the members whose data the operator has given up.
     pub(crate) fn list_gone(&self) -> Vec<String> {
         let named = self.state.header().and_then(|it| it.inputs.get(GONE));
-        let names = named.into_iter().flat_map(|it| it.split(','));
-        names.map(str::to_owned).collect()
+        let each = named.into_iter().flat_map(|it| it.split(','));
+        each.map(str::to_owned).collect()
     }
 }
 

@@ -30,7 +30,12 @@ impl Engine {
             return Ok(());
         }
         let state = self.state();
-        let has_consent = self.plan.has_point_of_consent_passed(&state);
+        let consent = self.plan.operation().profile().consent;
+        let is_idle =
+            |it: &StepAction| Some(it.kind) == consent && !it.inner.applies(&self.context(it));
+        // A repair that finds nothing broken has nothing to ask.
+        let has_consent =
+            self.plan.has_point_of_consent_passed(&state) || step.actions.iter().any(is_idle);
         let remaining = step.actions.iter().filter(|it| !it.is_done(&state));
         let impact = |action: &StepAction| {
             let is_covered = has_consent && (state.is_in_outage() || !action.inner.is_foreign());
@@ -44,7 +49,6 @@ impl Engine {
         check_estimate(&self.plan, &state, impact, state.max_outage())?;
         let is_down = self.plan.starts_without_clients(&state);
         // Without an outage of the operation itself, only a program of the runbook interrupts clients.
-        let consent = self.plan.operation().profile().consent;
         let needs_consent = !has_consent && consent.is_some();
         let is_point = step.actions.iter().any(|it| Some(it.kind) == consent);
         let asks_consent = needs_consent && (is_point || impact > Impact::Change);

@@ -74,7 +74,7 @@ pub(crate) fn write_recovered_store(
     let (mut source, mut is_same) = (SnapshotDigests(SnapshotReader::open(snapshot)?), true);
     read_store(out, |store| {
         merge_digests(&mut source, store, &mut |key, one, other| {
-            is_same &= one == other || key == RAFT_TLS
+            is_same &= one == other || key == RAFT_TLS;
         })
     })?;
     let (path, part) = (out.to_owned(), "an entry");

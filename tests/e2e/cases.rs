@@ -37,6 +37,7 @@ pub const COVERAGE: Coverage = &[
             "backup",
         ],
     ),
+    ("damaged_store_and_two_lost_disks_are_repaired", &["repair"]),
     ("reseed_and_rollback", &["reseed"]),
     (
         "deployment_moves_to_the_release_beside_it",
@@ -77,6 +78,8 @@ pub const SHARED: &[Case] = cases![
     own_volume::deployment_moves_to_the_release_beside_it,
     own_volume::full_release_on_an_existing_pvc_moves_to_one_voter,
     platform::full_platform_behaviour,
+    repair::damaged_store_and_two_lost_disks_are_repaired,
+    repair::full_repair_of_members_that_start_in_order_survives_kills_and_a_rollback,
     rescue::full_data_that_needs_2_6_is_rescued_with_that_version,
     rescue::full_release_on_raft_and_2_7_gets_back_data_that_needs_2_6,
     rescue::full_release_on_raft_without_its_data_is_rescued,

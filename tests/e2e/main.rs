@@ -34,6 +34,7 @@ mod other_systems;
 mod own_volume;
 mod platform;
 mod release;
+mod repair;
 mod rescue;
 mod reseed;
 mod restore_snapshot;

@@ -15,7 +15,7 @@ pub const STATIC: &str =
     "seal \"static\" {\n  current_key_id = \"one\"\n  current_key = \"env://SEAL_KEY\"\n}\n";
 pub const UPGRADE: [&str; 2] = ["upgrade", "--to=2.7.2"];
 
-fn await_serving(release: &Release) {
+pub fn await_serving(release: &Release) {
     wait_for("three members to serve", || {
         let found = release.members().map(|it| release.health_status(&it));
         found.contains(&Some(200)) && found.iter().all(|it| matches!(it, Some(200 | 429 | 473)))

@@ -26,6 +26,7 @@ mod other_cluster;
 mod outside_changes;
 mod platform;
 mod released;
+mod repair;
 mod reseed;
 mod restore_snapshot;
 mod rollback;

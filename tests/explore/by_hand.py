@@ -101,6 +101,23 @@ def lose_cluster(world: World, step: Step) -> Backup:
     return backup
 
 
+def break_members(world: World, step: Step) -> None:
+    """Destroys the stores of some members, when each has applied the client's last change."""
+    first, count = int(step.get("member", "0")), int(step.get("lost", "1"))
+    with world.traffic.lock:
+        marker = world.traffic.write_marker()
+        for member in world.members:
+            fetch_snapshot(world.servers, member, marker)
+        for member in (world.members * 2)[first : first + count]:
+            world.servers.stop(member, signal.SIGKILL)
+            data = world.servers.node(member) / "data"
+            if step.get("how") == "remove":
+                shutil.rmtree(data / "raft")
+                (data / "vault.db").unlink()
+            else:
+                (data / "vault.db").write_bytes(b"damaged " * 2048)
+
+
 STEPS: dict[str, Callable[[World, Step], None]] = {
     "restart-all": restart_all,
     "step-down": step_down,

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
-from by_hand import lose_cluster
+from by_hand import break_members, lose_cluster
 from follow import REFUSED, Attempt
 from offline import Closed, read_snapshot
 from script import Step
@@ -47,7 +47,8 @@ def conclude(world: World, attempt: Attempt, has_ended: bool) -> None:
     """Compares the last words of a step with the journal and with what was asked for."""
     output, cluster = attempt.outputs[-1], world.cluster
     world.install(cluster.version)
-    attempt.open_victim()
+    if attempt.step.name != "repair" or has_ended and not attempt.run.is_rolled_back:
+        attempt.open_victim()
     if output.code != 0:
         world.refusals += not has_ended and output.code == REFUSED
         return
@@ -136,6 +137,15 @@ def restore(world: World, step: Step) -> None:
         raise Violation("restore", f"{backup.file} opens, but was not restored")
 
 
+def repair(world: World, step: Step) -> None:
+    break_members(world, step)
+    # A rollback leaves the members as broken as they were.
+    for attempt in (step, Step("repair", {})):
+        if operate(world, attempt, [], lambda: world.cluster):
+            return
+    raise Violation("repair", "a member has all data, but the cluster was not repaired")
+
+
 def rollback(world: World, step: Step) -> None:
     if not (run := world.run):
         world.transcript.add_note("there is no run to roll back")
@@ -186,6 +196,7 @@ STEPS: dict[str, Callable[[World, Step], None]] = {
     "migrate-seal": migrate_seal,
     "rotate-keys": rotate_keys,
     "restore": restore,
+    "repair": repair,
     "rollback": rollback,
     "cleanup": cleanup,
 }

@@ -18,6 +18,7 @@ MOMENTS = {
     "upgrade": "try-change set-version roll-members save-return-point save-return-point",
     "migrate-seal": "try-change add-seal roll-members roll-members settle-seal",
     "rotate-keys": "back-up try-change make-keys make-keys activate-keys update-unseal-secret",
+    "repair": "examine-members save-stores recover-quorum rejoin-members rejoin-members",
     "cleanup": "keep-snapshot remove-source-data remove-aside remove-copies",
 }
 UNDO_MOMENTS = {
@@ -62,6 +63,7 @@ def weigh_steps(world: World, last_change: str) -> dict[str, float]:
         "upgrade": 3 if cluster.version == OLD_VERSION else 0,
         "scale": 2 if cluster.voters == 1 else 0,
         "step-down": 2 if cluster.voters > 1 else 0,
+        "repair": 5 if cluster.voters > 1 else 0,
         "restore": 2 if world.backups else 0,
     }
 
@@ -82,6 +84,9 @@ def draw_options(random: Random, world: World, name: str, number: int) -> dict[s
             step, member = random.randrange(1, number), random.randrange(3)
             route = random.choice([{}, {"runbook": "restore-direct"}])
             return {"after-step": str(step), "member": str(member), "voters": voters} | route
+        case "repair":
+            how, lost = random.choice(["damage", "remove"]), random.choice(["1", "2"])
+            return {"how": how, "lost": lost, "member": str(random.randrange(3))}
         case "rollback":
             writes = random.choice(["ask", "ask", "export", "lose"])
             return {"writes": writes, "keys": random.choice(["given", "remembered"])}

@@ -89,7 +89,7 @@ impl Machines {
     }
 
     /// Returns the words that run `baoctl` on all machines.
-    fn command(&self, words: &[&str]) -> Vec<String> {
+    pub fn command(&self, words: &[&str]) -> Vec<String> {
         let own = self.own.path().display();
         let path = format!("PATH={own}:{}", std::env::var("PATH").unwrap());
         let hosts = format!("--host={}", NAMES.join(","));

@@ -15,6 +15,7 @@ mod machine;
 mod next_start;
 mod package;
 mod released;
+mod repair;
 mod rolling;
 mod starts;
 mod unit;
@@ -45,6 +46,7 @@ const COVERAGE: commands::Coverage = &[
         "three_machines_become_one_cluster_and_return_byte_for_byte",
         &["join"],
     ),
+    ("damaged_store_and_two_lost_disks_are_repaired", &["repair"]),
 ];
 
 #[test]

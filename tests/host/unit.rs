@@ -193,7 +193,7 @@ fn run_that_is_killed_in_each_step_ends_like_an_undisturbed_one() {
 /// Gives a script the root token.
 pub const LOG_IN: &str = r#"export BAO_SKIP_VERIFY=true BAO_TOKEN="$(tr -d ' \n' </root/keys.json | sed 's/.*"root_token":"\([^"]*\)".*/\1/')""#;
 /// Starts a client that writes until `/root/stop` exists, and notes each acknowledged write.
-const WRITER: &str = r#"
+pub const WRITER: &str = r#"
 rm -f /root/stop /root/stopped
 (i=0; until [ -e /root/stop ]; do
     i=$((i + 1))
@@ -202,7 +202,7 @@ rm -f /root/stop /root/stopped
 done; touch /root/stopped) </dev/null >/dev/null 2>&1 &
 until [ -s /root/acknowledged ]; do sleep 0.2; done"#;
 /// Ends the client, and prints the acknowledged writes that the server does not have.
-const LOST: &str = "touch /root/stop; until [ -e /root/stopped ]; do sleep 0.2; done
+pub const LOST: &str = "touch /root/stop; until [ -e /root/stopped ]; do sleep 0.2; done
 bao list secret/metadata/client >/root/listed && ! grep -vxFf /root/listed /root/acknowledged";
 
 /// Kills a run in the outage and rolls back, then kills one in each step. A client writes throughout.

@@ -11,7 +11,7 @@ use crate::action::support::cluster::active_member;
 use crate::action::support::opening::{read_file, save_member};
 use crate::action::support::rolling::open_server;
 use crate::action::support::trial::{TrialData, test_seal};
-use crate::bao::{Health, Node};
+use crate::bao::Node;
 use crate::files::remove_file;
 use crate::platform::SuspendedBy;
 
@@ -28,14 +28,8 @@ pub(super) async fn find_leader(ctx: &Context) -> Result<Option<Arc<dyn Node>>> 
         (None, None) if ctx.running().await? == [ctx.first()?] => ctx.node(&ctx.first()?)?,
         (None, None) => return Ok(None),
     };
-    // `sys/leader` still names a leader that is lost.
     let token = Keys::find_old(ctx).await?.token;
-    let has_leader = matches!(node.health().await, Ok(Health::Active))
-        || node
-            .autopilot_state(&token)
-            .await
-            .is_ok_and(|it| !it.is_empty());
-    Ok(has_leader.then_some(node))
+    Ok(has_quorum(node.as_ref(), &token).await.then_some(node))
 }
 
 /// Waits through an election.

@@ -64,12 +64,7 @@ pub(super) async fn read_stores(ctx: &Context) -> Result<Vec<MemberStore>> {
 
 /// Names the members with their Raft index.
 pub(super) fn describe_stores(stores: &[MemberStore]) -> String {
-    let each = stores
-        .iter()
-        .map(|it| format!(", {} at Raft index {}", it.member, it.index));
-    format!(
-        "{} store(s) saved{}",
-        stores.len(),
-        each.collect::<Vec<_>>().concat()
-    )
+    let describe = |it: &MemberStore| format!(", {} at Raft index {}", it.member, it.index);
+    let each: String = stores.iter().map(describe).collect();
+    format!("{} store(s) saved{each}", stores.len())
 }

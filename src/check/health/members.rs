@@ -6,7 +6,7 @@ use super::HealthCheck;
 use crate::bao::{SealStatus, VoterState};
 use crate::check::Findings;
 use crate::check::reachable::NO_LEADER;
-use crate::context::{Keys, Result, observe_member_health};
+use crate::context::{Keys, Result, has_quorum, observe_member_health};
 use crate::model::{Finding, parse_version, quote};
 use crate::platform::describe_unseal;
 
@@ -109,6 +109,13 @@ impl HealthCheck<'_> {
         } else {
             (self.command)("scale")
         };
+        if !has_quorum(node.as_ref(), &keys.token).await {
+            found.fail(
+                "raft-leader",
+                NO_LEADER,
+                format!("`{}`", self.repair_command()),
+            );
+        }
         found.add(judge_voters(&peers, &add));
         found.add(judge_lag(&peers));
         Ok(peers.values().filter(|it| is_voter(it)).count())

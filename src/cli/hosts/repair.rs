@@ -19,16 +19,18 @@ fn diagnosis_of(status: &Status) -> Diagnosis {
     found.unwrap_or_default()
 }
 
+/// True if the server leads, and its diagnosis agrees: see `has_quorum`.
+fn leads(status: &Status) -> bool {
+    status.leads() && (diagnosis_of(status).has_leader || is_under_way(status))
+}
+
 impl Hosts<'_> {
     /// Does what is missing of a repair. Any number of its runs may have begun.
     pub(super) fn repair(&self, given: &ArgMatches) -> Outcome {
         let gone = given.try_get_many::<String>(GONE).ok().flatten();
         let gone: Vec<String> = gone.into_iter().flatten().cloned().collect();
-        if let Some(flag) = self
-            .flags
-            .iter()
-            .find(|it| !self.shared.contains(it) && !it.starts_with("--gone="))
-        {
+        let is_foreign = |it: &&String| !self.shared.contains(it) && !it.starts_with("--gone=");
+        if let Some(flag) = self.flags.iter().find(is_foreign) {
             let why = format!("{flag} is not for a repair of several machines");
             return Exit::Usage
                 .refuse(why, "the same command without it")
@@ -36,12 +38,8 @@ impl Hosts<'_> {
         }
         for machine in &self.machines {
             if self.is_dry_run() || !is_under_way(&self.status(machine)?) {
-                self.repair_one(
-                    machine,
-                    &[],
-                    &gone,
-                    (!self.is_dry_run()).then_some("diagnose"),
-                )?;
+                let until = (!self.is_dry_run()).then_some("diagnose");
+                self.repair_one(machine, &[], &gone, until)?;
             }
         }
         if self.is_dry_run() {
@@ -54,8 +52,8 @@ impl Hosts<'_> {
             .map(|_| join_command(&status, source))
             .transpose()?;
         let address = address.as_ref().map_or(&[][..], |it| &it[1..]);
-        let is_first = !status.leads() || is_under_way(&status);
-        if !status.leads() {
+        let is_first = !leads(&status) || is_under_way(&status);
+        if !leads(&status) {
             others().try_for_each(|it| self.repair_one(it, address, &gone, Some("save")))?;
             if self.find_source(&gone)?.0 != source {
                 let why = format!("another store has got ahead. {REPAIR_AGAIN}");
@@ -85,7 +83,7 @@ impl Hosts<'_> {
             found.broken.extend(own.broken);
             found.stores.extend(own.stores);
         }
-        let mut at = all.iter().position(Status::leads);
+        let mut at = all.iter().position(leads);
         if at.is_none() {
             let store = found
                 .choose_store(gone)

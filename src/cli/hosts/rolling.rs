@@ -21,10 +21,8 @@ impl Hosts<'_> {
     /// Returns the command that is given, or that a machine has a run of, if it works in rounds.
     pub(super) fn find_rolling(&self) -> Result<Option<&'static str>> {
         let find = |name: &str| {
-            ROUNDS
+            ["upgrade", "migrate-seal", "repair"]
                 .into_iter()
-                .map(|it| it.0)
-                .chain(["repair"])
                 .find(|it| *it == name)
         };
         if !["resume", "rollback"].contains(&self.command) {

@@ -18,4 +18,4 @@ pub use raft::RaftFiles;
 pub use schedules::{Dice, crash_everywhere, run_each_schedule, run_schedules, undisturbed};
 pub use server::Server;
 pub use serving::{NEW_VERSION, OLD_VERSION, SHAMIR, Settings};
-pub use world::{KeySet, Mishap, NEW_SECRET, World};
+pub use world::{KeySet, MEMBERS, Mishap, NEW_SECRET, World};

@@ -183,6 +183,9 @@ impl Node for ScriptedNode {
             if world.serving.is_some() {
                 return world.leader_status(&self.name);
             }
+            if world.may_stop && world.running(&self.name)?.open.is_none() {
+                return Err(Refusal::Status(503, "Vault is sealed"));
+            }
             Ok(Leader {
                 is_self: world.is_active(&self.name),
                 leader_address: String::new(),

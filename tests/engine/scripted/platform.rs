@@ -101,6 +101,23 @@ impl World {
         secrets.any(|data| data["unseal-key"].expose_secret() == shares)
     }
 
+    /// Saves the store that a member would start on.
+    fn save_own_store(&self, member: &str, to: &Path) -> Result<Option<SavedStore>> {
+        if self.is_damaged(member) {
+            let (path, part) = ("vault.db".into(), "a page");
+            return Err(baoctl::storage::StorageError::RaftStore { path, part }.into());
+        }
+        Ok(self.group_of(member).map(|group| {
+            let entries = &self.member(member).raft.as_ref().unwrap().entries;
+            data_dir::pack(entries, to);
+            SavedStore {
+                index: group.index_base + entries.len() as u64,
+                entries: entries.len() as u64,
+                members: group.peers.keys().cloned().collect(),
+            }
+        }))
+    }
+
     /// Checks the conditions that must hold after every effect.
     pub fn audit(&mut self) {
         if self.serving.is_some() {
@@ -394,6 +411,9 @@ impl Volumes for ScriptedPlatform {
         _: &dyn Meter,
     ) -> Result<Option<SavedStore>> {
         self.handle.faults.point("before a moved store is saved");
+        if directory == "." {
+            return self.read(|world| world.save_own_store(member, to)).await?;
+        }
         self.read(|world| {
             let mut aside = world.member(member).aside.iter();
             let (_, files) = aside.find(|(label, _)| format!("raft-aside-{label}") == directory)?;
@@ -456,7 +476,7 @@ impl Volumes for ScriptedPlatform {
         _: &Armed,
     ) -> Result<()> {
         let snapshot = store.with_added_extension("snap");
-        save_store(store, &snapshot)?;
+        let saved = save_store(store, &snapshot)?.unwrap();
         let entries = Arc::new(data_dir::unpack(&snapshot)?);
         fs::remove_file(snapshot).unwrap();
         self.act("send the store", |world| {
@@ -476,6 +496,9 @@ impl Volumes for ScriptedPlatform {
                 Some(_) => world.group_id(member),
                 None => Some(world.found(member)),
             };
+            if let Some(group) = group.and_then(|it| world.groups.get_mut(&it)) {
+                group.index_base = saved.index.saturating_sub(saved.entries);
+            }
             let member = world.member_mut(member);
             member.migrating = false;
             if let Some(files) = member.raft.replace(RaftFiles { group, entries }) {

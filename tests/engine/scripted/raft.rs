@@ -34,6 +34,8 @@ pub struct Group {
     /// When each peer joined; the first one votes at once.
     pub peers: BTreeMap<String, Option<Instant>>,
     pub leader: Option<String>,
+    /// What the Raft index of each store has beyond the number of its entries.
+    pub index_base: u64,
     /// A follower whose store no longer gets the entries of its leader.
     pub diverged: Option<String>,
     /// The time that a new peer is watched before it votes, if it was set.

@@ -26,6 +26,8 @@ pub const ALL_MEMBERS: [&str; 5] = [MEMBERS[0], MEMBERS[1], MEMBERS[2], "openbao
 pub const SCRATCH: &str = "scratch";
 /// An entry that only the other cluster has.
 pub const NEW_SECRET: &str = "logical/new-secret";
+/// An entry that marks a store as one that nothing can open.
+const DAMAGE: &str = "damage";
 /// The platform's CronJob that saves Raft snapshots.
 pub const BACKUP_JOB: &str = "nightly";
 
@@ -410,6 +412,17 @@ impl World {
         Arc::make_mut(&mut files.entries).insert(key.to_owned(), b"written".to_vec());
     }
 
+    /// Damages a member's store, which ends its server.
+    pub fn damage(&mut self, name: &str) {
+        self.stop(name);
+        self.write_to_member(name, DAMAGE);
+    }
+
+    pub fn is_damaged(&self, name: &str) -> bool {
+        let files = self.member(name).raft.as_ref();
+        files.is_some_and(|it| it.entries.contains_key(DAMAGE))
+    }
+
     /// Moves the source's data into a `pebbledb` store.
     pub fn keep_in_pebbledb(&mut self) {
         self.source = StorageKind::Pebbledb;
@@ -537,6 +550,9 @@ impl World {
             }
             StorageKind::Raft if self.fails_on_raft && name == MEMBERS[0] => {
                 return Err("error initializing service_registration".to_owned());
+            }
+            StorageKind::Raft if self.is_damaged(name) => {
+                return Err("failed to open bolt file: invalid database".to_owned());
             }
             StorageKind::Raft => {
                 // A Raft server creates its files as soon as it starts.

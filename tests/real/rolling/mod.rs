@@ -3,6 +3,7 @@
 mod chain;
 mod keys;
 mod mounts;
+mod repair;
 mod seal;
 mod sequences;
 mod upgrade;

@@ -1,0 +1,99 @@
+//! Members lose their stores while a client writes.
+
+use std::time::Duration;
+
+use crate::client::Client;
+use crate::cluster::{cluster, wait_for};
+use crate::figures::Figures;
+use crate::operator::in_action;
+use crate::release::{Kind, PLAIN, Release};
+use crate::rolling::{await_serving, run};
+
+fn damage_store(release: &Release, member: &str) {
+    let script = "cd /openbao/data && yes | head -c 16384 >broken && mv broken vault.db";
+    release.kubectl(&["exec", member, "--", "sh", "-c", script]);
+    release.kubectl(&["delete", "pod", member]);
+}
+
+/// Deletes the volumes of all members but the leader, which has applied each acknowledged write.
+fn lose_followers(release: &Release) {
+    let mut lost = release.members().to_vec();
+    lost.retain(|it| release.health_status(it) != Some(200));
+    assert_eq!(lost.len(), 2);
+    for member in &lost {
+        release.kubectl(&["delete", "pvc", &format!("data-{member}"), "--wait=false"]);
+    }
+    release.kubectl(&["delete", "pod", &lost[0], &lost[1]]);
+    cluster().renew_volumes();
+}
+
+/// Lets another member than the first lead.
+fn step_down_first(release: &Release) {
+    wait_for("another leader", || {
+        let found = release.members().map(|it| release.health_status(&it));
+        if found[0] == Some(200) {
+            release
+                .api(&release.member(0))
+                .put("sys/step-down", &serde_json::json!({}));
+            std::thread::sleep(Duration::from_secs(3));
+        }
+        found[1..].contains(&Some(200))
+    });
+    await_serving(release);
+}
+
+fn repair_as_printed(release: &Release, expected: &str) {
+    let said = release.run(&["check"]).expect(5).text;
+    assert!(said.contains("`baoctl repair --"), "{said}");
+    let said = release
+        .run(&release.with_consent(&["repair"]))
+        .expect(0)
+        .text;
+    assert!(said.contains(expected), "{said}");
+    release.verify();
+}
+
+pub fn damaged_store_and_two_lost_disks_are_repaired() -> Figures {
+    let release = Release::install("repair", PLAIN);
+    run(&release, &["migrate-raft", "--runbook=migrate-raft-direct"]);
+    let client = Client::start(&release);
+    damage_store(&release, &release.member(0));
+    repair_as_printed(&release, "1 joined again");
+    lose_followers(&release);
+    repair_as_printed(&release, "the quorum is lost");
+    let client = Some(client.end());
+    release.run(&["check"]).expect(0);
+    release.expect_helm_agrees();
+    Figures {
+        outage: None,
+        client,
+    }
+}
+
+/// With the chart's readiness probe, no pod is created while one ahead of it is sealed.
+pub fn full_repair_of_members_that_start_in_order_survives_kills_and_a_rollback() -> Figures {
+    let overlays = &["ha-raft", "exec-probe"];
+    let release = Release::install("repair-ordered", Kind { overlays, ..PLAIN });
+    await_serving(&release);
+    let client = Client::start(&release);
+    damage_store(&release, &release.member(1));
+    repair_as_printed(&release, "1 joined again");
+    step_down_first(&release);
+    lose_followers(&release);
+    run(&release, &["repair", "--until=recover"]);
+    run(&release, &["rollback"]);
+    for (command, action) in [
+        ("repair", "save-stores"),
+        ("resume", "recover-quorum"),
+        ("resume", "rejoin-members"),
+    ] {
+        let at = in_action(action, Duration::from_secs(3));
+        let killed = release.run_and_kill(&release.with_consent(&[command]), at);
+        assert_eq!(killed.code, -1, "{}", killed.text);
+    }
+    run(&release, &["resume"]);
+    client.end();
+    release.verify();
+    release.expect_helm_agrees();
+    Figures::default()
+}

@@ -1,0 +1,115 @@
+//! Three machines lose their stores while a client writes.
+
+use crate::cluster::Machines;
+use crate::machine::{Container, assert_ends};
+use crate::unit::{LOG_IN, LOST, WRITER};
+
+const DAMAGE: &str = "systemctl stop openbao; yes | head -c 16384 >/opt/openbao/data/vault.db";
+const LOSE_DISK: &str =
+    "systemctl stop openbao; find /opt/openbao/data -mindepth 1 -delete; systemctl start openbao";
+
+/// Starts a cluster with a client on its second machine.
+fn start_cluster() -> Machines {
+    let machines = Machines::start();
+    machines.baoctl(&["migrate-raft"]);
+    machines.machines[1].shell(&format!(
+        "{LOG_IN}\necho '{{\"data\": {{\"v\": 1}}}}' >/root/write.json\n{WRITER}"
+    ));
+    machines
+}
+
+/// Returns all machines but the leader, which has applied each acknowledged write.
+fn list_followers(machines: &Machines) -> Vec<&Container> {
+    let status = "bao status -tls-skip-verify -address=https://127.0.0.1:8200";
+    let all = machines.machines.iter();
+    let followers: Vec<_> = all
+        .filter(|it| it.shell(status).contains("standby"))
+        .collect();
+    assert_eq!(followers.len(), 2);
+    followers
+}
+
+/// Types the command that `check` prints last, with the consent.
+fn repair_as_printed(machines: &Machines, expected: &str) {
+    let check = machines.command(&["check"]);
+    let said = assert_ends(&check, 5, &[]);
+    let (_, printed) = said.rsplit_once("`baoctl ").unwrap();
+    let printed: Vec<&str> = printed
+        .split('`')
+        .next()
+        .unwrap()
+        .split_whitespace()
+        .collect();
+    let mut words: Vec<&str> = check[..3].iter().map(String::as_str).collect();
+    words.extend(printed.iter().map(|it| it.trim_matches('\'')));
+    words.extend(["--yes", "--confirm-outage=openbao"]);
+    assert_ends(&words, 0, &[expected]);
+    crate::commands::record(&printed, 0);
+    machines.assert_one_cluster();
+}
+
+#[test]
+fn damaged_store_and_two_lost_disks_are_repaired() {
+    let machines = start_cluster();
+    machines.machines[0].shell(DAMAGE);
+    repair_as_printed(&machines, "bao-1 is broken");
+    for machine in list_followers(&machines) {
+        machine.shell(LOSE_DISK);
+    }
+    repair_as_printed(&machines, "the quorum is lost");
+    machines.machines[1].shell(&format!("{LOG_IN}\n{LOST}"));
+    machines.baoctl(&["check"]);
+    crate::assert_commands_ran();
+}
+
+#[test]
+fn full_repair_of_machines_resumes_after_a_kill_in_each_step() {
+    let machines = start_cluster();
+    for machine in list_followers(&machines) {
+        machine.shell(DAMAGE);
+    }
+    machines.run_until(&["repair"], Some("recover"), "0");
+    machines.baoctl(&["rollback"]);
+    for (command, step, wait) in [
+        ("repair", "save", "0"),
+        ("resume", "recover", "0"),
+        ("resume", "join", "1"),
+        ("resume", "join", "3"),
+    ] {
+        let events = machines.run_until(&[command], Some(step), wait);
+        assert_eq!(events.last().unwrap()["step"], step, "{events:#?}");
+    }
+    machines.baoctl(&["resume"]);
+    machines.assert_one_cluster();
+    machines.machines[1].shell(&format!("{LOG_IN}\n{LOST}"));
+}
+
+#[test]
+fn full_survivor_continues_alone_only_if_the_others_are_named_as_gone() {
+    let machines = start_cluster();
+    for machine in list_followers(&machines) {
+        machine.shell("systemctl stop openbao");
+    }
+    let alone = |words: &[&str]| {
+        let words = machines.command(words).into_iter();
+        words
+            .map(|it| it.replace(",bao-2,bao-3", ""))
+            .collect::<Vec<_>>()
+    };
+    assert_ends(
+        &alone(&["repair"]),
+        5,
+        &["bao-2 and bao-3 may still run", "--gone"],
+    );
+    assert_ends(
+        &alone(&["repair", "--gone=bao-2,bao-3"]),
+        0,
+        &["1 of 1 peer(s)"],
+    );
+
+    // Their data is that of the lost cluster, and stays until the operator gives it up.
+    assert_ends(&machines.command(&["repair"]), 5, &["--gone"]);
+    machines.baoctl(&["repair", "--gone=bao-2,bao-3"]);
+    machines.assert_one_cluster();
+    machines.machines[1].shell(&format!("{LOG_IN}\n{LOST}"));
+}

@@ -1,0 +1,139 @@
+//! `baoctl repair`.
+
+use std::fs;
+use std::path::PathBuf;
+
+use super::*;
+
+fn data(target: &TestTarget, member: &str) -> PathBuf {
+    target.work().join("nodes").join(member).join("data")
+}
+
+fn damage(target: &TestTarget, member: &str) {
+    kill(target, member);
+    fs::write(data(target, member).join("vault.db"), [7; 16384]).unwrap();
+}
+
+fn assert_healthy(target: &TestTarget) {
+    let health = target.run(&["check"]);
+    health.expect_code(0).expect_words(&["3 of 3 voter(s)"]);
+    assert_each(target, |_| true);
+}
+
+#[test]
+fn full_damaged_leader_joins_again_and_keeps_its_files_until_the_cleanup() {
+    let target = cluster("3");
+    let member = target.leader();
+    let count_aside = || {
+        wait(target.platform().volume(&member))
+            .unwrap()
+            .raft_aside
+            .len()
+    };
+    with_writer(&target, || {
+        damage(&target, &member);
+        target
+            .run(&["check"])
+            .expect_code(5)
+            .expect_words(&["baoctl repair"]);
+        target.run(&["repair", "--dry-run"]).expect_code(0);
+        target.run(&["repair", "--yes"]).expect_code(3);
+        assert_eq!(count_aside(), 0);
+        run(&target, &["resume"])
+            .expect_code(0)
+            .expect_words(&["1 joined again"]);
+    });
+    assert_healthy(&target);
+    assert_eq!(count_aside(), 1);
+    run(&target, &["cleanup", "--all", "--grace=0s"]).expect_code(0);
+    assert_eq!(count_aside(), 0);
+}
+
+#[test]
+fn full_lost_quorum_continues_from_the_most_advanced_store_after_a_rollback() {
+    let target = cluster("3");
+    // The first member falls behind. The last has each write, but its log does not open.
+    kill(&target, "openbao-0");
+    call(&target, "POST", "legacy/last", &json!({"v": 1}));
+    std::thread::sleep(Duration::from_secs(2));
+    damage(&target, "openbao-1");
+    kill(&target, "openbao-2");
+    let last = data(&target, "openbao-2");
+    fs::write(last.join("raft/raft.db"), [7; 16384]).unwrap();
+
+    run(&target, &["repair", "--until=recover"])
+        .expect_code(0)
+        .expect_words(&["from the store of openbao-2", "may be missing"]);
+    assert!(!last.join("vault.db").exists());
+    run(&target, &["rollback"]).expect_code(0);
+    assert_eq!(fs::read(last.join("raft/raft.db")).unwrap(), [7; 16384]);
+    with_writer(&target, || {
+        run(&target, &["repair"]).expect_code(0);
+    });
+    assert_healthy(&target);
+    let read = call(&target, "GET", "legacy/last", &Value::Null);
+    assert_eq!(read["data"]["v"], 1);
+}
+
+#[test]
+fn full_leader_that_has_lost_both_followers_keeps_each_acknowledged_write() {
+    let target = cluster("3");
+    let leader = target.leader();
+    with_writer(&target, || {
+        std::thread::sleep(Duration::from_secs(2));
+        for member in members(&target).iter().filter(|it| **it != leader) {
+            kill(&target, member);
+            fs::remove_dir_all(data(&target, member)).unwrap();
+            fs::create_dir(data(&target, member)).unwrap();
+        }
+        target
+            .run(&["check"])
+            .expect_code(5)
+            .expect_words(&["baoctl repair"]);
+        run(&target, &["repair"]).expect_code(0);
+    });
+    assert_healthy(&target);
+}
+
+#[test]
+fn full_member_that_missed_new_keys_joins_again() {
+    let target = cluster("3");
+    let member = follower(&target);
+    let (store, old) = (
+        data(&target, &member).join("vault.db"),
+        target.path("old.db"),
+    );
+    kill(&target, &member);
+    fs::copy(&store, &old).unwrap();
+    target
+        .run(&["repair", "--yes"])
+        .expect_code(0)
+        .expect_words(&["no member is broken"]);
+    let out = format!("--out={}", target.path("new.json").display());
+    run(
+        &target,
+        &["rotate-keys", "--shares=3", "--threshold=2", &out],
+    )
+    .expect_code(0);
+    kill(&target, &member);
+    fs::copy(&old, &store).unwrap();
+    run(&target, &["repair"])
+        .expect_code(0)
+        .expect_words(&[&format!("{member} is broken")]);
+    assert_each(&target, |it| it.t == 2);
+}
+
+#[test]
+fn repair_refuses_file_storage_and_names_restore_if_no_store_is_left() {
+    let source = TestTarget::with_source(&["--entries=20"]);
+    run(&source, &["repair"])
+        .expect_code(5)
+        .expect_words(&["baoctl migrate-raft"]);
+    let target = cluster("1");
+    damage(&target, "openbao-0");
+    run(&target, &["repair"])
+        .expect_code(5)
+        .expect_words(&["baoctl docs restore"]);
+    let store = data(&target, "openbao-0").join("vault.db");
+    assert_eq!(fs::read(store).unwrap(), [7; 16384]);
+}
