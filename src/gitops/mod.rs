@@ -19,6 +19,7 @@ mod update;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use itertools::Itertools;
 use serde_json::Value;
 
 use self::edit::{
@@ -65,6 +66,16 @@ pub enum Error {
     File(#[from] files::FileError),
 }
 
+/// Returns a refusal with this message unless the condition holds.
+macro_rules! ensure {
+    ($condition:expr, $($message:tt)+) => {
+        if !$condition {
+            return Err($crate::gitops::Error::Refused(format!($($message)+)));
+        }
+    };
+}
+use ensure;
+
 /// The release to look for.
 #[derive(Debug, Clone)]
 pub struct Release {
@@ -109,9 +120,8 @@ impl Part {
     }
 
     fn new(title: impl Into<String>, edits: Vec<Edit>) -> Self {
-        let title = title.into();
         Self {
-            title,
+            title: title.into(),
             edits,
             ..Self::default()
         }
@@ -156,12 +166,11 @@ impl Change {
 
     /// Ends a result with the number of open hazards, if there are any.
     pub(crate) fn add_verdict(&self, result: &str) -> String {
-        match self.hazards.len() {
-            count if count == 0 || self.is_empty() => result.to_owned(),
-            count => {
-                format!("{result}. Do not merge yet: {count} open hazard(s) to resolve by hand")
-            }
+        let count = self.hazards.len();
+        if count == 0 || self.is_empty() {
+            return result.to_owned();
         }
+        format!("{result}. Do not merge yet: {count} open hazard(s) to resolve by hand")
     }
 
     /// True if there is nothing to change.
@@ -230,11 +239,7 @@ fn prepare_move(plan: &GitPlan) -> Result<Change> {
     let compared = compare::compare(&found, &files, !network_only)?;
     let effects = |part| compared.name_effects(&checkout, part);
     let mut notes: Vec<String> = parts.iter().flat_map(effects).collect();
-    for note in parts.iter().flat_map(|it| &it.notes) {
-        if !notes.contains(note) {
-            notes.push(note.clone());
-        }
-    }
+    notes.extend(parts.iter().flat_map(|it| &it.notes).unique().cloned());
     let advice = || parts.iter().filter(|it| it.is_advice);
     let is_advice = |note: &String| advice().any(|it| it.notes.contains(note));
     let hazards = notes.iter().filter(|it| !is_advice(it)).cloned().collect();
@@ -276,12 +281,11 @@ fn verify(
 ) -> Result<Option<String>> {
     let place = &before.installer.place;
     let after = choice::find(changed, before.release)?;
-    if !after.is_on_raft() {
-        return Err(Error::Refused(format!(
-            "after the change of {}, {place} would still give the release its old storage: set its values by hand",
-            before.location.place()
-        )));
-    }
+    ensure!(
+        after.is_on_raft(),
+        "after the change of {}, {place} would still give the release its old storage: set its values by hand",
+        before.location.place()
+    );
     let is_guessed = !is_rendered && matches!(before.installer.rank, Rank::Guessed | Rank::Chart);
     let doubt = match before.installer.unread.join(", ") {
         unread if !unread.is_empty() => {

@@ -9,7 +9,7 @@ use super::find::checkout::Checkout;
 use super::find::{choice, foreign};
 use super::render::compare::compare;
 use super::render::secrets::EncryptedField;
-use super::{Change, Error, Release, Result};
+use super::{Change, Error, Release, Result, ensure};
 use crate::platform::ServerChange;
 
 /// What a run has changed in a release on Raft.
@@ -44,11 +44,9 @@ pub(crate) fn prepare_update(root: &Path, release: &Release, update: &Update) ->
     {
         let text = copy.set(&key.value)?;
         change.files.insert(copy.file().to_owned(), text);
-        change.titles.push(format!(
-            "give {} the {} that the cluster has",
-            copy.file().display(),
-            key.field
-        ));
+        let (file, field) = (copy.file().display(), &key.field);
+        let title = format!("give {file} the {field} that the cluster has");
+        change.titles.push(title);
     }
     change.diff = checkout.diff(&change.files);
     Ok(change)
@@ -68,15 +66,22 @@ fn change_settings(
         )),
         error => error,
     })?;
-    if !found.is_on_raft() {
-        return Err(Error::Refused(format!(
-            "{} does not have the release on Raft: merge the change of its migration first",
-            found.location.place()
-        )));
-    }
+    ensure!(
+        found.is_on_raft(),
+        "{} does not have the release on Raft: merge the change of its migration first",
+        found.location.place()
+    );
     let part = settings::change(&found, wanted)?;
     let files = checkout.change(&part.edits)?;
-    verify(&checkout.with_texts(&files), release, wanted)?;
+    // The changed values must need no other change.
+    let changed = checkout.with_texts(&files);
+    let after = choice::find_unchecked(&changed, release)?;
+    ensure!(
+        settings::change(&after, wanted)?.edits.is_empty(),
+        "{} cannot be changed safely. After the run, {}",
+        after.location.place(),
+        settings::describe(wanted)
+    );
     let compared = compare(&found, &files, true)?;
     if let Some(spec) = &compared.helm_release {
         settings::check_rendered(&spec["values"]["server"], wanted)?;
@@ -94,20 +99,6 @@ fn change_settings(
     change.notes.extend(compared.notes);
     (change.files, change.titles) = (files, vec![part.title]);
     Ok(change)
-}
-
-/// Refuses a changed checkout whose values would need another change.
-fn verify(changed: &Checkout, release: &Release, wanted: &ServerChange) -> Result<()> {
-    let found = choice::find_unchecked(changed, release)?;
-    let again = settings::change(&found, wanted)?;
-    if again.edits.is_empty() {
-        return Ok(());
-    }
-    Err(Error::Refused(format!(
-        "{} cannot be changed safely. After the run, {}",
-        found.location.place(),
-        settings::describe(wanted)
-    )))
 }
 
 #[cfg(test)]

@@ -23,11 +23,10 @@ pub fn find<'a>(found: &Values<'a>) -> Option<&'a Document> {
 pub fn keep_majority(found: &Values<'_>) -> Result<Part> {
     let mut part = Part::new("keep a majority while nodes are drained", Vec::new());
     let majority = found.release.replicas / 2 + 1;
-    let Some(budget) = find(found) else {
-        return Ok(part);
-    };
-    let least = budget.value["spec"]["minAvailable"].as_u64();
-    if least.is_some_and(|it| it < majority.into()) {
+    if let Some(budget) = find(found)
+        && let Some(least) = budget.value["spec"]["minAvailable"].as_u64()
+        && least < majority.into()
+    {
         let path = ["spec", "minAvailable"].map(Key::from);
         part.edits = budget.set(&path, &Node::Plain(majority.to_string()))?;
     }

@@ -26,6 +26,9 @@ const UNSEALS_ONE: &str =
 /// Kinds that name a Service for another reason than to reach it.
 const NO_CLIENTS: [&str; 3] = ["Certificate", "NetworkPolicy", "ServiceMonitor"];
 
+/// Turns the release's name into the host that clients address.
+type Host = fn(&str) -> String;
+
 /// Returns the Service of the leader.
 pub fn leader(name: &str) -> String {
     format!("{name}-active")
@@ -57,11 +60,8 @@ pub fn use_leader(found: &Values<'_>) -> Result<Part> {
     let unseals_first =
         |place: &str| format!("{place} unseals {first} alone: repeat its command for each member");
     for document in clients(found) {
-        let edits = [
-            change_hosts(document, found, leader),
-            change_routes(document, found, &to)?,
-        ]
-        .concat();
+        let mut edits = change_hosts(document, found, leader);
+        edits.extend(change_routes(document, found, &to)?);
         match use_of(checkout, document) {
             Use::Reads => part.edits.extend(edits),
             Use::Unseals if has_followers && !edits.is_empty() => {
@@ -82,8 +82,8 @@ pub fn use_leader(found: &Values<'_>) -> Result<Part> {
     }
     part.notes.extend(describe_extra_objects(found));
     for file in checkout.other_files_with("operator unseal") {
-        if has_followers && names_first(&checkout.read(file.as_ref()).unwrap_or_default()) {
-            part.notes.push(unseals_first(&file));
+        if has_followers && names_first(&checkout.read(&file).unwrap_or_default()) {
+            part.notes.push(unseals_first(&file.to_string_lossy()));
         }
     }
     Ok(part)
@@ -91,30 +91,23 @@ pub fn use_leader(found: &Values<'_>) -> Result<Part> {
 
 /// Names the address for clients among the release's own objects. Helm cannot change a Job that exists.
 fn describe_extra_objects(found: &Values<'_>) -> Option<String> {
-    let release = found.release;
     let text = serde_saphyr::to_string(&found.merged["extraObjects"]).ok()?;
     find_hosts(&text, true, found, leader).first()?;
-    let name = &found.fullname;
+    let (name, leader) = (&found.fullname, leader(&found.fullname));
     let advice = match Use::of(&text) {
         Use::Initialises => format!(
             "initialises a server that is empty. At a new member that makes a second cluster: remove this step after the migration, \
              or address {name}-0.{name}-internal"
         ),
         Use::Unseals => UNSEALS_ONE.to_owned(),
-        Use::Reads => format!(
-            "addresses a Service that reaches sealed members too: use {}",
-            leader(name)
-        ),
+        Use::Reads => format!("addresses a Service that reaches sealed members too: use {leader}"),
     };
     let place = found.place_of(&["extraObjects".into()]);
-    (release.replicas > 1).then(|| format!("{place}: an object of extraObjects {advice}"))
+    (found.release.replicas > 1).then(|| format!("{place}: an object of extraObjects {advice}"))
 }
 
 /// Replaces the Service in files that are no YAML, such as scripts. Returns each with its use.
-pub fn change_scripts(
-    found: &Values<'_>,
-    to: fn(&str) -> String,
-) -> Vec<(PathBuf, Use, Vec<Edit>)> {
+pub fn change_scripts(found: &Values<'_>, to: Host) -> Vec<(PathBuf, Use, Vec<Edit>)> {
     let host = format!("{}.{}", found.fullname, found.release.namespace);
     let change = |file: PathBuf| {
         let text = found.checkout.read(&file)?;
@@ -124,7 +117,7 @@ pub fn change_scripts(
         (!edits.is_empty()).then(|| (file, Use::of(&text), edits))
     };
     let files = found.checkout.other_files_with(&host).into_iter();
-    files.filter_map(|it| change(it.into())).collect()
+    files.filter_map(change).collect()
 }
 
 /// True if an object has a name as a word.
@@ -150,13 +143,11 @@ pub fn use_of(checkout: &Checkout, document: &Document) -> Use {
         let is_user = it.kind() != "ConfigMap" && it.text.contains("configMap") && names(it, name);
         is_user && use_of(checkout, it) == Use::Unseals
     };
+    let is_unsealer = || name.contains("unseal") || matches(UNSEALER, &document.text);
+    let is_script =
+        || document.kind() == "ConfigMap" && checkout.documents.iter().any(unseals_by_it);
     match use_of_part(checkout, document, &document.text) {
-        Use::Reads if name.contains("unseal") || matches(UNSEALER, &document.text) => Use::Unseals,
-        Use::Reads
-            if document.kind() == "ConfigMap" && checkout.documents.iter().any(unseals_by_it) =>
-        {
-            Use::Unseals
-        }
+        Use::Reads if is_unsealer() || is_script() => Use::Unseals,
         found => found,
     }
 }
@@ -181,30 +172,23 @@ pub fn use_of_part(checkout: &Checkout, document: &Document, part: &str) -> Use 
 
 /// Replaces the Service in each address: `openbao.vault.svc:8200`, or `http://openbao:8200` in the
 /// same namespace. `to` makes the new name of the release's.
-pub fn change_hosts(document: &Document, found: &Values<'_>, to: fn(&str) -> String) -> Vec<Edit> {
+pub fn change_hosts(document: &Document, found: &Values<'_>, to: Host) -> Vec<Edit> {
     let is_near = found.is_near(document);
     document.edit_all(find_hosts(&document.text, is_near, found, to))
 }
 
 /// Returns the changes of the addresses in a text. One of the release's namespace may leave that out.
-pub fn find_hosts(
-    text: &str,
-    is_near: bool,
-    found: &Values<'_>,
-    to: fn(&str) -> String,
-) -> Vec<Change> {
+pub fn find_hosts(text: &str, is_near: bool, found: &Values<'_>, to: Host) -> Vec<Change> {
     let variables = &found.checkout.variables;
     let name = variables.pattern_of(&found.fullname);
     let namespace = variables.pattern_of(&found.release.namespace);
     // A public name may begin alike: openbao.vault.example.org.
-    let host = format!(
+    let mut pattern = format!(
         r#"(?:^|[\s"'/=@\[,])(?<long>{name})(?:-ui)?\.{namespace}(?:\.svc\b|[:/\s"'}}\],]|$)"#
     );
-    let pattern = if is_near {
-        format!(r"{host}|://(?<short>{name})(?:-ui)?:[\d$]")
-    } else {
-        host
-    };
+    if is_near {
+        pattern = format!(r"{pattern}|://(?<short>{name})(?:-ui)?:[\d$]");
+    }
     let Some(pattern) = compile(&pattern) else {
         return Vec::new();
     };

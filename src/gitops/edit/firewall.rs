@@ -29,23 +29,14 @@ struct Firewall<'a> {
     rules: Vec<Value>,
 }
 
-impl Firewall<'_> {
-    fn place(&self) -> String {
-        let list = self.list.as_ref();
-        list.map_or_else(|| self.document.place(0), |it| self.document.place_of(it))
-    }
-}
-
 /// Opens Raft's port between the nodes where their firewall blocks by default.
 pub fn open_firewalls(found: &Values<'_>) -> Result<Part> {
     let checkout = found.checkout;
     let raft = found.config.port + 1;
     let mut part = Part::new(format!("open port {raft} between the nodes"), Vec::new());
     let firewalls = find(checkout);
-    for firewall in &firewalls {
-        if firewall.rules.iter().any(|it| opens(it, raft)) {
-            continue;
-        }
+    let is_closed = |it: &&Firewall<'_>| !it.rules.iter().any(|rule| opens(rule, raft));
+    for firewall in firewalls.iter().filter(is_closed) {
         // Only some ports are surely for nodes, and their rule must not be open to all.
         let names_nodes =
             |it: &&Value, port| opens(it, port) && !it["ingress"].to_string().contains("/0\"");
@@ -54,17 +45,17 @@ pub fn open_firewalls(found: &Values<'_>) -> Result<Part> {
             let mut near = firewall.rules.iter().chain(all());
             near.find(|it| names_nodes(it, port))
         });
+        let (document, list) = (firewall.document, firewall.list.as_ref());
         let Some(model) = model else {
+            let place = list.map_or_else(|| document.place(0), |it| document.place_of(it));
             part.notes.push(format!(
-                "{} blocks port {raft} between the nodes: add a {RULE} for it",
-                firewall.place()
+                "{place} blocks port {raft} between the nodes: add a {RULE} for it"
             ));
             continue;
         };
         let rule = format_rule(&found.fullname, raft, &model["ingress"]);
-        let document = firewall.document;
         let manifest = format!("apiVersion: v1alpha1\nkind: {RULE}\n{rule}");
-        let Some(list) = &firewall.list else {
+        let Some(list) = list else {
             let edit = checkout.append(&document.file, &format!("---\n{manifest}"));
             part.edits.push(edit);
             continue;
@@ -98,14 +89,13 @@ pub fn open_firewalls(found: &Values<'_>) -> Result<Part> {
 /// Finds the firewalls that block by default.
 fn find(checkout: &Checkout) -> Vec<Firewall<'_>> {
     let mut found: Vec<Firewall<'_>> = Vec::new();
-    for document in checkout.objects(RULE) {
-        let top = |file: &Path| file.iter().next().map(ToOwned::to_owned);
-        let is_blocked = checkout
-            .objects(DEFAULT)
-            .any(|it| it.value["ingress"] == "block" && top(&it.file) == top(&document.file));
-        if !is_blocked {
-            continue;
-        }
+    let top = |file: &Path| file.iter().next().map(ToOwned::to_owned);
+    let blocking = checkout
+        .objects(DEFAULT)
+        .filter(|it| it.value["ingress"] == "block");
+    let blocked: Vec<_> = blocking.map(|it| top(&it.file)).collect();
+    let is_blocked = |it: &&Document| blocked.contains(&top(&it.file));
+    for document in checkout.objects(RULE).filter(is_blocked) {
         // Files of one directory are for the same nodes, unless they have the same rules.
         let name = &document.value["name"];
         let same = found.iter_mut().find(|it| {
@@ -173,8 +163,7 @@ fn opens(rule: &Value, port: u16) -> bool {
         let text = text.trim_matches('"');
         let (first, last) = text.split_once('-').unwrap_or((text, text));
         let number = |it: &str| it.trim().parse::<u16>().ok();
-        number(first)
-            .zip(number(last))
-            .is_some_and(|(first, last)| (first..=last).contains(&port))
+        let range = number(first).zip(number(last));
+        range.is_some_and(|(first, last)| (first..=last).contains(&port))
     })
 }

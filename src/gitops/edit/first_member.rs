@@ -41,16 +41,14 @@ pub fn use_first_member(found: &Values<'_>) -> Result<Part> {
         // A variable is for other clients too.
         for variable in dollar::find(&job.text) {
             let value = checkout.variables.resolve(variable.written);
-            let is_near = found.is_near(job);
-            let changes = find_hosts(&value, is_near, found, first_member);
-            let has_value = checkout.variables.has_value(&variable);
+            let changes = find_hosts(&value, found.is_near(job), found, first_member);
             if changes.is_empty() {
                 continue;
             }
             let edit = job.edit(Change::new(variable.range, apply(&value, changes)));
             // Its default may be changed already, which is enough if nothing overrides it.
             let is_within = |it: &Edit| it.starts_in(&edit.change.range);
-            if has_value || !edits.iter().any(is_within) {
+            if checkout.variables.has_value(variable.name) || !edits.iter().any(is_within) {
                 edits.retain(|it| !is_within(it));
                 edits.push(edit);
             }
@@ -60,7 +58,7 @@ pub fn use_first_member(found: &Values<'_>) -> Result<Part> {
         edits.extend(to_leader.into_iter().filter(is_read));
         edits
     };
-    let warn = |job: &Document| {
+    let warn = |job: &&Document| {
         format!(
             "{}: {} {} initialises a server that is empty. If {name}-0 ever comes up without its data, that makes a second \
              cluster and overwrites the stored keys: remove this step after the migration",
@@ -70,13 +68,9 @@ pub fn use_first_member(found: &Values<'_>) -> Result<Part> {
         )
     };
     let jobs: Vec<&Document> = jobs.collect();
-    let workloads = jobs
-        .iter()
-        .filter(|it| matches!(it.kind(), "Job" | "CronJob" | "Deployment"));
-    let notes: Vec<String> = workloads
-        .filter(|_| !found.is_on_raft())
-        .map(|it| warn(it))
-        .collect();
+    let is_workload = |job: &Document| matches!(job.kind(), "Job" | "CronJob" | "Deployment");
+    let needs_note = |job: &&&Document| is_workload(job) && !found.is_on_raft();
+    let notes = jobs.iter().filter(needs_note).map(warn).collect();
     let scripts = change_scripts(found, first_member).into_iter();
     let scripts = scripts.filter(|it| it.1 == Use::Initialises);
     let mut edits: Vec<Edit> = jobs.iter().copied().flat_map(change).collect();

@@ -3,6 +3,8 @@
 use std::ops::Range;
 use std::process::Command;
 
+use itertools::{Itertools, chain};
+
 use super::background::run_in_background;
 use crate::gitops::text::shell::{
     Script, compile, find_match, matches, nest, pad_of, replace_matches,
@@ -139,12 +141,9 @@ fn repeat_unseal(script: &str) -> Hook {
     }
     let part = &script[range.clone()];
     // A deadline is over after the first time, and each call of a function may have another key.
-    if is_loop && matches(r"\bSECONDS\b|\bdate\b", part)
-        || matches(r"\(\)\s*\{", script) && matches(r"\$\{?[1@*]", part)
-    {
-        return Hook::Unclear;
-    }
-    if part.contains("<<") || !Script::parse(part).is_whole() {
+    let cannot_repeat = is_loop && matches(r"\bSECONDS\b|\bdate\b", part)
+        || matches(r"\(\)\s*\{", script) && matches(r"\$\{?[1@*]", part);
+    if cannot_repeat || part.contains("<<") || !Script::parse(part).is_whole() {
         return Hook::Unclear;
     }
     // The loop ends with success.
@@ -188,10 +187,8 @@ fn remove_limit(script: &str, range: &Range<usize>, status: &str) -> Option<Stri
     let (condition, body) = part.split_at(first);
     let (counter, new) = if matches(r"^for\s", condition) || matches(LIMIT, condition) {
         let name = compile(r"^for\s+(\w+)|\$\{?(\w+)")?.captures(condition)?;
-        (
-            name.get(1).or_else(|| name.get(2))?,
-            format!("until {status} >/dev/null 2>&1; {body}"),
-        )
+        let name = name.get(1).or_else(|| name.get(2))?;
+        (name, format!("until {status} >/dev/null 2>&1; {body}"))
     } else {
         // A statement on lines of its own ends the loop, and does nothing else.
         let gives_up = |it: &&Range<usize>| {
@@ -209,8 +206,7 @@ fn remove_limit(script: &str, range: &Range<usize>, status: &str) -> Option<Stri
     };
     let counter = counter.as_str();
     // The counter has no use any more, or else it is more than that.
-    let count = format!(r"(?m)^[ \t]*{counter}=[^;\n]*(?:\n|$)");
-    let count = compile(&count)?;
+    let count = compile(&format!(r"(?m)^[ \t]*{counter}=[^;\n]*(?:\n|$)"))?;
     let before = count.replace_all(&script[..range.start], "");
     let new = count.replace_all(&new, "");
     let after = &script[range.end..];
@@ -256,13 +252,10 @@ fn format_loop(script: &str, range: &Range<usize>, status: &str) -> String {
         &without_end
     };
     // `set -e` would end the script at the first refusal, and `exit` at any.
-    let is_shell = needs_shell(part);
+    // A part that counts its tries needs a shell of its own too.
+    let is_shell = has_exit(part) || Script::parse(part).body().is_some() && matches(LIMIT, part);
     if !script.contains('\n') {
-        let body = if is_shell {
-            format!("({part})")
-        } else {
-            part.to_owned()
-        };
+        let body = if is_shell { &format!("({part})") } else { part };
         return format!("until {status} >/dev/null 2>&1; do {body} || true; sleep 2; done");
     }
     let pad = pad_of(script, range.start);
@@ -287,23 +280,14 @@ fn has_exit(script: &str) -> bool {
     Script::parse(script).runs("exit")
 }
 
-/// True for a part that can run again only in a shell of its own: it exits, or counts its tries.
-fn needs_shell(part: &str) -> bool {
-    let is_loop = Script::parse(part).body().is_some();
-    has_exit(part) || is_loop && matches(LIMIT, part)
-}
-
 /// Returns the first byte of each command in code. A comment may name it too.
 fn find_commands(script: &str) -> Vec<usize> {
-    let places = [UNSEAL, REQUEST]
-        .into_iter()
-        .flat_map(|it| script.match_indices(it));
-    let mut found: Vec<usize> = places.map(|it| it.0).collect();
+    let places = chain(script.match_indices(UNSEAL), script.match_indices(REQUEST));
+    let mut found: Vec<usize> = places.map(|it| it.0).sorted().collect();
     if !found.is_empty() {
         let parsed = Script::parse(script);
         found.retain(|at| !parsed.is_comment(*at));
     }
-    found.sort_unstable();
     found
 }
 

@@ -1,13 +1,12 @@
 //! Jobs that the change alters. Kubernetes refuses another pod template in an existing Job.
 
-use std::path::PathBuf;
-
+use itertools::Itertools;
 use serde_json::Value;
 
 use crate::gitops::find::applied::{find_applied, find_directories};
 use crate::gitops::find::checkout::Checkout;
 use crate::gitops::find::document::Document;
-use crate::gitops::text::yaml::{Key, Node};
+use crate::gitops::text::yaml::{Key, Node, get};
 use crate::gitops::{Part, Result};
 
 /// The annotations by which Flux and Argo CD delete such a Job and create it again.
@@ -48,27 +47,20 @@ pub fn replace_changed(checkout: &Checkout, parts: &[Part]) -> Result<Part> {
         return Ok(part);
     };
     // A Kustomization of Flux may say it for all of its objects.
-    let forcing = checkout
-        .objects("Kustomization")
-        .filter(|it| it.value["spec"]["force"] == true);
+    let has_force = |it: &&Document| it.value["spec"]["force"] == true;
+    let forcing = checkout.objects("Kustomization").filter(has_force);
     let directories = forcing.flat_map(|it| find_directories(checkout, it));
-    let forced: Vec<PathBuf> = directories
+    let forced: Vec<_> = directories
         .flat_map(|it| find_applied(checkout, &it))
         .collect();
     let needs_force = |it: &&Document| is_fixed(&it.value) && !forced.contains(&it.file);
     for job in changed.into_iter().filter(needs_force) {
-        let now = job.value["metadata"]["annotations"][key]
-            .as_str()
-            .filter(|_| key == ARGO_CD.0);
+        let path = ["metadata", "annotations", key].map(Key::from);
+        let now = get(&job.value, &path).as_str().filter(|_| key == ARGO_CD.0);
         // Argo CD has other options there too.
         let own = |it: &&str| !it.starts_with("Force=") && !it.starts_with("Replace=");
-        let options = now
-            .into_iter()
-            .flat_map(|it| it.split(','))
-            .map(str::trim)
-            .filter(own);
-        let value = options.chain([value]).collect::<Vec<_>>().join(",");
-        let path = ["metadata", "annotations", key].map(Key::from);
+        let options = now.into_iter().flat_map(|it| it.split(','));
+        let value = options.map(str::trim).filter(own).chain([value]).join(",");
         part.edits.extend(job.set(&path, &Node::Plain(value))?);
     }
     Ok(part)

@@ -61,9 +61,7 @@ fn check_volumes(found: &Values<'_>, name: &str) -> Option<String> {
     let checkout = found.checkout;
     let storage = &found.server()[format!("{name}Storage")];
     (is_on(&storage["enabled"]) || name == "data" && storage["enabled"].is_null()).then_some(())?;
-    let named = storage["storageClass"]
-        .as_str()
-        .map(|it| checkout.variables.resolve(it));
+    let named = checkout.variables.resolve_text(&storage["storageClass"]);
     let is_default = |it: &Value| {
         is_on(&it["metadata"]["annotations"]["storageclass.kubernetes.io/is-default-class"])
     };

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::gitops::find::document::{Document, Edit};
 use crate::gitops::find::values::Values;
 use crate::gitops::text::shell::matches;
-use crate::gitops::text::value::{filled_text, list_paths};
+use crate::gitops::text::value::{filled_text, list_paths, str_of};
 use crate::gitops::text::yaml::{Key, get, indent};
 use crate::gitops::{Part, Result};
 use crate::platform::kubernetes::policy::{
@@ -21,7 +21,6 @@ const API_SERVER: &str = r#"kube-apiserver|443|ipBlock|toCIDR|"(?:all|cluster|ku
 const OWN_RULE: &str = "# Between the members of";
 
 /// A policy, or one of those that an object has in `specs`.
-#[derive(Clone)]
 pub struct Policy<'a> {
     document: &'a Document,
     /// The path of its specification.
@@ -73,6 +72,62 @@ impl<'a> Policy<'a> {
             None => document.append(&self.path, &format!("{field}:\n{}", indent(rule, 2))),
         }
     }
+
+    /// Returns the labels of the members, as the policy names them.
+    fn format_labels(&self, found: &Values<'_>, column: usize) -> String {
+        let Some(labels) = self.labels() else {
+            let name = found.label();
+            let lines = format!("app.kubernetes.io/name: {name}\ncomponent: server\n");
+            return indent(&lines, column);
+        };
+        let line = |(name, value)| format!("{name}: {}\n", str_of(value));
+        indent(&labels.iter().map(line).collect::<String>(), column)
+    }
+
+    /// Writes the rule between the members, for this kind of policy.
+    fn format_rule(&self, direction: &Direction, found: &Values<'_>) -> String {
+        let (name, peers, [api, raft]) = (&found.fullname, direction.peers, ports_of(found));
+        let comment = format!("{OWN_RULE} {name}: {raft} for Raft, {api} to join.");
+        if self.document.kind() != PLAIN {
+            return format!(
+                "{comment}\n- {peers}Endpoints:\n    - matchLabels:\n{}  toPorts:\n    - ports:\n        - port: \"{api}\"\n          protocol: \
+                 TCP\n        - port: \"{raft}\"\n          protocol: TCP\n",
+                self.format_labels(found, 8)
+            );
+        }
+        format!(
+            "{comment}\n- {peers}:\n    - podSelector:\n        matchLabels:\n{}  ports:\n    - port: {api}\n      protocol: TCP\n    - port: \
+             {raft}\n      protocol: TCP\n",
+            self.format_labels(found, 10)
+        )
+    }
+
+    /// Writes a policy of the members beside this one, which is for all pods of the namespace.
+    fn format_beside(&self, direction: &Direction, found: &Values<'_>) -> String {
+        let (name, namespace, field) = (&found.fullname, &found.release.namespace, direction.field);
+        let api = self.document.api_version();
+        let kind = match self.document.kind() {
+            CLUSTERWIDE => CILIUM,
+            kind => kind,
+        };
+        let selector = selector_of(kind);
+        let types = if kind == CILIUM {
+            String::new()
+        } else {
+            format!("  policyTypes: [{}]\n", direction.kind)
+        };
+        format!(
+            "---\napiVersion: {api}\nkind: {kind}\nmetadata:\n  name: {name}-members-{field}\n  namespace: {namespace}\nspec:\n  {selector}:\n    \
+             matchLabels:\n{}{types}  {field}:\n{}",
+            self.format_labels(found, 6),
+            indent(&self.format_rule(direction, found), 4)
+        )
+    }
+}
+
+/// Returns the ports of the API and of Raft.
+const fn ports_of(found: &Values<'_>) -> [u16; 2] {
+    [found.config.port, found.config.port + 1]
 }
 
 fn selector_of(kind: &str) -> &'static str {
@@ -88,7 +143,7 @@ fn selector_of(kind: &str) -> &'static str {
 /// Where none does, a first rule would forbid everything else.
 pub fn open_policies(found: &Values<'_>) -> Result<Part> {
     let (checkout, release) = (found.checkout, found.release);
-    let ports @ [api, raft] = [found.config.port, found.config.port + 1];
+    let ports @ [api, raft] = ports_of(found);
     let title = format!("allow the members to reach each other on ports {api} and {raft}");
     let mut part = Part::new(title, Vec::new());
     let account = &found.server()["serviceAccount"];
@@ -124,49 +179,45 @@ pub fn open_policies(found: &Values<'_>) -> Result<Part> {
                     || it.document.text.contains(OWN_RULE)
             }
         };
-        let has_own = all
-            .iter()
-            .any(|it| is_applied(it) && judge(&it) != [Effect::None; 2]);
+        let has_effect = |it: &&Policy<'_>| judge(it) != [Effect::None; 2];
+        let has_own = all.iter().filter(has_effect).any(is_applied);
         let counts =
             |it: &&Policy<'_>| is_applied(it) || !has_own && !judge(it).contains(&Effect::Allows);
-        let policies: Vec<Policy<'_>> = all.iter().filter(counts).cloned().collect();
-        let effects: Vec<[Effect; 2]> = policies.iter().map(|it| judge(&it)).collect();
-        let strongest = [0, 1].map(|port| effects.iter().map(|it| it[port]).max());
+        let policies: Vec<&Policy<'_>> = all.iter().filter(counts).collect();
+        let strongest = [0, 1].map(|port| policies.iter().map(|it| judge(it)[port]).max());
         if strongest.contains(&Some(Effect::Denies)) {
-            for policy in &policies {
-                if judge(&policy).contains(&Effect::Denies) {
-                    let advice =
-                        "denies the members a port: remove that rule, no other can allow it";
-                    part.notes.push(format!("{} {advice}", policy.place()));
-                }
+            let advice = "denies the members a port: remove that rule, no other can allow it";
+            let denies = |it: &&Policy<'_>| judge(it).contains(&Effect::Denies);
+            for policy in policies.into_iter().filter(denies) {
+                part.notes.push(format!("{} {advice}", policy.place()));
             }
             continue;
         }
         if !strongest.contains(&Some(Effect::Closes)) {
             continue;
         }
-        let restricting = policies.iter().filter(|it| judge(it) != [Effect::None; 2]);
+        let restricting = policies.iter().copied().filter(has_effect);
         let (of_namespace, others): (Vec<&Policy<'_>>, Vec<&Policy<'_>>) =
             restricting.partition(|it| it.document.kind() != CLUSTERWIDE);
         if direction.field == "egress" {
             part.notes
                 .extend(note_on_api_server(&[&of_namespace[..], &others].concat()));
         }
-        let rule = |of: &Policy<'_>| format_rule(of, direction, ports, found);
         // A policy for the members alone gets the rule; one for all pods gets a policy beside it.
         // So does one with a patch, which replaces its list of rules.
         let takes_rule = |it: &&&Policy<'_>| {
             it.labels().is_some() && !policies.iter().any(|other| other.is_patch_of(it))
         };
         if let Some(policy) = of_namespace.iter().find(takes_rule) {
-            part.edits.push(policy.add(direction, &rule(policy))?);
+            let rule = policy.format_rule(direction, found);
+            part.edits.push(policy.add(direction, &rule)?);
             continue;
         }
         let beside = of_namespace.first().map(|it| (*it, it.document));
         let maker = || checkout.documents.iter().find(|it| it.installs(release));
         let beside = beside.or_else(|| Some((*others.first()?, maker()?)));
         if let Some((policy, document)) = beside {
-            let text = format_policy(policy, direction, &rule(policy), found);
+            let text = policy.format_beside(direction, found);
             part.edits.push(checkout.append(&document.file, &text));
             continue;
         }
@@ -200,7 +251,7 @@ fn note_on_api_server(policies: &[&Policy<'_>]) -> Option<String> {
 /// Returns the members as policies see them, with the labels and port names of the chart.
 pub fn members_of(found: &Values<'_>) -> Members {
     let release = found.release;
-    let [api, raft] = [found.config.port, found.config.port + 1];
+    let [api, raft] = ports_of(found);
     let own = |all: &[(&str, &str)]| {
         let own = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
         all.iter().map(own).collect::<BTreeMap<_, _>>()
@@ -224,74 +275,4 @@ pub fn members_of(found: &Values<'_>) -> Members {
             .map(|(name, port)| (name.to_owned(), port))
             .into(),
     }
-}
-
-/// Returns the labels of the members, as the policy names them.
-fn format_labels(policy: &Policy<'_>, found: &Values<'_>, column: usize) -> String {
-    let Some(labels) = policy.labels() else {
-        let name = found.label();
-        let lines = format!("app.kubernetes.io/name: {name}\ncomponent: server\n");
-        return indent(&lines, column);
-    };
-    let mut lines = String::new();
-    for (name, value) in labels {
-        lines.extend([name, ": ", value.as_str().unwrap_or_default(), "\n"]);
-    }
-    indent(&lines, column)
-}
-
-fn format_rule(
-    policy: &Policy<'_>,
-    direction: &Direction,
-    [api, raft]: [u16; 2],
-    found: &Values<'_>,
-) -> String {
-    let comment = format!(
-        "{OWN_RULE} {}: {raft} for Raft, {api} to join.",
-        found.fullname
-    );
-    if policy.document.kind() != PLAIN {
-        return format!(
-            "{comment}\n- {}Endpoints:\n    - matchLabels:\n{}  toPorts:\n    - ports:\n        - port: \"{api}\"\n          protocol: \
-             TCP\n        - port: \"{raft}\"\n          protocol: TCP\n",
-            direction.peers,
-            format_labels(policy, found, 8)
-        );
-    }
-    format!(
-        "{comment}\n- {}:\n    - podSelector:\n        matchLabels:\n{}  ports:\n    - port: {api}\n      protocol: TCP\n    - port: \
-         {raft}\n      protocol: TCP\n",
-        direction.peers,
-        format_labels(policy, found, 10)
-    )
-}
-
-/// Writes a policy of the members beside one for all pods of the namespace.
-fn format_policy(
-    beside: &Policy<'_>,
-    direction: &Direction,
-    rule: &str,
-    found: &Values<'_>,
-) -> String {
-    let api = beside.document.api_version();
-    let kind = match beside.document.kind() {
-        CLUSTERWIDE => CILIUM,
-        kind => kind,
-    };
-    let selector = selector_of(kind);
-    let types = if kind == CILIUM {
-        String::new()
-    } else {
-        format!("  policyTypes: [{}]\n", direction.kind)
-    };
-    format!(
-        "---\napiVersion: {api}\nkind: {kind}\nmetadata:\n  name: {}-members-{}\n  namespace: {}\nspec:\n  {selector}:\n    \
-         matchLabels:\n{}{types}  {}:\n{}",
-        found.fullname,
-        direction.field,
-        found.release.namespace,
-        format_labels(beside, found, 6),
-        direction.field,
-        indent(rule, 4)
-    )
 }

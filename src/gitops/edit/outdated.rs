@@ -1,7 +1,8 @@
 //! Names the comments that a change makes untrue. The operator corrects them.
 
-use std::collections::BTreeSet;
 use std::ops::Range;
+
+use itertools::Itertools;
 
 use crate::gitops::find::document::Document;
 use crate::gitops::find::location::Location;
@@ -70,9 +71,8 @@ fn write_notes(
     claim: &str,
 ) -> Vec<String> {
     let stays = |at: &usize| !changes.iter().any(|it| it.range.contains(at));
-    let comments: BTreeSet<usize> = comments.filter(stays).collect();
     let note = |at| format!("{}: correct this comment if it {claim}", document.quote(at));
-    comments.into_iter().map(note).collect()
+    comments.filter(stays).sorted().dedup().map(note).collect()
 }
 
 /// Returns the first byte of each comment beside a value that describes a single server.
@@ -80,8 +80,8 @@ fn find_beside(text: &str, value: &Range<usize>) -> Vec<usize> {
     let comments = comments_beside(text, value).into_iter();
     let found = comments.filter_map(|range| {
         let (start, comment) = (range.start, &text[range]);
-        let lines = comment.lines().map(|it| it.trim_matches([' ', '\t', '#']));
-        matches(OLD, &lines.collect::<Vec<_>>().join(" ")).then_some(start + comment.find('#')?)
+        let mut lines = comment.lines().map(|it| it.trim_matches([' ', '\t', '#']));
+        matches(OLD, &lines.join(" ")).then_some(start + comment.find('#')?)
     });
     found.collect()
 }

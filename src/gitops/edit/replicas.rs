@@ -1,7 +1,6 @@
 //! The number of replicas in the variables of a cluster, and the policy that exempts single ones.
 
-use std::collections::BTreeSet;
-
+use itertools::Itertools;
 use serde_json::Value;
 
 use super::outdated;
@@ -41,10 +40,8 @@ pub fn set_variable(found: &Values<'_>) -> Result<Part> {
     if places.is_empty() {
         // Its default is used so far.
         let maps = checkout.objects("ConfigMap").filter(is_own);
-        let maps: Vec<&Document> = maps
-            .filter(|it| is_substituted(checkout, it.name()))
-            .collect();
-        let [map] = maps[..] else {
+        let maps = maps.filter(|it| is_substituted(checkout, it.name()));
+        let Ok(map) = maps.exactly_one() else {
             let note = format!(
                 "set the variable {name} to {number} for this cluster: baoctl does not find where Flux takes it from"
             );
@@ -54,11 +51,10 @@ pub fn set_variable(found: &Values<'_>) -> Result<Part> {
         return Ok(Part::new(title, vec![map.append(&["data".into()], &line)?]));
     }
     let [(document, path)] = &places[..] else {
-        let places: Vec<String> = places.iter().map(|it| it.0.place_of(&it.1)).collect();
         return Err(Error::Refused(format!(
             "the variable {name} is set in several places: {}. Name the directory of the release's \
              cluster with --cluster-dir",
-            places.join(", ")
+            places.iter().map(|it| it.0.place_of(&it.1)).join(", ")
         )));
     };
     let now = to_text(get(&document.value, path));
@@ -78,9 +74,8 @@ pub fn set_variable(found: &Values<'_>) -> Result<Part> {
 
 /// True if a `ConfigMap` with variables of Flux exists more than once.
 fn has_several_clusters(checkout: &Checkout) -> bool {
-    let mut seen = BTreeSet::new();
-    let mut maps = checkout.objects("ConfigMap");
-    maps.any(|it| !seen.insert(it.name()) && is_substituted(checkout, it.name()))
+    let names = checkout.objects("ConfigMap").map(Document::name);
+    names.duplicates().any(|it| is_substituted(checkout, it))
 }
 
 /// True if Flux takes variables from a `ConfigMap` of this name.
@@ -103,13 +98,10 @@ pub fn end_exemption(checkout: &Checkout, release: &Release) -> Result<Part> {
         if rules.is_empty() {
             rules.push(vec![Key::from("spec")]);
         }
-        let (mut removed, mut is_about) = (Vec::new(), false);
+        rules.retain(|it| demands_replicas(get(&document.value, it)));
+        let (mut removed, is_about) = (Vec::new(), !rules.is_empty());
         for mut path in rules {
             let rule = get(&document.value, &path);
-            if !demands_replicas(rule) {
-                continue;
-            }
-            is_about = true;
             let mut exempted = Vec::new();
             walk(rule, &mut path, &mut |path, item| {
                 if item == namespace && is_exemption(&document.value, path) {
@@ -171,14 +163,12 @@ fn remove_texts(value: &mut Value) {
 fn without_empty_parents<'p, 'k>(value: &Value, path: &'p [Key<'k>]) -> &'p [Key<'k>] {
     let mut end = path.len();
     loop {
-        let list = get(value, &path[..end - 1]).as_array().map_or(2, Vec::len);
-        if list > 1 {
+        let parent = &path[..end - 1];
+        if get(value, parent).as_array().is_none_or(|it| it.len() > 1) {
             return &path[..end];
         }
         // The next list item above, or else all of `exclude`.
-        let above = path[..end - 1]
-            .iter()
-            .rposition(|it| matches!(it, Key::Index(_)));
+        let above = parent.iter().rposition(|it| matches!(it, Key::Index(_)));
         let exclude = path.iter().position(|it| *it == Key::from("exclude"));
         match (above, exclude) {
             (Some(above), Some(exclude)) if above > exclude => end = above + 1,

@@ -17,16 +17,13 @@ const ACTIVE: &str = "openbao-active";
 ///
 /// A Service of the repository's own selects the leader, as that of the chart does.
 pub fn change_routes(document: &Document, found: &Values<'_>, to: &str) -> Result<Vec<Edit>> {
-    let release = found.release;
     let mut paths = Vec::new();
     let is_near = found.is_near(document);
     walk(&document.value, &mut Vec::new(), &mut |path, backend| {
         let name = backend["name"].as_str().unwrap_or_default();
         let namespace = backend["namespace"].as_str();
-        let is_service = name
-            .strip_prefix(&*found.fullname)
-            .is_some_and(|it| it.is_empty() || it == "-ui");
-        let is_own = is_service && namespace.map_or(is_near, |it| it == release.namespace);
+        let is_service = matches!(name.strip_prefix(&*found.fullname), Some("" | "-ui"));
+        let is_own = is_service && namespace.map_or(is_near, |it| it == found.release.namespace);
         if is_own && is_backend(path, backend) {
             let port = u64::from(found.config.port);
             paths.push(([path, &[Key::from("name")]].concat(), to.to_owned()));
@@ -55,12 +52,9 @@ fn selects_members(document: &Document, found: &Values<'_>) -> bool {
     let is_for_each = spec["clusterIP"] == "None"
         || spec["publishNotReadyAddresses"] == true
         || document.name().contains("metrics");
-    document.kind() == "Service"
-        && !is_for_each
-        && selector.is_some_and(|it| {
-            it.iter()
-                .all(|(name, value)| members.labels.get(name).is_some_and(|it| value == it))
-        })
+    let fits =
+        |(name, value): (&String, &Value)| members.labels.get(name).is_some_and(|it| value == it);
+    document.kind() == "Service" && !is_for_each && selector.is_some_and(|it| it.iter().all(fits))
 }
 
 /// True for a backend of a route.

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::hook::{self, Hook};
+use crate::gitops::find::checkout::GeneratedFile;
 use crate::gitops::find::document::Edit;
 use crate::gitops::find::location::Location;
 use crate::gitops::find::values::Values;
@@ -42,13 +43,11 @@ pub fn retry_unseal(found: &Values<'_>) -> Result<Part> {
             }
         }
     }
-    for generated in checkout.generated_files() {
+    let is_run = |it: &GeneratedFile<'_>| names.contains(&it.key) && found.is_near(it.by);
+    for generated in checkout.generated_files().filter(is_run) {
         let Some(script) = checkout.read(&generated.file) else {
             continue;
         };
-        if !names.contains(&generated.key) || !found.is_near(generated.by) {
-            continue;
-        }
         missing.remove(&generated.key);
         match hook::retry(&script) {
             Hook::Fine => {}

@@ -2,6 +2,7 @@
 
 use std::fmt::Write;
 
+use itertools::Itertools;
 use serde_json::{Value, json};
 
 use crate::gitops::find::location::Location;
@@ -10,7 +11,7 @@ use crate::gitops::find::variables::{with_defaults, without_variables};
 use crate::gitops::text::style;
 use crate::gitops::text::value::fields_of;
 use crate::gitops::text::yaml::{Change, Key, Node, Yaml, get, indent, is_plain, keys};
-use crate::gitops::{Error, Part, Release, Result};
+use crate::gitops::{Error, Part, Result};
 use crate::platform::config::have_same_seals;
 use crate::platform::kubernetes::change::{IMAGE_TAG, find_config};
 use crate::platform::kubernetes::change_values;
@@ -24,13 +25,16 @@ pub(in crate::gitops) fn change(found: &Values<'_>, wanted: &ServerChange) -> Re
     let checkout = found.checkout;
     let installer = &found.installer;
     let server = &installer.merge(installer.overlays.iter())["server"];
-    let by_hand = |why: String| {
-        let todo = describe(wanted);
-        Error::Refused(format!("{why}. After the run, {todo}"))
-    };
+    let by_hand =
+        |why: String| Error::Refused(format!("{why}. After the run, {}", describe(wanted)));
     let missing = list_missing(server, wanted, &|it| checkout.variables.resolve(it));
     let missing = missing.map_err(|why| by_hand(format!("{}: {why}", found.location.place())))?;
-    let mut part = Part::new(write_title(found.release, wanted), Vec::new());
+    let (name, version) = (&found.release.name, wanted.version.as_deref());
+    let title = match &wanted.seal {
+        Some((seal, _)) => format!("give {name} the seal {}, without an unseal hook", seal.kind),
+        None => format!("run {name} with OpenBao {}", version.unwrap_or_default()),
+    };
+    let mut part = Part::new(title, Vec::new());
     let mut changes: Vec<(&Location<'_>, Vec<Change>)> = Vec::new();
     // One by one, each part of an image would add the key `image`.
     let is_new = |path: &str| {
@@ -94,8 +98,7 @@ pub(in crate::gitops) fn describe(wanted: &ServerChange) -> String {
     let mut text = format!("change by hand: remove an unseal hook from server.{HOOK}; ");
     if let Some(secret) = &seal.secret {
         let entry = |it| format!("{{envName: {it}, secretName: {secret}, secretKey: {it}}}");
-        let entries: Vec<String> = seal.variables.iter().map(entry).collect();
-        let entries = entries.join(", ");
+        let entries = seal.variables.iter().map(entry).join(", ");
         let _ = write!(text, "append {entries} to server.{VARIABLES}; ");
     }
     text += "remove each `seal` stanza from the server's configuration";
@@ -103,14 +106,6 @@ pub(in crate::gitops) fn describe(wanted: &ServerChange) -> String {
         let _ = write!(text, ", and add `{}`", seal.stanza.trim_end());
     }
     text
-}
-
-fn write_title(release: &Release, wanted: &ServerChange) -> String {
-    let (name, version) = (&release.name, wanted.version.as_deref());
-    match &wanted.seal {
-        Some((seal, _)) => format!("give {name} the seal {}, without an unseal hook", seal.kind),
-        None => format!("run {name} with OpenBao {}", version.unwrap_or_default()),
-    }
 }
 
 /// Lists the values of a change that `server` lacks. `resolve` fills in the variables of Flux.
@@ -228,13 +223,11 @@ fn rewrite(yaml: &Yaml, member: &[Key<'_>], like: &str, lines: &str) -> Change {
 /// Writes maps of scalars as the items of a list.
 fn write_items(items: &[Value]) -> String {
     let item = |item: &Value| {
-        let mut fields: Vec<_> = fields_of(item).collect();
-        fields.sort_by_key(|it| (it.0 != "envName", it.0 != "secretName"));
-        let fields = fields.into_iter();
-        let fields = fields.map(|(name, value)| format!("{name}: {}", write_scalar(value)));
-        format!("- {}", fields.collect::<Vec<_>>().join("\n  "))
+        let fields = fields_of(item).sorted_by_key(|it| (it.0 != "envName", it.0 != "secretName"));
+        let mut fields = fields.map(|(name, value)| format!("{name}: {}", write_scalar(value)));
+        format!("- {}", fields.join("\n  "))
     };
-    items.iter().map(item).collect::<Vec<_>>().join("\n")
+    items.iter().map(item).join("\n")
 }
 
 fn write_scalar(value: &Value) -> String {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use super::checkout::Checkout;
+use super::checkout::{Checkout, files_generated_by};
 use super::document::{Document, normalize};
 use super::location::list_sources;
 use crate::gitops::text::value::items_of;
@@ -33,15 +33,11 @@ pub fn find_applied(checkout: &Checkout, start: &Path) -> BTreeSet<PathBuf> {
             read("kustomization.yaml").or_else(|| read("kustomization.yml"))
         };
         if let Some(kustomization) = own(&path) {
-            let items = LISTS
-                .iter()
-                .flat_map(|it| items_of(&kustomization.value[it]));
+            let lists = LISTS.iter().map(|it| &kustomization.value[it]);
+            let items = lists.flat_map(items_of);
             let paths = items.filter_map(|it| it.as_str().or(it["path"].as_str()));
             pending.extend(paths.map(|it| normalize(&path.join(it))));
-            let generated = checkout
-                .generated_files()
-                .filter(|it| std::ptr::eq(it.by, kustomization));
-            files.extend(generated.map(|it| it.file));
+            files.extend(files_generated_by(kustomization).map(|it| it.file));
             files.insert(kustomization.file.clone());
             continue;
         }
@@ -61,11 +57,6 @@ pub fn find_applied(checkout: &Checkout, start: &Path) -> BTreeSet<PathBuf> {
 
 /// Returns the directories of this repository that a Kustomization of Flux or an Application applies.
 pub fn find_directories(checkout: &Checkout, document: &Document) -> Vec<PathBuf> {
-    let sources = match document.kind() {
-        "Kustomization" => vec![vec!["spec".into()]],
-        "Application" => list_sources(document),
-        _ => Vec::new(),
-    };
     let find = |path: &str| {
         let path = normalize(Path::new(path.trim_start_matches('/')));
         // The top may be that of any repository. Flux may see a part of this one alone.
@@ -73,13 +64,14 @@ pub fn find_directories(checkout: &Checkout, document: &Document) -> Vec<PathBuf
         let found = above.filter(|it| checkout.documents_in(it).next().is_some());
         found.last().filter(|_| path != Path::new(""))
     };
-    if document.kind() == "Kustomization"
-        && let Some(path) = checkout.rendered_paths.get(document.name())
-    {
-        return Vec::from_iter(find(path));
+    let path_of = |source: &Vec<_>| find(get(&document.value, source)["path"].as_str()?);
+    let rendered = checkout.rendered_paths.get(document.name());
+    match (document.kind(), rendered) {
+        ("Kustomization", Some(path)) => Vec::from_iter(find(path)),
+        ("Kustomization", None) => {
+            Vec::from_iter(document.value["spec"]["path"].as_str().and_then(find))
+        }
+        ("Application", _) => list_sources(document).iter().filter_map(path_of).collect(),
+        _ => Vec::new(),
     }
-    sources
-        .iter()
-        .filter_map(|it| find(get(&document.value, it)["path"].as_str()?))
-        .collect()
 }

@@ -38,8 +38,12 @@ pub struct Chart {
 impl Chart {
     /// Returns OpenBao's own chart.
     pub fn upstream() -> Self {
+        Self::new(NAMES[0])
+    }
+
+    fn new(name: &str) -> Self {
         Self {
-            name: NAMES[0].to_owned(),
+            name: name.to_owned(),
             ..Self::default()
         }
     }
@@ -47,19 +51,10 @@ impl Chart {
     /// Recognises `openbao`, `repo/openbao`, `oci://…/openbao:1.0` and `openbao-1.0.tgz`.
     pub fn named(reference: &str) -> Option<Self> {
         let last = reference.trim_end_matches('/').rsplit('/').next()?;
-        let is_it = |name: &&str| {
-            last.strip_prefix(name).is_some_and(|rest| {
-                let version = rest
-                    .strip_prefix('-')
-                    .filter(|it| it.starts_with(char::is_numeric));
-                rest.is_empty() || rest.starts_with([':', '@']) || version.is_some()
-            })
-        };
-        let name = NAMES.into_iter().find(is_it)?.to_owned();
-        Some(Self {
-            name,
-            ..Self::upstream()
-        })
+        let name = NAMES.into_iter().find(|it| last.starts_with(it))?;
+        let rest = &last[name.len()..];
+        let has_version = rest.starts_with('-') && rest[1..].starts_with(char::is_numeric);
+        (rest.is_empty() || rest.starts_with([':', '@']) || has_version).then(|| Self::new(name))
     }
 
     /// Reads the chart in a directory of the checkout; `None` if that makes no server.
@@ -79,10 +74,10 @@ impl Chart {
                 "" => Some(Path::new("charts").join(it["name"].as_str().unwrap_or_default())),
                 url => url.strip_prefix("file://").map(PathBuf::from),
             };
-            own.map(|it| normalize(&directory.join(it)))
-                .is_some_and(|it| {
-                    checkout.document(&it.join("Chart.yaml")).is_some() && !is_copy(&it)
-                })
+            let own = own.map(|it| normalize(&directory.join(it)));
+            own.is_some_and(|it| {
+                checkout.document(&it.join("Chart.yaml")).is_some() && !is_copy(&it)
+            })
         };
         let depends = dependencies
             .filter(|it| !is_home_made(it))

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::Metadata;
 use std::path::{Path, PathBuf};
 
+use itertools::Itertools;
 use similar::TextDiff;
 
 use super::cluster::Clusters;
@@ -11,13 +12,13 @@ use super::document::{Document, Edit, normalize, split};
 use super::namespaces::add_namespaces;
 use super::variables::Variables;
 use crate::files::{self, file_error};
-use crate::gitops::credentials;
 use crate::gitops::program::git;
 use crate::gitops::text::shell::{matches, replace_matches};
 use crate::gitops::text::style;
 use crate::gitops::text::value::{items_of, texts_of};
 use crate::gitops::text::yaml::{Change, apply};
 use crate::gitops::{Error, Release, Result};
+use crate::gitops::{credentials, ensure};
 
 /// A template of Go, or a variable.
 const TEMPLATE: &str = r"\{\{.*?\}\}|\$\{.*?\}";
@@ -62,23 +63,25 @@ pub struct GeneratedFile<'a> {
 impl Checkout {
     /// Reads a checkout.
     pub fn open(root: &Path, release: &Release) -> Result<Self> {
-        if !root.is_dir() {
-            let why = format!("{} is no directory", root.display());
-            return Err(Error::Refused(why));
-        }
+        ensure!(root.is_dir(), "{} is no directory", root.display());
         let listed = git(root, &["ls-files", "-z", "*.yaml", "*.yml", "*.gotmpl"])?;
         let names: Vec<&Path> = listed.split_terminator('\0').map(Path::new).collect();
-        let clusters = Clusters::find(root, &names, release)?;
-        let (mut files, mut unread) = (BTreeMap::new(), Vec::new());
+        let mut checkout = Self {
+            root: root.to_owned(),
+            names: names.iter().map(PathBuf::from).collect(),
+            clusters: Clusters::find(root, &names, release)?,
+            ..Self::default()
+        };
         let mut documents = Vec::new();
-        for name in names.iter().copied().filter(|it| !clusters.is_of_other(it)) {
+        let is_read = |it: &&Path| !checkout.clusters.is_of_other(it);
+        for name in names.into_iter().filter(is_read) {
             let path = root.join(name);
             // A link or a deleted file is no text to edit.
             let Some(found) = path.symlink_metadata().ok().filter(Metadata::is_file) else {
                 continue;
             };
             if found.len() > MAX_FILE_BYTES {
-                unread.push(name.to_owned());
+                checkout.unread.push(name.to_owned());
                 continue;
             }
             let bytes = std::fs::read(&path).map_err(file_error("read", &path))?;
@@ -86,17 +89,9 @@ impl Checkout {
             if let Ok(text) = String::from_utf8(bytes) {
                 let text = text.replace("\r\n", "\n");
                 documents.extend(split(name, &text));
-                files.insert(name.into(), text);
+                checkout.files.insert(name.into(), text);
             }
         }
-        let mut checkout = Self {
-            root: root.to_owned(),
-            files,
-            names: names.into_iter().map(Path::to_owned).collect(),
-            unread,
-            clusters,
-            ..Self::default()
-        };
         checkout.set_documents(documents);
         Ok(checkout)
     }
@@ -126,13 +121,10 @@ impl Checkout {
             self.variables.resolve_all(&mut document.value, Into::into);
         }
         add_namespaces(&mut documents);
-        self.templates = documents
-            .iter()
-            .filter_map(Document::mask_template)
-            .collect();
-        (self.encrypted, self.documents) = documents
-            .into_iter()
-            .partition(|it| it.value["sops"].is_object());
+        let masked = documents.iter().filter_map(Document::mask_template);
+        self.templates = masked.collect();
+        let is_encrypted = |it: &Document| it.value["sops"].is_object();
+        (self.encrypted, self.documents) = documents.into_iter().partition(is_encrypted);
     }
 
     /// Iterates over the objects of a kind.
@@ -154,10 +146,8 @@ impl Checkout {
 
     /// Returns the first document of a file.
     pub fn document(&self, file: &Path) -> Option<&Document> {
-        let mut documents = self.documents.iter();
-        self.files
-            .contains_key(file)
-            .then(|| documents.find(|it| it.file == file))?
+        self.files.get(file)?;
+        self.documents.iter().find(|it| it.file == file)
     }
 
     /// Finds a YAML file that is named from a directory or from one above it.
@@ -165,20 +155,15 @@ impl Checkout {
     /// The name may begin with a variable for a directory, or with the path of the checkout in its
     /// repository.
     pub fn find_file(&self, name: &str, from: &Path) -> Option<PathBuf> {
-        let (first, rest) = name.split_once('/').unwrap_or_default();
-        let name = if first.starts_with('$') {
-            rest
-        } else {
-            name.trim_start_matches('/')
-        };
+        let name = Path::new(match name.split_once('/') {
+            Some((first, rest)) if first.starts_with('$') => rest,
+            _ => name.trim_start_matches('/'),
+        });
         let named = from.ancestors().map(|it| normalize(&it.join(name)));
         let own = self.root.canonicalize().unwrap_or_default();
-        let within = Path::new(name)
-            .ancestors()
-            .skip(1)
-            .filter(|it| own.ends_with(normalize(it)));
-        let within =
-            within.filter_map(|it| Some(Path::new(name).strip_prefix(it).ok()?.to_owned()));
+        let above = name.ancestors().skip(1);
+        let within = above.filter(|it| own.ends_with(normalize(it)));
+        let within = within.filter_map(|it| Some(name.strip_prefix(it).ok()?.to_owned()));
         named.chain(within).find(|it| self.names.contains(it))
     }
 
@@ -203,22 +188,20 @@ impl Checkout {
 
     /// Returns the tracked texts with a line that matches an extended regular expression.
     pub fn files_matching(&self, pattern: &str) -> Vec<PathBuf> {
+        self.grep(&["-IE", pattern])
+    }
+
+    /// Returns the files of this cluster that `git grep` finds.
+    fn grep(&self, arguments: &[&str]) -> Vec<PathBuf> {
         // It fails if there is none.
-        let found = git(&self.root, &["grep", "-lIzE", pattern]).unwrap_or_default();
+        let found = git(&self.root, &[&["grep", "-lz"], arguments].concat()).unwrap_or_default();
         let found = found.split_terminator('\0').map(PathBuf::from);
         found.filter(|it| !self.clusters.is_of_other(it)).collect()
     }
 
     /// Returns the tracked files with this text that are neither YAML nor documentation.
-    pub fn other_files_with(&self, text: &str) -> Vec<String> {
-        let others = ["--", ":!*.yaml", ":!*.yml", ":!*.md"];
-        let search = ["grep", "-lz", "--fixed-strings", text];
-        // It fails if there is none.
-        let found = git(&self.root, &[search, others].concat()).unwrap_or_default();
-        let found = found.split_terminator('\0').map(str::to_owned);
-        found
-            .filter(|it| !self.clusters.is_of_other(it.as_ref()))
-            .collect()
+    pub fn other_files_with(&self, text: &str) -> Vec<PathBuf> {
+        self.grep(&["-F", text, "--", ":!*.yaml", ":!*.yml", ":!*.md"])
     }
 
     /// Reads a file of the checkout that may be no YAML, such as a script. Its lines end with `\n`.
@@ -234,22 +217,7 @@ impl Checkout {
 
     /// Returns the files that kustomize puts into `ConfigMap`s.
     pub fn generated_files(&self) -> impl Iterator<Item = GeneratedFile<'_>> {
-        self.documents.iter().flat_map(|by| {
-            items_of(&by.value["configMapGenerator"]).flat_map(move |generator| {
-                let map = generator["name"].as_str().unwrap_or_default();
-                texts_of(&generator["files"]).map(move |it| {
-                    let (key, file) = it.split_once('=').unwrap_or(("", it));
-                    let name = file.rsplit('/').next().unwrap_or_default();
-                    let directory = by.file.parent().unwrap_or(Path::new(""));
-                    GeneratedFile {
-                        by,
-                        map,
-                        key: if key.is_empty() { name } else { key }.to_owned(),
-                        file: normalize(&directory.join(file)),
-                    }
-                })
-            })
-        })
+        self.documents.iter().flat_map(files_generated_by)
     }
 
     /// Returns the new text of each file that the edits change, with the file's line ends. It refuses
@@ -267,23 +235,17 @@ impl Checkout {
         }
         let change = |(file, changes): (&Path, Vec<Change>)| {
             let old = &self.read(file).unwrap_or_default();
-            let unsafe_change = || {
-                let file = file.display();
-                Error::Refused(format!(
-                    "{file} cannot be changed safely: change it by hand, or write it one value per line"
-                ))
-            };
-            if have_overlap(&changes) {
-                return Err(unsafe_change());
-            }
-            let new = apply(old, changes);
-            let documents = |text| {
+            let documents = |text: &str| {
                 let all = split(file, text).into_iter();
                 all.filter(|it| it.value.is_object()).count()
             };
-            if documents(&new) < documents(old) {
-                return Err(unsafe_change());
-            }
+            let new = (!have_overlap(&changes)).then(|| apply(old, changes));
+            let Some(new) = new.filter(|it| documents(it) >= documents(old)) else {
+                let file = file.display();
+                return Err(Error::Refused(format!(
+                    "{file} cannot be changed safely: change it by hand, or write it one value per line"
+                )));
+            };
             let as_is = self.read_as_is(file).unwrap_or_default();
             Ok((file.to_owned(), keep_line_ends(&as_is, old, &new)))
         };
@@ -318,6 +280,22 @@ impl Checkout {
     }
 }
 
+/// Returns the files that one kustomization puts into `ConfigMap`s.
+pub fn files_generated_by(by: &Document) -> impl Iterator<Item = GeneratedFile<'_>> {
+    items_of(&by.value["configMapGenerator"]).flat_map(move |generator| {
+        texts_of(&generator["files"]).map(move |it| {
+            let (key, file) = it.split_once('=').unwrap_or(("", it));
+            let name = file.rsplit('/').next().unwrap_or_default();
+            GeneratedFile {
+                by,
+                map: generator["name"].as_str().unwrap_or_default(),
+                key: if key.is_empty() { name } else { key }.to_owned(),
+                file: normalize(&by.directory().join(file)),
+            }
+        })
+    })
+}
+
 /// Gives the lines of a changed text the ends that they have in its file.
 fn keep_line_ends(as_is: &str, old: &str, new: &str) -> String {
     if as_is == old {
@@ -336,7 +314,7 @@ fn keep_line_ends(as_is: &str, old: &str, new: &str) -> String {
 
 /// True if two changes are about the same bytes.
 fn have_overlap(changes: &[Change]) -> bool {
-    let mut ranges: Vec<_> = changes.iter().map(|it| it.range.clone()).collect();
-    ranges.sort_by_key(|it| (it.start, it.end));
-    ranges.windows(2).any(|it| it[1].start < it[0].end)
+    let ranges = changes.iter().map(|it| (it.range.start, it.range.end));
+    let mut pairs = ranges.sorted().tuple_windows();
+    pairs.any(|((_, end), (start, _))| start < end)
 }

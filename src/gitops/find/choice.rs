@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use itertools::Itertools;
 use serde_json::Value;
 
 use super::applied::find_applied;
@@ -14,7 +15,7 @@ use super::location::{Location, is_of};
 use super::values::Values;
 use super::{declared, foreign, prefer, scripted};
 use crate::gitops::text::shell::matches;
-use crate::gitops::text::value::fields_of;
+use crate::gitops::text::value::{fields_of, str_of};
 use crate::gitops::{Error, Release, Result};
 use crate::platform::kubernetes::change::{find_config, is_on};
 
@@ -88,9 +89,8 @@ fn find_candidates<'a>(checkout: &'a Checkout, release: &Release) -> Result<Vec<
     let guess = |is_it: fn(&Location<'_>) -> bool| -> Vec<Candidate<'a>> {
         let found = checkout.documents.iter();
         let found = found.flat_map(|it| search(checkout, it, release, is_it));
-        found
-            .filter(|it| !is_taken(&it.1) && !is_of_tests(&it.0.file))
-            .collect()
+        let is_free = |it: &Candidate<'_>| !is_taken(&it.1) && !is_of_tests(&it.0.file);
+        found.filter(is_free).collect()
     };
     let found = if own.is_empty() {
         guess(has_config)
@@ -127,31 +127,26 @@ pub fn find_in<'a>(
     release: &'a Release,
 ) -> Result<Vec<Values<'a>>> {
     let found = search(checkout, document, release, has_config).into_iter();
-    found
-        .map(|it| Values::new(checkout, release, it, None))
-        .collect()
+    let read = |it| Values::new(checkout, release, it, None);
+    found.map(read).collect()
 }
 
 /// True for a file of a chart's tests. A directory `test` alone may be that of a cluster.
 fn is_of_tests(file: &Path) -> bool {
-    matches(
-        r"(^|/)tests?/(unit|acceptance|fixtures)/",
-        &file.to_string_lossy(),
-    )
+    const TESTS: &str = r"(^|/)tests?/(unit|acceptance|fixtures)/";
+    matches(TESTS, &file.to_string_lossy())
 }
 
 /// False for values that install the injector alone.
 fn makes_server(values: &Value) -> bool {
     let is_off = |value: &Value| value == false || value == "false";
     let server = &values["server"];
-    let addresses = ["global", "injector"].into_iter().flat_map(|part| {
-        ["externalBaoAddr", "externalVaultAddr"]
-            .map(|it| values[part][it].as_str().unwrap_or_default())
-    });
+    let keys = ["externalBaoAddr", "externalVaultAddr"];
+    let is_internal = |part| keys.iter().all(|it| str_of(&values[part][it]).is_empty());
     let has_mode = ["ha", "dev"].iter().any(|it| is_on(&server[it]["enabled"]));
     !is_off(&server["enabled"])
         && (has_mode || !is_off(&server["standalone"]["enabled"]))
-        && addresses.into_iter().all(str::is_empty)
+        && ["global", "injector"].into_iter().all(is_internal)
 }
 
 /// Returns the places of an installer that the change may belong to.
@@ -169,10 +164,8 @@ fn list_candidates<'a>(installer: &Installer<'a>) -> Vec<Candidate<'a>> {
         let last = last.or(writable().next_back()).or(layers.last());
         found.extend(last.or(installer.empty.as_ref()));
     }
-    found
-        .into_iter()
-        .map(|it| (installer.clone(), it.clone()))
-        .collect()
+    let candidate = |it: &Location<'a>| (installer.clone(), it.clone());
+    found.into_iter().map(candidate).collect()
 }
 
 fn has_config(location: &Location<'_>) -> bool {
@@ -183,9 +176,7 @@ fn has_config(location: &Location<'_>) -> bool {
 fn is_named_after_chart(location: &Location<'_>) -> bool {
     let (document, server) = (location.document, &location.content["server"]);
     let mut keys = fields_of(&location.content);
-    let has_storage = ["standalone", "dataStorage"]
-        .iter()
-        .any(|it| server[it].is_object());
+    let has_storage = server["standalone"].is_object() || server["dataStorage"].is_object();
     matches("(?i)openbao", &document.file.to_string_lossy())
         && document.kind().is_empty()
         && (has_storage || server.is_object() && keys.all(|it| PARTS.contains(&it.0.as_str())))
@@ -218,29 +209,24 @@ fn choose<'a>(
     mut found: Vec<Candidate<'a>>,
     applied: Option<&BTreeSet<PathBuf>>,
 ) -> Result<Candidate<'a>> {
+    let clusters = &checkout.clusters;
     let is_applied = |file: &Path| applied.is_some_and(|it| it.contains(file));
-    let preferences: [&dyn Fn(&Candidate<'_>) -> bool; 5] = [
-        &|it| checkout.clusters.is_own(&it.1.document.file),
-        &|it| checkout.clusters.is_own(&it.0.file),
-        &|it| is_applied(&it.1.document.file),
-        &|it| is_applied(&it.0.file),
-        // Vault's chart is the release's only by its name.
-        &|it| it.0.name.is_some() || it.0.chart.name == Chart::upstream().name,
-    ];
-    for is_preferred in preferences {
-        prefer(&mut found, is_preferred);
-    }
-    let places: BTreeSet<String> = found
-        .iter()
-        .map(|it| it.1.place_of(&["server".into()]))
-        .collect();
+    prefer(&mut found, |it| clusters.is_own(&it.1.document.file));
+    prefer(&mut found, |it| clusters.is_own(&it.0.file));
+    prefer(&mut found, |it| is_applied(&it.1.document.file));
+    prefer(&mut found, |it| is_applied(&it.0.file));
+    // Vault's chart is the release's only by its name.
+    prefer(&mut found, |it| {
+        it.0.name.is_some() || it.0.chart.name == Chart::upstream().name
+    });
+    let places = found.iter().map(|it| it.1.place_of(&["server".into()]));
+    let places = places.sorted().dedup().join(", ");
     match found.pop() {
         Some(last) if found.iter().all(|it| it.1.is(&last.1)) => Ok(last),
         _ => Err(Error::Refused(format!(
-            "the configuration of release {} is in several places: {}. Name the directory of its \
+            "the configuration of release {} is in several places: {places}. Name the directory of its \
              cluster with --cluster-dir, or there the one file that counts. If one of these files is a patch, move the configuration into the file that it patches",
             release.name,
-            Vec::from_iter(places).join(", ")
         ))),
     }
 }

@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use crate::gitops::{Error, Release, Result};
+use itertools::Itertools;
+
+use crate::gitops::{Release, Result, ensure};
 
 /// Directories beside those of clusters that have what clusters share.
 const SHARED: [&str; 8] = [
@@ -39,16 +41,12 @@ impl Clusters {
         // Directories beside it with files of the same names are other clusters.
         let parent = own.parent().unwrap_or(Path::new(""));
         let below = |directory: &Path| -> BTreeSet<PathBuf> {
-            let inside = files
-                .iter()
-                .filter_map(|it| it.strip_prefix(directory).ok());
+            let inside = files.iter().flat_map(|it| it.strip_prefix(directory));
             inside.map(Path::to_owned).collect()
         };
         let files_of_own = below(&own);
         let beside = files.iter().filter_map(|it| {
-            let mut rest = it.strip_prefix(parent).ok()?.components();
-            let first = rest.next()?;
-            rest.next()?;
+            let (first, _) = it.strip_prefix(parent).ok()?.components().next_tuple()?;
             Some(parent.join(first))
         });
         let beside: BTreeSet<PathBuf> = beside.filter(|it| *it != own).collect();
@@ -82,21 +80,15 @@ fn has_name(path: &Path, names: &[&str]) -> bool {
 /// Returns a directory of the checkout as its files are named.
 fn relative(root: &Path, files: &[&Path], given: &Path) -> Result<PathBuf> {
     let absolute = std::path::absolute(root).unwrap_or_default();
-    let within = given
-        .strip_prefix(root)
-        .or_else(|_| given.strip_prefix(absolute));
+    let within = given.strip_prefix(root).or(given.strip_prefix(absolute));
     let given = within.unwrap_or(given);
-    let directory: PathBuf = given
-        .components()
-        .filter(|it| it.as_os_str() != ".")
-        .collect();
-    if files.iter().any(|it| it.starts_with(&directory)) {
-        return Ok(directory);
-    }
-    Err(Error::Refused(format!(
+    let directory: PathBuf = given.iter().filter(|it| *it != ".").collect();
+    ensure!(
+        files.iter().any(|it| it.starts_with(&directory)),
         "--cluster-dir {}: the repository has no such directory with YAML files",
         given.display()
-    )))
+    );
+    Ok(directory)
 }
 
 /// Returns the only directory whose name is a word of the context.
@@ -104,11 +96,8 @@ fn named_after(files: &[&Path], context: &str) -> Option<PathBuf> {
     let is_word = |it: char| it.is_ascii_alphanumeric() || it == '-';
     let words: Vec<&str> = context.split(|it| !is_word(it)).collect();
     let directories = files.iter().flat_map(|it| it.ancestors().skip(1));
-    let found: BTreeSet<&Path> = directories.filter(|it| has_name(it, &words)).collect();
-    match Vec::from_iter(found)[..] {
-        [only] => Some(only.to_owned()),
-        _ => None,
-    }
+    let found = directories.filter(|it| has_name(it, &words)).unique();
+    found.exactly_one().ok().map(Path::to_owned)
 }
 
 #[cfg(test)]

@@ -6,10 +6,10 @@ use serde_json::Value;
 
 use super::chart::Chart;
 use super::checkout::Checkout;
-use super::document::Document;
+use super::document::{Document, normalize};
 use super::installer::{Installer, Rank};
 use super::location::{Location, application, list_sources};
-use crate::gitops::text::value::{fields_of, items_of, list_paths, texts_of, to_text};
+use crate::gitops::text::value::{fields_of, items_of, list_paths, str_of, texts_of, to_text};
 use crate::gitops::text::yaml::{Key, below, get, keys};
 use crate::platform::kubernetes::change::find_config;
 
@@ -20,7 +20,9 @@ pub fn find_all(checkout: &Checkout) -> Vec<Installer<'_>> {
         let of = Declaration { checkout, document };
         match document.kind() {
             "HelmRelease" => found.extend(of.helm_release()),
-            "Application" | "ApplicationSet" => found.extend(of.application()),
+            "Application" | "ApplicationSet" => {
+                found.extend(list_sources(document).iter().filter_map(|it| of.source(it)));
+            }
             "HelmChart" => found.extend(of.helm_chart()),
             "" if document.file.ends_with("Chart.yaml") => found.extend(of.chart()),
             _ => {
@@ -41,8 +43,9 @@ struct Declaration<'a> {
 type Route = Vec<Key<'static>>;
 
 impl<'a> Declaration<'a> {
-    fn directory(self) -> &'a Path {
-        self.document.file.parent().unwrap_or(Path::new(""))
+    /// Returns the namespace that a value names, or else that of the document.
+    fn namespace(self, named: &'a Value) -> Option<&'a str> {
+        named.as_str().or(self.document.namespace.as_deref())
     }
 
     /// Iterates over the paths of the items of a list at the top.
@@ -93,9 +96,8 @@ impl<'a> Declaration<'a> {
             let spec = &it.value["spec"];
             !spec["chart"]["spec"]["chart"].is_string() && !spec["chartRef"].is_object()
         };
-        let patches = checkout
-            .named("HelmRelease", document.name())
-            .filter(is_patch);
+        let same = checkout.named("HelmRelease", document.name());
+        let patches = same.filter(is_patch);
         let patches = patches.filter_map(|it| found.locate(it, values.clone()));
         let patches: Vec<Location<'a>> = patches.filter(Location::exists).collect();
         found.overlays.extend(patches);
@@ -112,9 +114,8 @@ impl<'a> Declaration<'a> {
         let key = from["valuesKey"].as_str().unwrap_or("values.yaml");
         let maps = checkout.named("ConfigMap", name);
         let maps = maps.map(|it| (it, vec![Key::from("data"), Key::from(key)]));
-        let files = checkout
-            .generated_files()
-            .filter(|it| it.map == name && it.key == key);
+        let files = checkout.generated_files();
+        let files = files.filter(|it| it.map == name && it.key == key);
         let files = files.filter_map(|it| Some((checkout.document(&it.file)?, Vec::new())));
         let all = maps.chain(files).filter(|_| kind == "ConfigMap");
         let all = all.filter_map(|(document, path)| found.locate(document, path));
@@ -127,17 +128,10 @@ impl<'a> Declaration<'a> {
         }
     }
 
-    fn application(self) -> Vec<Installer<'a>> {
-        let Some((_, path)) = application(self.document) else {
-            return Vec::new();
-        };
-        let sources = list_sources(self.document).into_iter();
-        sources.filter_map(|it| self.source(&path, &it)).collect()
-    }
-
     /// Reads one source of an Application.
-    fn source(self, spec: &[Key<'static>], path: &[Key<'static>]) -> Option<Installer<'a>> {
+    fn source(self, path: &[Key<'static>]) -> Option<Installer<'a>> {
         let (document, checkout) = (self.document, self.checkout);
+        let (_, spec) = &application(document)?;
         let source = get(&document.value, path);
         let (helm, directory) = (&source["helm"], source["path"].as_str().unwrap_or_default());
         let url = source["repoURL"].as_str().unwrap_or_default();
@@ -170,10 +164,7 @@ impl<'a> Declaration<'a> {
             found.unread.clear();
         }
         // Argo CD ignores the text if there is an object.
-        let has_text = helm["values"]
-            .as_str()
-            .is_some_and(|it| !it.trim().is_empty());
-        let is_text = has_text && helm["valuesObject"].is_null();
+        let is_text = !str_of(&helm["values"]).trim().is_empty() && helm["valuesObject"].is_null();
         let field = if is_text { "values" } else { "valuesObject" };
         found.add(document, below(&below(path, "helm"), field));
         found.add_parameters(&helm["parameters"]);
@@ -184,22 +175,15 @@ impl<'a> Declaration<'a> {
     fn kustomize(self, path: &Route) -> Option<Installer<'a>> {
         let (item, checkout) = (get(&self.document.value, path), self.checkout);
         let name = item["name"].as_str()?;
-        let home = self.document.value["helmGlobals"]["chartHome"]
-            .as_str()
-            .unwrap_or("charts");
-        let local = self.directory().join(home).join(name);
-        let local = Chart::read(checkout, &super::document::normalize(&local));
-        let chart = local
-            .filter(|_| item["repo"].is_null())
-            .or_else(|| Chart::named(name))?;
-        let namespace = item["namespace"]
-            .as_str()
-            .or(self.document.namespace.as_deref());
-        let mut found = self
-            .install(chart, path)
-            .named(item["releaseName"].as_str(), namespace);
+        let directory = self.document.directory();
+        let home = self.document.value["helmGlobals"]["chartHome"].as_str();
+        let local = normalize(&directory.join(home.unwrap_or("charts")).join(name));
+        let local = Chart::read(checkout, &local).filter(|_| item["repo"].is_null());
+        let found = self.install(local.or_else(|| Chart::named(name))?, path);
+        let namespace = self.namespace(&item["namespace"]);
+        let mut found = found.named(item["releaseName"].as_str(), namespace);
         if let Some(file) = item["valuesFile"].as_str() {
-            found.add_file(checkout, file, self.directory());
+            found.add_file(checkout, file, directory);
         }
         let files = found.layers.len();
         found.add(self.document, below(path, "valuesInline"));
@@ -209,7 +193,7 @@ impl<'a> Declaration<'a> {
             found.layers.drain(..files);
         }
         for file in texts_of(&item["additionalValuesFiles"]) {
-            found.add_file(checkout, file, self.directory());
+            found.add_file(checkout, file, directory);
         }
         Some(found)
     }
@@ -217,18 +201,17 @@ impl<'a> Declaration<'a> {
     /// Reads an item of the `releases` of helmfile.
     fn helmfile(self, path: &Route) -> Option<Installer<'a>> {
         let (item, checkout) = (get(&self.document.value, path), self.checkout);
-        let chart = Chart::find(checkout, item["chart"].as_str()?, self.directory())?;
+        let chart = Chart::find(checkout, item["chart"].as_str()?, self.document.directory())?;
         let found = self.install(chart, path);
         let mut found = found.named(item["name"].as_str(), item["namespace"].as_str());
         for values in list_paths(&self.document.value, &below(path, "values")) {
             match get(&self.document.value, &values).as_str() {
-                Some(file) => found.add_file(checkout, file, self.directory()),
+                Some(file) => found.add_file(checkout, file, self.document.directory()),
                 None => found.add(self.document, values),
             }
         }
-        found
-            .unread
-            .extend(texts_of(&item["secrets"]).map(str::to_owned));
+        let encrypted = texts_of(&item["secrets"]).map(str::to_owned);
+        found.unread.extend(encrypted);
         found.add_parameters(&item["set"]);
         (item["installed"] != false).then_some(found)
     }
@@ -238,12 +221,9 @@ impl<'a> Declaration<'a> {
         let (document, spec) = (self.document, &self.document.value["spec"]);
         let chart =
             Chart::named(spec["chart"].as_str()?).filter(|_| spec["sourceRef"].is_null())?;
-        let namespace = spec["targetNamespace"]
-            .as_str()
-            .or(document.namespace.as_deref());
-        let mut found = self
-            .install(chart, &["kind".into()])
-            .named(Some(document.name()), namespace);
+        let namespace = self.namespace(&spec["targetNamespace"]);
+        let found = self.install(chart, &["kind".into()]);
+        let mut found = found.named(Some(document.name()), namespace);
         found.add(document, keys("spec.valuesContent"));
         // Only a text can stand there.
         found.empty = None;
@@ -255,15 +235,12 @@ impl<'a> Declaration<'a> {
 
     /// Reads a chart that depends on the server's. Any values beside it may be given to it.
     fn chart(self) -> Option<Installer<'a>> {
-        let (checkout, directory) = (self.checkout, self.directory());
+        let (checkout, directory) = (self.checkout, self.document.directory());
         let chart = Chart::read(checkout, directory).filter(|it| it.key.is_some())?;
         let mut found = self.install(chart, &["name".into()]);
         found.rank = Rank::Chart;
         let is_beside = |it: &&Document| {
-            let name = it
-                .file
-                .strip_prefix(directory)
-                .map(|it| it.to_string_lossy());
+            let name = it.file.strip_prefix(directory).map(Path::to_string_lossy);
             name.is_ok_and(|it| {
                 it.contains("values") && it != "values.yaml" && !it.starts_with("charts/")
             })

@@ -106,6 +106,11 @@ impl Document {
         self.value["metadata"]["name"].as_str().unwrap_or_default()
     }
 
+    /// Returns the directory of its file.
+    pub fn directory(&self) -> &Path {
+        self.file.parent().unwrap_or(Path::new(""))
+    }
+
     /// True if it is a `HelmRelease` that makes the release.
     pub fn makes(&self, release: &Release) -> bool {
         let own = (self.name(), self.namespace.as_deref());

@@ -2,6 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
+use itertools::Itertools;
+use serde_json::Value;
+
 use super::chart::{CHART_CONFIG, Chart};
 use super::checkout::Checkout;
 use super::document::Document;
@@ -101,16 +104,15 @@ pub fn find_storage_in_template(checkout: &Checkout, release: &Release) -> Optio
 /// Names the releases of servers that the repository has instead.
 fn name_others(release: &Release, others: &[Installer<'_>]) -> Option<String> {
     let flags = |it: &Installer<'_>| {
+        let flag = |(flag, value): (_, &Option<_>)| Some(format!("--{flag} {}", value.as_ref()?));
         let flags = [("release", &it.name), ("namespace", &it.namespace)];
-        let flags = flags
-            .iter()
-            .filter_map(|(flag, value)| Some(format!("--{flag} {}", value.as_ref()?)));
-        format!("`{}` ({})", flags.collect::<Vec<_>>().join(" "), it.place)
+        let flags = flags.into_iter().filter_map(flag).join(" ");
+        format!("`{flags}` ({})", it.place)
     };
     let others = others.iter().filter(|it| !it.installs(release));
-    let found: Vec<String> = others.map(flags).take(10).collect();
+    let found = others.map(flags).take(10).join(", ");
+    let (name, namespace) = (&release.name, &release.namespace);
     (!found.is_empty()).then(|| {
-        let (name, namespace, found) = (&release.name, &release.namespace, found.join(", "));
         format!("nothing in the repository installs release {name} in namespace {namespace}. It has: {found}")
     })
 }
@@ -154,9 +156,8 @@ fn find_values_of(checkout: &Checkout, program: &Path) -> Option<String> {
         // Its first directory may be a variable.
         let find = |name| checkout.find_file(name, program);
         let file = find(it.as_str()).or_else(|| find(it.as_str().split_once('/')?.1))?;
-        checkout
-            .document(&file)
-            .filter(|it| it.value["server"].is_object())
+        let values = checkout.document(&file)?;
+        values.value["server"].is_object().then_some(values)
     });
     let is_storage = |file: &Path, line: &str| {
         matches(TEMPLATE, &file.to_string_lossy()) && matches(FILE_STORAGE, line)
@@ -169,16 +170,12 @@ fn find_values_of(checkout: &Checkout, program: &Path) -> Option<String> {
 pub fn ask_for_values(why: &str, release: &Release, installer: Option<&Installer<'_>>) -> String {
     let name = &release.name;
     let chart = installer.map_or_else(Chart::upstream, |it| it.chart.clone());
-    let values = installer
-        .map(|it| it.merge(it.overlays.iter()))
-        .unwrap_or_default();
+    let values = installer.map_or(Value::Null, |it| it.merge(it.overlays.iter()));
     let set = chart.name_objects(name, &values);
     let data = values["server"]["dataStorage"]["mountPath"].as_str();
+    let default = format!("/{}/data", chart.name);
     let now = CurrentRelease {
-        config: &CHART_CONFIG.replace(
-            "/openbao/data",
-            data.unwrap_or(&format!("/{}/data", chart.name)),
-        ),
+        config: &CHART_CONFIG.replace("/openbao/data", data.unwrap_or(&default)),
         set: &set,
         service: &format!("{set}-internal"),
         port: 8200,
@@ -189,9 +186,7 @@ pub fn ask_for_values(why: &str, release: &Release, installer: Option<&Installer
         switch: &RaftSwitch::new(release.replicas, release.max_entry_size),
         members: release.replicas,
     };
-    let values = change_release(&now, &wanted)
-        .map(ReleaseEdit::overlay)
-        .unwrap_or_default();
+    let values = change_release(&now, &wanted).map_or(Value::Null, ReleaseEdit::overlay);
     let values = indent(&serde_saphyr::to_string(&values).unwrap_or_default(), 2);
     format!(
         "{why}. {BY_HAND}, and then set these values there, before they are applied again. If the release has a \

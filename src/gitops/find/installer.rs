@@ -72,16 +72,11 @@ impl<'a> Installer<'a> {
     }
 
     /// Sets release and namespace. A template or a variable says nothing.
-    pub fn named(self, name: Option<&str>, namespace: Option<&str>) -> Self {
-        let known = |it: Option<&str>| {
-            it.filter(|it| !it.is_empty() && !it.contains(['$', '{', '<']))
-                .map(str::to_owned)
-        };
-        Self {
-            name: known(name),
-            namespace: known(namespace),
-            ..self
-        }
+    pub fn named(mut self, name: Option<&str>, namespace: Option<&str>) -> Self {
+        let is_known = |it: &&str| !it.is_empty() && !it.contains(['$', '{', '<']);
+        self.name = name.filter(is_known).map(str::to_owned);
+        self.namespace = namespace.filter(is_known).map(str::to_owned);
+        self
     }
 
     /// True unless it names another release or namespace.

@@ -46,22 +46,17 @@ pub fn list_sources(document: &Document) -> Vec<Vec<Key<'static>>> {
 impl<'a> Location<'a> {
     /// Returns the places of a document that may have values.
     pub fn all(document: &'a Document) -> impl Iterator<Item = Self> {
+        let both = |it: Vec<_>| [below(&it, "helm.valuesObject"), below(&it, "helm.values")];
         let paths: Vec<Vec<Key<'a>>> = match document.kind() {
             "HelmRelease" => vec![keys("spec.values")],
             "ConfigMap" => fields_of(&document.value["data"])
                 .map(|(name, _)| vec!["data".into(), name.as_str().into()])
                 .collect(),
             "" => vec![Vec::new()],
-            _ => {
-                let both =
-                    |it: Vec<_>| [below(&it, "helm.valuesObject"), below(&it, "helm.values")];
-                list_sources(document).into_iter().flat_map(both).collect()
-            }
+            _ => list_sources(document).into_iter().flat_map(both).collect(),
         };
-        let found = paths
-            .into_iter()
-            .filter_map(|it| Self::at(document, it, None));
-        found.filter(|it| it.content.is_object())
+        let read = |path| Self::at(document, path, None).filter(|it| it.content.is_object());
+        paths.into_iter().filter_map(read)
     }
 
     /// Returns the values at a path, which need not exist yet; `None` if something else is there.

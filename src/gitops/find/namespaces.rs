@@ -13,23 +13,19 @@ pub fn add_namespaces(documents: &mut [Document]) {
         it.kind() == "Kustomization" && it.api_version().starts_with("kustomize.config.k8s.io")
             || it.file.file_stem().is_some_and(|it| it == "kustomization")
     };
-    let directory = |it: &Document| it.file.parent().map(Path::to_owned);
-    let resources = documents.iter().filter(of_kustomize).filter_map(|it| {
-        let directory = directory(it)?;
-        let resources = texts_of(&it.value["resources"]);
-        let resources = resources.map(|it| normalize(&directory.join(it))).collect();
-        Some((directory, resources))
-    });
-    let resources: BTreeMap<PathBuf, Vec<PathBuf>> = resources.collect();
-    let named = documents.iter().filter(of_kustomize).filter_map(|it| {
-        let namespace = it.value["namespace"].as_str()?;
-        Some((directory(it)?, namespace.to_owned()))
-    });
-    let mut named: BTreeMap<PathBuf, String> = named.collect();
+    let mut resources: BTreeMap<PathBuf, Vec<PathBuf>> = BTreeMap::new();
+    let mut named: BTreeMap<PathBuf, String> = BTreeMap::new();
+    for it in documents.iter().filter(of_kustomize) {
+        let directory = it.directory();
+        let own = texts_of(&it.value["resources"]).map(|it| normalize(&directory.join(it)));
+        resources.insert(directory.to_owned(), own.collect());
+        if let Some(namespace) = it.value["namespace"].as_str() {
+            named.insert(directory.to_owned(), namespace.to_owned());
+        }
+    }
     let of_flux = documents.iter().filter_map(|it| {
-        let spec = &it.value["spec"];
-        let namespace = spec["targetNamespace"].as_str()?;
-        let path = spec["path"].as_str()?.trim_start_matches("./");
+        let namespace = it.value["spec"]["targetNamespace"].as_str()?;
+        let path = it.value["spec"]["path"].as_str()?.trim_start_matches("./");
         (it.kind() == "Kustomization").then(|| (normalize(Path::new(path)), namespace.to_owned()))
     });
     let mut open: Vec<(PathBuf, String)> = of_flux.collect();

@@ -72,9 +72,8 @@ fn read_call<'a>(
     file: &Path,
     line: usize,
 ) -> Option<Installer<'a>> {
-    let words = command
-        .split_whitespace()
-        .map(|it| it.replace(['"', '\''], ""));
+    let unquote = |word: &str| word.replace(['"', '\''], "");
+    let words = command.split_whitespace().map(unquote);
     let is_helm = |it: &String| {
         let name = it.trim_start_matches('@').rsplit(['/', '.']).next();
         matches!(name, Some("helm" | "helm3" | "${HELM}"))
@@ -83,9 +82,8 @@ fn read_call<'a>(
     let (mut plain, mut namespace, mut files, mut set) = (Vec::new(), None, Vec::new(), Vec::new());
     let mut has_repository = false;
     while let Some(word) = words.next() {
-        let (flag, own) = word
-            .split_once('=')
-            .map_or((&*word, None), |it| (it.0, Some(it.1)));
+        let mut parts = word.splitn(2, '=');
+        let (flag, own) = (parts.next()?, parts.next());
         let mut value = || own.map(str::to_owned).or_else(|| words.next());
         match flag {
             "-n" | "--namespace" => namespace = value(),

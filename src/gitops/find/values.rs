@@ -16,7 +16,7 @@ use crate::gitops::text::dollar;
 use crate::gitops::text::shell::matches;
 use crate::gitops::text::value::{filled_text, items_of};
 use crate::gitops::text::yaml::{Key, get, keys};
-use crate::gitops::{Error, Release, Result};
+use crate::gitops::{Error, Release, Result, ensure};
 use crate::model::StorageKind;
 use crate::platform::config::ServerConfig;
 use crate::platform::kubernetes::change::{find_config, is_on};
@@ -70,9 +70,8 @@ impl<'a> Values<'a> {
     ) -> Result<Self> {
         // Of several files for the same place one is given, but a cluster has all its patches.
         installer.overlays.retain(|it| {
-            let is_applied = applied
-                .as_ref()
-                .is_none_or(|files| files.contains(&it.document.file));
+            let file = &it.document.file;
+            let is_applied = applied.as_ref().is_none_or(|files| files.contains(file));
             it.is(&location) || it.document.kind() == "HelmRelease" && is_applied
         });
         let overlays = installer.overlays.iter();
@@ -99,16 +98,14 @@ impl<'a> Values<'a> {
             }
             Error::Refused(format!("{place}: the server's configuration: {why}"))
         })?;
-        let fullname = checkout
-            .variables
-            .resolve(&chart.name_objects(&release.name, &merged));
+        let fullname = chart.name_objects(&release.name, &merged);
         Ok(Self {
             checkout,
             release,
             location,
             installer,
             merged,
-            fullname,
+            fullname: checkout.variables.resolve(&fullname),
             config_text,
             config,
             server_name: None,
@@ -164,20 +161,18 @@ impl<'a> Values<'a> {
         let (server, name) = (self.server(), &self.release.name);
         let is_ha = is_on(&server["ha"]["enabled"]);
         let place = |key| self.place_of(&["server", key].map(Key::from));
-        if is_on(&server["dev"]["enabled"]) {
-            let place = place("dev");
-            return Err(Error::Refused(format!(
-                "{place}: {name} runs in the development mode, which stores nothing"
-            )));
-        }
+        ensure!(
+            !is_on(&server["dev"]["enabled"]),
+            "{}: {name} runs in the development mode, which stores nothing",
+            place("dev")
+        );
         let mode = if is_ha { "ha" } else { "standalone" };
-        if self.is_on_raft() && !is_ha {
-            return Err(Error::Refused(format!(
-                "{}: the configuration of {name} has the stanza `storage \"raft\"`, so there is no file storage to move. baoctl gives \
-                 more members only to a release with server.ha.raft",
-                place(mode)
-            )));
-        }
+        ensure!(
+            is_ha || !self.is_on_raft(),
+            "{}: the configuration of {name} has the stanza `storage \"raft\"`, so there is no file storage to move. baoctl gives \
+             more members only to a release with server.ha.raft",
+            place(mode)
+        );
         let kind = self.config.kind().map(drop);
         kind.map_err(|why| Error::Refused(format!("{}: {why}", place(mode))))
     }
@@ -221,9 +216,7 @@ impl<'a> Values<'a> {
     /// Returns the number of members on Raft, if the repository says it.
     pub fn count_members(&self) -> Option<u32> {
         let written = &self.server()["ha"]["replicas"];
-        let resolved = written
-            .as_str()
-            .map(|it| self.checkout.variables.resolve(it));
+        let resolved = self.checkout.variables.resolve_text(written);
         let text = resolved.unwrap_or_else(|| written.to_string());
         text.trim().parse().ok()
     }
@@ -266,8 +259,7 @@ impl<'a> Values<'a> {
         // Patches within a kustomization are texts.
         let documents = self.checkout.documents.iter();
         for document in documents.filter(|it| self.may_apply(&it.file)) {
-            let patches = items_of(&document.value["patches"]);
-            for (index, patch) in patches.enumerate() {
+            for (index, patch) in items_of(&document.value["patches"]).enumerate() {
                 let text = patch["patch"].as_str().unwrap_or_default();
                 let is_near =
                     text.contains("HelmRelease") || patch["target"]["kind"] == "HelmRelease";
@@ -279,8 +271,7 @@ impl<'a> Values<'a> {
                 let is_other = own.kind() == "HelmRelease"
                     && regex::Regex::new(target).is_ok_and(|it| !it.is_match(own.name()));
                 if let Some(key) = key.filter(|_| is_near && !is_other) {
-                    let path = [Key::from("patches"), Key::from(index)];
-                    return refuse(key, document.place_of(&path));
+                    return refuse(key, document.place_of(&["patches".into(), index.into()]));
                 }
             }
         }

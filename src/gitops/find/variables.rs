@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::document::Document;
-use crate::gitops::text::dollar::{Variable, replace};
+use crate::gitops::text::dollar::replace;
+use crate::gitops::text::value::fields_of;
 
 /// The values that Flux gives to variables, as far as the repository says them.
 #[derive(Clone, Default)]
@@ -19,11 +20,8 @@ impl Variables {
         for document in documents {
             let of_map = (document.kind() == "ConfigMap").then(|| &document.value["data"]);
             let given = [&document.value["spec"]["postBuild"]["substitute"]];
-            let all = of_map.into_iter().chain(given);
-            for (name, value) in all.filter_map(Value::as_object).flatten() {
-                let Some(value) = value.as_str() else {
-                    continue;
-                };
+            let all = of_map.into_iter().chain(given).flat_map(fields_of);
+            for (name, value) in all.filter_map(|it| Some((it.0, it.1.as_str()?))) {
                 found
                     .entry(name.clone())
                     .and_modify(|it| *it = it.take().filter(|it| it == value))
@@ -43,9 +41,14 @@ impl Variables {
         })
     }
 
+    /// Resolves a value, if it is a text.
+    pub fn resolve_text(&self, value: &Value) -> Option<String> {
+        value.as_str().map(|it| self.resolve(it))
+    }
+
     /// True if the repository has a value for this variable.
-    pub fn has_value(&self, variable: &Variable<'_>) -> bool {
-        self.0.contains_key(variable.name)
+    pub fn has_value(&self, name: &str) -> bool {
+        self.0.contains_key(name)
     }
 
     /// Resolves the texts within a value. `read` makes a value of each result.

@@ -2,10 +2,11 @@
 
 use std::path::Path;
 
+use itertools::Itertools;
 use uuid::Uuid;
 
 use crate::gitops::program::git;
-use crate::gitops::{Change, Error, Release, Result};
+use crate::gitops::{Change, Error, Release, Result, ensure};
 use crate::platform::ServerChange;
 
 /// The branch that gets a change.
@@ -118,23 +119,20 @@ pub fn current_branch(root: &Path) -> Option<String> {
 /// refuses one that lacks commits which were fetched already.
 pub fn check_is_current(root: &Path) -> Result<()> {
     let changed = git(root, &["status", "--porcelain", "--untracked-files=no"])?;
-    if changed.is_empty() {
-        // It fails without an upstream.
-        let missing = git(root, &["rev-list", "--count", "HEAD..@{upstream}"]).unwrap_or_default();
-        return match missing.trim() {
-            "" | "0" => Ok(()),
-            missing => Err(Error::Refused(format!(
-                "{} is {missing} commits behind its upstream: run `git pull` first",
-                root.display()
-            ))),
-        };
-    }
-    let files: Vec<&str> = changed.lines().filter_map(|it| it.get(3..)).collect();
-    Err(Error::Refused(format!(
+    ensure!(
+        changed.is_empty(),
         "{} has uncommitted changes: {}. Commit or stash them first",
         root.display(),
-        files.join(", ")
-    )))
+        changed.lines().filter_map(|it| it.get(3..)).join(", ")
+    );
+    // It fails without an upstream.
+    let missing = git(root, &["rev-list", "--count", "HEAD..@{upstream}"]).unwrap_or_default();
+    let (root, missing) = (root.display(), missing.trim());
+    ensure!(
+        matches!(missing, "" | "0"),
+        "{root} is {missing} commits behind its upstream: run `git pull` first"
+    );
+    Ok(())
 }
 
 /// Refuses a checkout that is on another branch than before.

@@ -23,15 +23,11 @@ pub fn commit(root: &Path, change: &Change, branch: &Branch) -> Result<String> {
     if is_published {
         git(root, &["push", "--set-upstream", "origin", name])?;
     }
-    if branch.pull_request {
-        return open_request(root, branch);
+    match (branch.pull_request, branch.push) {
+        (true, _) => open_request(root, branch),
+        (false, true) => Ok(format!("pushed branch {name}")),
+        (false, false) => Ok(format!("committed to branch {name}")),
     }
-    let done = if branch.push {
-        "pushed"
-    } else {
-        "committed to"
-    };
-    Ok(format!("{done} branch {name}"))
 }
 
 /// Creates the branch with one commit on top of the current one.

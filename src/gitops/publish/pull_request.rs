@@ -49,7 +49,10 @@ pub(super) fn open_request(root: &Path, branch: &Branch) -> Result<String> {
     let (name, message) = (&branch.name, &branch.message);
     let (title, body) = message.split_once("\n\n").unwrap_or((message, ""));
     let base = find_base(root).filter(|it| it != name);
-    let mut failure = None;
+    let program = named.map_or("gh` or `glab", |it| it.program);
+    let mut failure = Error::Refused(format!(
+        "branch {name} is pushed. Open the pull request yourself, or install `{program}`"
+    ));
     for forge in named.map_or(&FORGES[..], std::slice::from_ref) {
         let [head, description, onto] = forge.flags;
         let mut arguments = forge.create.to_vec();
@@ -59,15 +62,9 @@ pub(super) fn open_request(root: &Path, branch: &Branch) -> Result<String> {
         match run(forge.program, root, &arguments, &[]) {
             Ok(printed) => return Ok(format!("opened {}", printed.trim())),
             // A program that has run says more than one that is missing.
-            Err(error @ Error::Program { .. }) => failure = Some(error),
+            Err(error @ Error::Program { .. }) => failure = error,
             Err(_) => {}
         }
     }
-    if let Some(failure) = failure {
-        return Err(failure);
-    }
-    let program = named.map_or("gh` or `glab", |it| it.program);
-    Err(Error::Refused(format!(
-        "branch {name} is pushed. Open the pull request yourself, or install `{program}`"
-    )))
+    Err(failure)
 }

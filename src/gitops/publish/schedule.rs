@@ -26,10 +26,8 @@ impl Change {
         let (file, mut change) = (installer.with_file_name(&name), Self::default());
         let shown = file.display();
         let refuse = |why: String| Error::Refused(format!("cannot write {shown}: {why}"));
-        if checkout
-            .read(&file)
-            .is_some_and(|it| !it.starts_with(HEADER))
-        {
+        let old = checkout.read(&file);
+        if old.is_some_and(|it| !it.starts_with(HEADER)) {
             return Err(refuse("it is not from baoctl. Rename it".to_owned()));
         }
         let list = checkout.document(&file.with_file_name("kustomization.yaml"));
@@ -48,9 +46,8 @@ impl Change {
             )),
         }
         if !checkout.clusters.others.is_empty() {
-            change
-                .hazards
-                .push(format!("check that no other cluster applies {shown}"));
+            let hazard = format!("check that no other cluster applies {shown}");
+            change.hazards.push(hazard);
         }
         let text =
             serde_saphyr::to_string_multiple(objects).map_err(|it| refuse(it.to_string()))?;

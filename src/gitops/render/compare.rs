@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use itertools::Itertools;
 use serde_json::Value;
 
 use super::flux::{Kustomization, Tree, is_yaml, split_all};
@@ -15,9 +16,9 @@ use crate::gitops::find::document::{Document, split};
 use crate::gitops::find::values::Values;
 use crate::gitops::program::git;
 use crate::gitops::text::shell::{find_match, replace_matches};
-use crate::gitops::text::value::fields_of;
+use crate::gitops::text::value::{fields_of, str_of};
 use crate::gitops::text::yaml::{get, keys};
-use crate::gitops::{Change, Error, Part, Release, Result};
+use crate::gitops::{Change, Error, Part, Release, Result, ensure};
 use crate::platform::ReleaseMaker;
 
 /// The end of the names of generated objects, which changes with their contents.
@@ -64,13 +65,10 @@ impl Comparison {
 
     /// Returns a note on what the change of a file does to other clusters; `None` if none uses it.
     fn note_on_others(&self, file: &Path, effect: &str) -> Option<String> {
-        let has_file = |it: &&(String, Option<BTreeSet<PathBuf>>)| {
-            it.1.as_ref().is_none_or(|it| it.contains(file))
-        };
-        let users: Vec<&(String, _)> = self.others.iter().filter(has_file).collect();
+        let mut users: Vec<_> = self.others.iter().collect();
+        users.retain(|it| it.1.as_ref().is_none_or(|files| files.contains(file)));
         let is_known = users.iter().all(|it| it.1.is_some());
-        let names: Vec<&str> = users.iter().map(|it| &*it.0).collect();
-        let (file, names) = (file.display(), names.join(", "));
+        let (file, names) = (file.display(), users.iter().map(|it| &it.0).join(", "));
         let is = if is_known { "is" } else { "may be" };
         (!names.is_empty()).then(|| format!("{file} {is} for {names} too, which {effect}"))
     }
@@ -105,16 +103,12 @@ pub fn compare(
         return Ok(compared);
     };
     let concerned = find_concerned(found, files);
-    let old = files
-        .keys()
-        .map(|it| (it.clone(), checkout.read_as_is(it).unwrap_or_default()));
-    let all_before = tree.render(checkout, &old.collect(), &concerned)?;
+    let read_old = |it: &PathBuf| (it.clone(), checkout.read_as_is(it).unwrap_or_default());
+    let all_before = tree.render(checkout, &files.keys().map(read_old).collect(), &concerned)?;
     let mut all_after = tree.render(checkout, files, &concerned)?;
     let new = split_all(files);
-    let old = checkout
-        .documents
-        .iter()
-        .filter(|it| files.contains_key(&it.file));
+    let is_changed = |it: &&Document| files.contains_key(&it.file);
+    let old = checkout.documents.iter().filter(is_changed);
     let changed: Vec<&Document> = old.chain(&new).collect();
     // Generators make `ConfigMap`s and Secrets of scripts too.
     let has_script = !files.keys().all(|it| is_yaml(it));
@@ -187,10 +181,8 @@ fn find_concerned(found: &Values<'_>, files: &BTreeMap<PathBuf, String>) -> BTre
         found.is_in(it) || takes_replicas(found, it) || it.kind() == "Job" && it.text.contains("${")
     };
     let concerned = found.checkout.documents.iter().filter(is_concerned);
-    concerned
-        .map(|it| it.file.clone())
-        .chain(files.keys().cloned())
-        .collect()
+    let concerned = concerned.map(|it| &it.file);
+    concerned.chain(files.keys()).cloned().collect()
 }
 
 /// Judges an object that the change alters without being about it: by a variable or patch.
@@ -202,9 +194,12 @@ fn judge(
     takes_number: bool,
     found: &Values<'_>,
 ) -> std::result::Result<Option<String>, String> {
-    let (release, fields) = (&found.release.name, name_differences(old, new));
-    let text = |it: &Value| it.as_str().unwrap_or_default().to_owned();
-    let object = format!("{} {}", text(&new["kind"]), text(&new["metadata"]["name"]));
+    let mut paths = Vec::new();
+    find_differences("", old, new, &mut paths);
+    let paths = paths.iter().map(|it| it.trim_start_matches('.'));
+    let (release, fields) = (&found.release.name, paths.take(NAMED).join(", "));
+    let (kind, name) = (str_of(&new["kind"]), str_of(&new["metadata"]["name"]));
+    let object = format!("{kind} {name}");
     if differ_in_service(old, new, &found.fullname) {
         return Ok(jobs::is_fixed(new).then(|| {
             let (force, _) = jobs::FLUX;
@@ -319,11 +314,8 @@ fn broken_build(tree: &Tree, kustomization: &Kustomization, error: &Error) -> Er
         let line = text.lines().position(|it| it.contains(field))? + 1;
         Some(format!("{}:{line}", tree.name_of(&file)))
     };
-    let files = tree.files_of(&kustomization.directory);
-    let place = files
-        .into_iter()
-        .find_map(line)
-        .unwrap_or_else(|| directory.clone());
+    let mut files = tree.files_of(&kustomization.directory).into_iter();
+    let place = files.find_map(line).unwrap_or_else(|| directory.clone());
     Error::Refused(format!(
         "{place} needs {field} as it is: after the change, `kustomize build {directory}` would fail. Remove that patch or replacement first"
     ))
@@ -332,26 +324,24 @@ fn broken_build(tree: &Tree, kustomization: &Kustomization, error: &Error) -> Er
 /// Refuses a checkout that does not have what Flux or Argo CD has applied, or nothing to compare.
 pub fn compare_maker(root: &Path, change: &Change, live: &ReleaseMaker) -> Result<()> {
     let name = format!("{} {}", live.kind, live.name);
-    if let Some(commit) = &live.commit
-        && git(root, &["merge-base", "--is-ancestor", commit, "HEAD"]).is_err()
-    {
-        return Err(Error::Refused(format!(
+    if let Some(commit) = &live.commit {
+        ensure!(
+            git(root, &["merge-base", "--is-ancestor", commit, "HEAD"]).is_ok(),
             "the cluster has {name} from commit {}, which is not in the current branch of {}. Switch to the branch that the \
              cluster follows and run `git pull`, or name the right repository with --repo",
             &commit[..12],
             root.display()
-        )));
+        );
     }
     let Some(own) = change.maker.as_ref().filter(|it| it.kind() == live.kind) else {
         // An Application may be declared elsewhere than the values that it installs.
-        if !change.needs_maker || live.kind == "Application" && live.commit.is_some() {
-            return Ok(());
-        }
-        return Err(Error::Refused(format!(
+        ensure!(
+            !change.needs_maker || live.kind == "Application" && live.commit.is_some(),
             "the cluster has {name}, and baoctl finds none in {} to compare it with. Install `kustomize` or `kubectl`, which \
              render the repository, and name the directory of this cluster with --cluster-dir",
             root.display()
-        )));
+        );
+        return Ok(());
     };
     let mut found = Vec::new();
     for pointer in INSTALLED {
@@ -360,26 +350,17 @@ pub fn compare_maker(root: &Path, change: &Change, live: &ReleaseMaker) -> Resul
         let [own, live] = [own, live].map(|it| it.unwrap_or(&Value::Null));
         find_differences(&path, own, live, &mut found);
     }
-    if found.is_empty() {
-        return Ok(());
-    }
-    found.truncate(NAMED);
     let applied = live.commit.as_ref().map_or_else(String::new, |commit| {
         format!(", or use the applied one: `git switch --detach {commit}`")
     });
-    Err(Error::Refused(format!(
+    ensure!(
+        found.is_empty(),
         "{name} is not the same in the repository and in the cluster: {} differ. If the repository is for several \
          clusters, name the directory of this one with --cluster-dir. If its last commit is not applied yet, wait for \
          that{applied}",
-        found.join(", ")
-    )))
-}
-
-fn name_differences(one: &Value, other: &Value) -> String {
-    let mut found = Vec::new();
-    find_differences("", one, other, &mut found);
-    let found = found.iter().map(|it| it.trim_start_matches('.'));
-    found.take(NAMED).collect::<Vec<_>>().join(", ")
+        found.iter().take(NAMED).join(", ")
+    );
+    Ok(())
 }
 
 /// Finds the paths at which two values differ. What is empty counts as missing.
@@ -411,8 +392,7 @@ fn text_of(value: &Value) -> String {
         Value::String(text) => text.clone(),
         Value::Null => String::new(),
         Value::Array(items) if items.is_empty() => String::new(),
-        value => value
-            .as_f64()
-            .map_or_else(|| value.to_string(), |it| it.to_string()),
+        value if let Some(number) = value.as_f64() => number.to_string(),
+        value => value.to_string(),
     }
 }

@@ -14,7 +14,7 @@ use crate::gitops::find::applied::find_directories;
 use crate::gitops::find::checkout::Checkout;
 use crate::gitops::find::document::{Document, split};
 use crate::gitops::program::{git, run};
-use crate::gitops::text::value::{items_of, walk};
+use crate::gitops::text::value::{items_of, str_of, walk};
 use crate::program::find_program;
 
 /// The programs that render, and their subcommands.
@@ -25,6 +25,8 @@ const FILES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomizat
 const FLUX: &str = "kustomize.toolkit.fluxcd.io/";
 /// Its mark for objects whose variables stay.
 const NO_VARIABLES: &str = "kustomize.toolkit.fluxcd.io/substitute: disabled";
+/// The marks of a resource that kustomize downloads.
+const REMOTE: [&str; 3] = ["://", "github.com/", "git@"];
 
 /// A Kustomization of Flux, or the directory that its cluster starts from.
 pub struct Kustomization {
@@ -58,7 +60,6 @@ struct Source<'a> {
     names: Vec<&'a Value>,
     /// Files that the change concerns, and those with Kustomizations of Flux.
     concerned: BTreeSet<PathBuf>,
-    declaring: BTreeSet<PathBuf>,
 }
 
 impl Tree {
@@ -99,30 +100,23 @@ impl Tree {
             std::fs::write(&file, text).map_err(file_error("write", &file))?;
         }
         let changed = split_all(texts);
-        let same = checkout
-            .documents
-            .iter()
-            .filter(|it| !texts.contains_key(&it.file));
-        let documents: Vec<&Document> = same.chain(&changed).collect();
-        let declaring: Vec<&&Document> = documents.iter().filter(|it| is_flux(&it.value)).collect();
+        let mut documents: Vec<&Document> = checkout.documents.iter().collect();
+        documents.retain(|it| !texts.contains_key(&it.file));
+        documents.extend(&changed);
+        let declaring = || documents.iter().copied().filter(|it| is_flux(&it.value));
         // A source is this repository if one of its paths is here. The top is in every repository.
-        let own = declaring
-            .iter()
-            .filter(|it| !find_directories(checkout, it).is_empty());
-        let mut names: Vec<&Value> = own.map(|it| source_of(it)).collect();
+        let own = declaring().filter(|it| !find_directories(checkout, it).is_empty());
+        let mut names: Vec<&Value> = own.map(source_of).collect();
         if names.is_empty() {
-            let count = |own: &&Value| declaring.iter().filter(|it| source_of(it) == *own).count();
-            names.extend(declaring.iter().map(|it| source_of(it)).max_by_key(count));
+            let count = |own: &&Value| declaring().filter(|it| source_of(it) == *own).count();
+            names.extend(declaring().map(source_of).max_by_key(count));
         }
+        let concerned = concerned.iter().chain(declaring().map(|it| &it.file));
         let source = Source {
             tree: self,
             checkout,
-            concerned: concerned.iter().map(|it| self.root.join(it)).collect(),
+            concerned: concerned.map(|it| self.root.join(it)).collect(),
             names,
-            declaring: declaring
-                .iter()
-                .map(|it| self.root.join(&it.file))
-                .collect(),
             documents,
         };
         source.leave_out_remote()?;
@@ -131,10 +125,9 @@ impl Tree {
 
     /// Returns a path in the copy as it is in the repository.
     pub fn name_of(&self, path: &Path) -> String {
-        let path = path
-            .strip_prefix(&self.root)
-            .or_else(|_| path.strip_prefix(&self.top));
-        path.unwrap_or(Path::new(".")).display().to_string()
+        let [in_root, in_top] = [&self.root, &self.top].map(|it| path.strip_prefix(it));
+        let name = in_root.or(in_top).unwrap_or(Path::new("."));
+        name.display().to_string()
     }
 
     /// Returns the files and directories that a build of a directory reads.
@@ -145,14 +138,8 @@ impl Tree {
     }
 
     fn collect_files(&self, directory: &Path, found: &mut BTreeSet<PathBuf>) {
-        let named = match find_file(directory) {
-            Some(file) => {
-                let value = read_yaml(&file);
-                found.insert(file);
-                value
-            }
-            None => resources_below(directory, directory).into(),
-        };
+        let (file, named) = read_directory(directory);
+        found.extend(file);
         let mut texts = Vec::new();
         walk(&named, &mut Vec::new(), &mut |_, it| {
             texts.extend(it.as_str());
@@ -171,27 +158,23 @@ impl Tree {
 }
 
 impl Source<'_> {
-    fn concerns(&self, files: &BTreeSet<PathBuf>) -> bool {
-        !self.concerned.is_disjoint(files) || !self.declaring.is_disjoint(files)
+    /// True if the build of a directory reads a file that matters.
+    fn concerns(&self, directory: &Path) -> bool {
+        !self.concerned.is_disjoint(&self.tree.files_of(directory))
     }
 
     /// Leaves out what kustomize would download. The change does not alter it.
     fn leave_out_remote(&self) -> Result<()> {
         let is_file = |it: &&&Document| FILES.iter().any(|name| it.file.ends_with(name));
         for document in self.documents.iter().filter(is_file) {
-            let is_remote = |it: &Value| {
-                let text = it.as_str().unwrap_or_default();
-                let marks = ["://", "github.com/", "git@"];
-                marks.iter().any(|mark| text.contains(mark))
-            };
+            let is_remote = |it: &Value| REMOTE.iter().any(|mark| str_of(it).contains(mark));
             let resources = document.value["resources"].as_array();
             let Some(resources) = resources.filter(|it| it.iter().any(is_remote)) else {
                 continue;
             };
             let file = self.tree.root.join(&document.file);
-            let files = self.tree.files_of(file.parent().unwrap_or(&file));
             let mut value = json!({});
-            if self.concerns(&files) {
+            if self.concerns(file.parent().unwrap_or(&file)) {
                 value.clone_from(&document.value);
                 let local = resources.iter().filter(|it| !is_remote(it));
                 value["resources"] = local.cloned().collect();
@@ -202,11 +185,8 @@ impl Source<'_> {
     }
 
     fn render(&self) -> Rendered {
-        let declared = self
-            .documents
-            .iter()
-            .filter_map(|it| self.kustomization(&it.value, &self.tree.root.join(&it.file), false));
-        let declared: Vec<Kustomization> = declared.collect();
+        let read = |it: &&Document| self.kustomization(&it.value, &self.tree.root.join(&it.file));
+        let declared: Vec<Kustomization> = self.documents.iter().filter_map(read).collect();
         let mut rendered = Rendered::new();
         // What installed Flux may have declared the first one outside of the repository.
         let start = self.checkout.clusters.own.as_ref().map(|it| Kustomization {
@@ -230,8 +210,7 @@ impl Source<'_> {
         if known.is_some_and(|(known, _)| known.is_rendered || known.spec == it.spec) {
             return;
         }
-        let is_concerned = self.concerns(&self.tree.files_of(&it.directory));
-        let objects = if is_concerned {
+        let objects = if self.concerns(&it.directory) {
             self.build(&it)
         } else {
             Ok(Vec::new())
@@ -241,22 +220,18 @@ impl Source<'_> {
         }
         let made = objects.iter().flatten().filter(|it| it.contains(FLUX));
         let made = made.flat_map(|text| split(Path::new(""), text));
-        let made = made.filter_map(|made| self.kustomization(&made.value, &it.directory, true));
+        let made = made.filter_map(|made| self.kustomization(&made.value, &it.directory));
         let made: Vec<Kustomization> = made.collect();
         rendered.insert(it.name.clone(), (it, objects));
-        for it in made {
+        for mut it in made {
+            it.is_rendered = true;
             self.add(it, rendered);
         }
     }
 
     /// Reads a Kustomization of Flux that a file or directory declares; `None` if it is none, or leads
     /// to no directory.
-    fn kustomization(
-        &self,
-        object: &Value,
-        from: &Path,
-        is_rendered: bool,
-    ) -> Option<Kustomization> {
+    fn kustomization(&self, object: &Value, from: &Path) -> Option<Kustomization> {
         let (spec, metadata) = (&object["spec"], &object["metadata"]);
         if !is_flux(object) || !self.names.contains(&&spec["sourceRef"]["name"]) {
             return None;
@@ -273,18 +248,14 @@ impl Source<'_> {
             name: format!("{}/{}", text("namespace"), text("name")),
             directory: directory.canonicalize().unwrap_or(directory),
             spec: spec.clone(),
-            is_rendered,
+            is_rendered: false,
         })
     }
 
     /// Runs kustomize with what the Kustomization adds, and replaces its variables.
     fn build(&self, it: &Kustomization) -> Result<Vec<String>> {
-        let file = find_file(&it.directory);
+        let (file, value) = read_directory(&it.directory);
         let old = file.as_ref().and_then(|it| std::fs::read(it).ok());
-        let value = match &file {
-            Some(file) => read_yaml(file),
-            None => json!({"resources": resources_below(&it.directory, &it.directory)}),
-        };
         let file = file.unwrap_or_else(|| it.directory.join(FILES[0]));
         write_file(&file, value, &it.spec)?;
         let (program, command) = self.tree.program;
@@ -333,8 +304,7 @@ fn source_of(kustomization: &Document) -> &Value {
 }
 
 fn is_flux(object: &Value) -> bool {
-    let api = object["apiVersion"].as_str().unwrap_or_default();
-    object["kind"] == "Kustomization" && api.starts_with(FLUX)
+    object["kind"] == "Kustomization" && str_of(&object["apiVersion"]).starts_with(FLUX)
 }
 
 /// True for the name of a YAML file.
@@ -353,9 +323,15 @@ fn find_file(directory: &Path) -> Option<PathBuf> {
     files.into_iter().find(|it| it.is_file())
 }
 
-fn read_yaml(file: &Path) -> Value {
-    let text = std::fs::read_to_string(file).unwrap_or_default();
-    serde_saphyr::from_str(&text).unwrap_or_default()
+/// Returns kustomize's file in a directory with its contents, or what Flux takes in its place.
+fn read_directory(directory: &Path) -> (Option<PathBuf>, Value) {
+    let Some(file) = find_file(directory) else {
+        let resources = resources_below(directory, directory);
+        return (None, json!({"resources": resources}));
+    };
+    let text = std::fs::read_to_string(&file).unwrap_or_default();
+    let value = serde_saphyr::from_str(&text).unwrap_or_default();
+    (Some(file), value)
 }
 
 /// Returns what Flux takes from a directory without a file of kustomize.
@@ -391,9 +367,8 @@ fn write_file(file: &Path, value: Value, spec: &Value) -> Result<()> {
         fields.insert("buildMetadata".to_owned(), json!(["originAnnotations"]));
     }
     for name in ["patches", "components", "images"] {
-        let more = items_of(&spec[name]).cloned();
         if let Value::Array(list) = fields.entry(name).or_insert_with(|| json!([])) {
-            list.extend(more);
+            list.extend(items_of(&spec[name]).cloned());
         }
     }
     let text = Value::from(fields).to_string();

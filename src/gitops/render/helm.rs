@@ -10,7 +10,7 @@ use crate::gitops::find::values::Values;
 use crate::gitops::program::run;
 use crate::gitops::text::shell::matches;
 use crate::gitops::text::value::fields_of;
-use crate::gitops::{Error, Result};
+use crate::gitops::{Error, Result, ensure};
 
 /// A configuration with Raft storage, in HCL or JSON.
 const RAFT: &str = r#"storage"?\s*:?\s*\{?\s*"raft""#;
@@ -22,12 +22,11 @@ pub fn check_chart(changed: &Values<'_>, given: Option<&str>) -> Result<Option<S
     let (checkout, release) = (changed.checkout, changed.release);
     let (own, mut values) = (&changed.installer.chart, changed.merged.clone());
     // Flux substitutes in the text of the YAML, and the chart's schema demands numbers.
-    checkout
-        .variables
-        .resolve_all(&mut values, |text| match text.parse() {
-            Ok(plain @ (Value::Number(_) | Value::Bool(_))) => plain,
-            _ => text.into(),
-        });
+    let read = |text: String| match text.parse() {
+        Ok(plain @ (Value::Number(_) | Value::Bool(_))) => plain,
+        _ => text.into(),
+    };
+    checkout.variables.resolve_all(&mut values, read);
     let directory = own.directory.as_ref().map(|it| checkout.root().join(it));
     let directory = directory.filter(|it| own.key.is_none() || it.join("charts").is_dir());
     let chart = match (given, directory) {
@@ -68,13 +67,12 @@ pub fn check_chart(changed: &Values<'_>, given: Option<&str>) -> Result<Option<S
         let members = it.value["spec"]["replicas"].as_u64();
         it.kind() == "StatefulSet" && members >= Some(release.replicas.into())
     };
-    if rendered.iter().any(is_on_raft) && rendered.iter().any(has_members) {
-        return Ok(None);
-    }
-    Err(Error::Refused(format!(
+    ensure!(
+        rendered.iter().any(is_on_raft) && rendered.iter().any(has_members),
         "with the changed values of {}, the chart {chart} still makes no {} members on Raft: check that it is the chart of the \
          release, and set its values by hand",
         changed.location.place(),
         release.replicas
-    )))
+    );
+    Ok(None)
 }

@@ -15,7 +15,7 @@ use crate::gitops::find::checkout::Checkout;
 use crate::gitops::find::document::{Document, split};
 use crate::gitops::find::prefer;
 use crate::gitops::program::{git, run};
-use crate::gitops::{Error, Release, Result};
+use crate::gitops::{Error, Release, Result, ensure};
 use crate::program;
 
 /// A field of an encrypted Secret in a checkout.
@@ -44,10 +44,8 @@ impl<'a> EncryptedField<'a> {
         let Some(document) = found.first().copied() else {
             return Ok(None);
         };
-        let first = checkout
-            .encrypted
-            .iter()
-            .find(|it| it.file == document.file);
+        let is_in_file = |it: &&Document| it.file == document.file;
+        let first = checkout.encrypted.iter().find(is_in_file);
         if !first.is_some_and(|it| std::ptr::eq(it, document)) {
             return Err(document.refuse(
                 0,
@@ -80,9 +78,7 @@ impl<'a> EncryptedField<'a> {
         })?;
         let secret: Value = serde_json::from_str(&decrypted)
             .map_err(|_| Error::Refused(format!("`sops` returns no object for {file}")))?;
-        let plain = secret["stringData"][field]
-            .as_str()
-            .map(|it| it.as_bytes().to_vec());
+        let plain = secret["stringData"][field].as_str().map(Vec::from);
         let encoded = || STANDARD.decode_to_vec(secret["data"][field].as_str()?).ok();
         let found = Zeroizing::new(plain.or_else(encoded).unwrap_or_default());
         Ok(found.trim_ascii() == value.expose_secret().trim().as_bytes())
@@ -97,22 +93,18 @@ impl<'a> EncryptedField<'a> {
 
     /// Refuses a field that `sops` cannot set, or leaves in plain text.
     fn try_set(&self) -> Result<()> {
-        let (file, field) = (self.file(), self.field);
-        if self.is_ambiguous {
-            return Err(Error::Refused(format!(
-                "{} is one of several files with the unseal Secret: name the directory of this cluster with --cluster-dir",
-                file.display()
-            )));
-        }
-        let tried = split(file, &self.set_in_copy("trial")?);
+        let (file, field) = (self.file().display(), self.field);
+        ensure!(
+            !self.is_ambiguous,
+            "{file} is one of several files with the unseal Secret: name the directory of this cluster with --cluster-dir"
+        );
+        let tried = split(self.file(), &self.set_in_copy("trial")?);
         let written = tried.first().map(|it| &it.written[self.section()][field]);
-        if written.is_some_and(|it| it.as_str().is_some_and(|it| it.starts_with("ENC["))) {
-            return Ok(());
-        }
-        Err(Error::Refused(format!(
-            "`sops` would leave {field} of {} in plain text: encrypt the file again, with a rule that includes this field",
-            file.display()
-        )))
+        ensure!(
+            written.is_some_and(|it| it.as_str().is_some_and(|it| it.starts_with("ENC["))),
+            "`sops` would leave {field} of {file} in plain text: encrypt the file again, with a rule that includes this field"
+        );
+        Ok(())
     }
 
     /// Returns the part of the Secret that has the field, or gets it.
@@ -165,13 +157,12 @@ pub fn compare_secret(
         return Ok(None);
     };
     let file = copy.file().display().to_string();
-    if copy.has(value)? {
-        return Ok(Some(file));
-    }
-    Err(Error::Refused(format!(
+    ensure!(
+        copy.has(value)?,
         "{file} has another {field} than the cluster, and would bring it back. Find out which one is \
          right, and correct the other"
-    )))
+    );
+    Ok(Some(file))
 }
 
 /// Refuses an encrypted Secret in which `sops` could not replace this field.

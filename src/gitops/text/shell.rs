@@ -25,12 +25,8 @@ pub fn compile(pattern: &str) -> Option<Rc<Regex>> {
     thread_local! {
         static COMPILED: RefCell<BTreeMap<String, Option<Rc<Regex>>>> = RefCell::default();
     }
-    COMPILED.with_borrow_mut(|all| {
-        let compiled = all.entry(pattern.to_owned());
-        compiled
-            .or_insert_with(|| Regex::new(pattern).ok().map(Rc::new))
-            .clone()
-    })
+    let create = || Regex::new(pattern).ok().map(Rc::new);
+    COMPILED.with_borrow_mut(|all| all.entry(pattern.to_owned()).or_insert_with(create).clone())
 }
 
 /// True if a text has the pattern.
@@ -68,9 +64,7 @@ impl<'a> Script<'a> {
 
     /// True if it has no error of syntax: each block that it opens is closed.
     pub fn is_whole(&self) -> bool {
-        self.tree
-            .as_ref()
-            .is_some_and(|it| !it.root_node().has_error())
+        matches!(&self.tree, Some(tree) if !tree.root_node().has_error())
     }
 
     /// Returns the nodes that `wanted` accepts, and descends only into those. Parents come first.
@@ -92,10 +86,8 @@ impl<'a> Script<'a> {
     }
 
     fn range(&self, node: &Node<'_>) -> Range<usize> {
-        node.start_byte()
-            ..self.text[..node.end_byte().min(self.text.len())]
-                .trim_end()
-                .len()
+        let end = node.end_byte().min(self.text.len());
+        node.start_byte()..self.text[..end].trim_end().len()
     }
 
     fn ranges_around(&self, at: usize, kinds: &[&str]) -> Vec<Range<usize>> {
@@ -129,11 +121,9 @@ impl<'a> Script<'a> {
     /// Returns the first byte of the first loop's `do`, and the statements after it.
     pub fn body(&self) -> Option<(usize, Vec<Range<usize>>)> {
         let body = self.walk(|_| true).find(|it| it.kind() == "do_group")?;
-        let statements = body
-            .named_children(&mut body.walk())
-            .map(|it| self.range(&it))
-            .collect();
-        Some((body.start_byte(), statements))
+        let mut cursor = body.walk();
+        let statements = body.named_children(&mut cursor).map(|it| self.range(&it));
+        Some((body.start_byte(), statements.collect()))
     }
 
     /// Returns the pipeline, with its redirections, of the command with a byte or the loop that begins there.
@@ -145,10 +135,8 @@ impl<'a> Script<'a> {
         if let Some(outermost) = around.iter().position(is_it) {
             around.truncate(outermost + 1);
         }
-        let mut outwards = around
-            .iter()
-            .rev()
-            .skip_while(|it| !is_it(it) && it.kind() != "redirected_statement");
+        let is_inner = |it: &&Node<'_>| !is_it(it) && it.kind() != "redirected_statement";
+        let mut outwards = around.iter().rev().skip_while(is_inner);
         let (mut range, mut is_in_list) =
             (outwards.next().map_or(at..at, |it| self.range(it)), false);
         for outer in outwards {

@@ -26,7 +26,8 @@ pub fn like(text: &str, lines: &str) -> String {
     text
 }
 
-fn column_of(line: &str) -> usize {
+/// Returns the indentation of a line.
+pub fn column_of(line: &str) -> usize {
     line.len() - line.trim_start().len()
 }
 

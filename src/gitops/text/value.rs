@@ -14,6 +14,11 @@ pub fn fields_of(map: &Value) -> impl Iterator<Item = (&String, &Value)> {
     map.as_object().into_iter().flatten()
 }
 
+/// Returns a text, or an empty one.
+pub fn str_of(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
 /// Returns a text, unless it is empty.
 pub fn filled_text(value: &Value) -> Option<&str> {
     value.as_str().filter(|it| !it.is_empty())

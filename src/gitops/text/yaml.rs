@@ -3,11 +3,12 @@
 use std::cmp::Reverse;
 use std::ops::Range;
 
+use itertools::Itertools;
 use serde_json::Value;
 use yamlpath::FeatureKind::{BlockMapping, BlockSequence, FlowMapping, FlowSequence};
 use yamlpath::{Component, Feature, Route};
 
-use super::style;
+use super::style::{self, column_of};
 
 /// The columns by which lines are indented below their key, in a document that has none.
 const INDENT: usize = 2;
@@ -113,12 +114,9 @@ impl Yaml {
 
     /// Returns the columns by which the document indents lines below their key.
     fn step(&self) -> usize {
-        let columns = self.text().lines().map(|it| {
-            let code = it.trim_start();
-            let is_member = !code.is_empty() && !code.starts_with(['#', '-']);
-            if is_member { it.len() - code.len() } else { 0 }
-        });
-        let first = columns.into_iter().find(|it| *it > 0);
+        let is_member = |it: &&str| !it.trim().is_empty() && !it.trim().starts_with(['#', '-']);
+        let mut columns = self.text().lines().filter(is_member).map(column_of);
+        let first = columns.find(|it| *it > 0);
         first.unwrap_or(INDENT).clamp(INDENT, 8)
     }
 
@@ -190,9 +188,7 @@ impl Yaml {
         let is_code = |it: &&str| !it.trim().is_empty() && !it.trim_start().starts_with('#');
         let first = self.text().lines().find(is_code).unwrap_or_default();
         match self.value(path) {
-            _ if path.is_empty() && !first.trim_start().starts_with('{') => {
-                Ok(first.len() - first.trim_start().len())
-            }
+            _ if path.is_empty() && !first.trim_start().starts_with('{') => Ok(column_of(first)),
             Some(value) if matches!(value.kind(), BlockMapping | BlockSequence) => {
                 Ok(self.column(value.location.byte_span.0))
             }
@@ -275,8 +271,7 @@ impl Yaml {
                 let column = if is_item { column - INDENT } else { column };
                 // A text keeps its indentation.
                 let first = old.lines().skip(1).find(|it| !it.trim().is_empty());
-                let own = first.map(|it| it.len() - it.trim_start().len());
-                match (node, own) {
+                match (node, first.map(column_of)) {
                     (Node::Text(_), Some(own)) if old.starts_with('|') => {
                         format_value(node, own.saturating_sub(step), step)
                     }
@@ -334,9 +329,7 @@ impl Yaml {
         let fields = fields.map(|(key, _)| member(key.as_str().into(), format!("{key}:")));
         let items = 0..content.as_array().map_or(0, Vec::len);
         let items = items.map(|it| member(it.into(), "-".to_owned()));
-        let mut members: Vec<(usize, String)> = fields.chain(items).collect();
-        members.sort();
-        let members: String = members.into_iter().map(|it| it.1).collect();
+        let members: String = fields.chain(items).sorted().map(|it| it.1).collect();
         let text = format!("{UNFOLDED}:\n{}", indent(&members, self.step()));
         let Some(unfolded) = Self::parse(&text).filter(|_| !members.is_empty()) else {
             return Err(obstacle);
