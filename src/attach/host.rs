@@ -122,10 +122,8 @@ impl Host {
     /// Returns the operator of the run: flags answer first, then a terminal.
     #[must_use]
     pub fn operator(&self, flags: FlagAnswers) -> Arc<dyn Operator> {
-        Arc::new(RemoteOperator {
-            host: self.clone(),
-            flags,
-        })
+        let host = self.clone();
+        Arc::new(RemoteOperator { host, flags })
     }
 
     /// Ends the terminals, with the exit code of the run if it has one, and waits until they have shown everything.
@@ -225,16 +223,13 @@ impl Host {
 
     fn open_question(&self, question: &Question) -> (u32, oneshot::Receiver<bool>) {
         let (sender, receiver) = oneshot::channel();
-        let number = {
-            let mut questions = lock(&self.0.questions);
-            questions.count += 1;
-            questions.open = Some((questions.count, question.text.clone(), sender));
-            questions.count
-        };
-        self.observe(&Event::Asked {
-            number,
-            question: question.clone(),
-        });
+        let mut questions = lock(&self.0.questions);
+        questions.count += 1;
+        let number = questions.count;
+        questions.open = Some((number, question.text.clone(), sender));
+        drop(questions);
+        let question = question.clone();
+        self.observe(&Event::Asked { number, question });
         (number, receiver)
     }
 
@@ -287,10 +282,7 @@ impl Operator for RemoteOperator {
             self.host.close_question(number, &explain_flag(question));
             return Answer::Unanswered;
         }
-        let _open = OpenQuestion {
-            host: &self.host,
-            number,
-        };
+        let _open = OpenQuestion(&self.host, number);
         tokio::select! {
             answer = receiver => match answer {
                 Ok(true) => Answer::Approved(ApprovedBy::Person),
@@ -306,15 +298,12 @@ impl Operator for RemoteOperator {
 }
 
 /// A question that is withdrawn when dropped: a signal or a time limit ended it.
-struct OpenQuestion<'a> {
-    host: &'a Host,
-    number: u32,
-}
+struct OpenQuestion<'a>(&'a Host, u32);
 
 impl Drop for OpenQuestion<'_> {
     fn drop(&mut self) {
-        self.host
-            .close_question(self.number, "needs no answer any more");
+        let Self(host, number) = self;
+        host.close_question(*number, "needs no answer any more");
     }
 }
 

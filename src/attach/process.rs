@@ -25,9 +25,7 @@ pub fn can_ask() -> bool {
 /// True in a process that [`start_run_process`] started.
 #[must_use]
 pub fn is_run_process() -> bool {
-    std::env::args_os()
-        .next()
-        .is_some_and(|name| name == RUN_PROCESS)
+    std::env::args_os().next() == Some(RUN_PROCESS.into())
 }
 
 /// Starts this command line again, as the process of the run. Returns its events.

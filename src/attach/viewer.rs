@@ -9,7 +9,6 @@ use jiff::Timestamp;
 use rustix::process::{self, Pid, kill_process};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
-use tokio::net::unix::OwnedWriteHalf;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use super::can_ask;
@@ -100,12 +99,10 @@ impl Viewer {
                     Some(_) => {}
                 }
             }
+            Event::Exited { .. } => return self.output.finish(),
             _ => {}
         }
-        match event.event {
-            Event::Exited { .. } => self.output.finish(),
-            _ => self.output.observe(&event.event),
-        }
+        self.output.observe(&event.event);
     }
 
     /// Shows a run until it ends, or until the operator closes the view.
@@ -178,14 +175,14 @@ impl Viewer {
                 }
             };
             has_stopped |= matches!(request, Request::Stop { .. } | Request::RollBack);
-            send(&mut writer, request).await;
+            let line = serde_json::to_string(&request).unwrap_or_default();
+            // A run that has ended needs no request: its last events follow.
+            let _ = writer.write_all(format!("{line}\n").as_bytes()).await;
         }
         self.output.finish();
         let status = started.map(|mut child| child.wait()).transpose()?;
-        let code = status.and_then(|status| status.code());
-        let code = code
-            .filter(|_| !has_started)
-            .and_then(|code| u8::try_from(code).ok());
+        let code = status.filter(|_| !has_started).and_then(|it| it.code());
+        let code = code.and_then(|code| u8::try_from(code).ok());
         Ok(code.map_or(Ended::Lost, Ended::Exited))
     }
 
@@ -215,26 +212,20 @@ impl Viewer {
         }
         // This terminal has shown its answer.
         let (number, _) = self.question.take()?;
-        Some(Request::Answer {
-            number,
-            approved: matches!(answer, Answer::Approved(_)),
-        })
+        let approved = matches!(answer, Answer::Approved(_));
+        Some(Request::Answer { number, approved })
     }
 
     /// Asks what Ctrl-C should do. A second Ctrl-C stops the run.
     async fn choose(&self) -> Option<char> {
         let (resume, attach) = (self.command("resume"), self.command("attach"));
+        let stop = format!("stop after the current action; `{resume}` continues");
+        let close = format!("close this view; the run continues, and `{attach}` shows it");
         let choices = [
-            (
-                's',
-                format!("stop after the current action; `{resume}` continues"),
-            ),
+            ('s', stop),
             ('p', "pause before the next step".to_owned()),
             ('r', "roll back this run".to_owned()),
-            (
-                'd',
-                format!("close this view; the run continues, and `{attach}` shows it"),
-            ),
+            ('d', close),
         ];
         let title = "the run continues while you choose. Enter: keep watching";
         self.prompt.choose(title, &choices).await
@@ -253,10 +244,4 @@ async fn next_signal(interrupts: &mut Signal, terminations: &mut Signal) -> i32 
         _ = interrupts.recv() => SIGINT,
         _ = terminations.recv() => SIGTERM,
     }
-}
-
-async fn send(writer: &mut OwnedWriteHalf, request: Request) {
-    let line = serde_json::to_string(&request).unwrap_or_default();
-    // A run that has ended needs no request: its last events follow.
-    let _ = writer.write_all(format!("{line}\n").as_bytes()).await;
 }

@@ -67,8 +67,7 @@ pub(super) fn format_plan(plan: &Plan, theme: Theme) -> Vec<Line> {
     };
     let lead = Text::new(Role::Strong, "Plan: ");
     let mut lines = vec![Line::new("plan", lead, Text::new(Role::Strong, title)).after_gap()];
-    let ids = plan.steps.iter().map(|step| step.id.len()).max();
-    let ids = ids.unwrap_or_default();
+    let ids = plan.steps.iter().map(|it| it.id.len()).max().unwrap_or(0);
     let mut last_rollback = "";
     for (index, step) in steps {
         let topic = format!("plan {index}/{of} {}", step.id);
@@ -261,17 +260,12 @@ pub(super) fn format_summary(summary: &Summary, theme: Theme, is_detailed: bool)
     rows.retain(|it| is_detailed || it.0 == "members");
     let facts = summary.facts.iter().filter(|(name, _)| *name != RESULT);
     rows.extend(facts.map(|(name, value)| ("result", format!("{name}: {value}").into())));
-    rows.extend(format_leftovers(&summary.leftovers));
+    rows.extend(summary.leftovers.iter().map(|it| ("remaining", it.into())));
     lines.extend(format_rows(rows));
     let files = [("report", &summary.report), ("journal", &summary.journal)];
     let files = files.map(|(label, path)| (label, path.as_str().into()));
     lines.extend(format_rows(files).into_iter().map(Line::unwrapped));
     lines
-}
-
-fn format_leftovers(leftovers: &[String]) -> impl Iterator<Item = (&'static str, Text)> {
-    let leftovers = leftovers.iter();
-    leftovers.map(|leftover| ("remaining", leftover.as_str().into()))
 }
 
 /// Lists the classes of entries that are not empty. The first line has the missing and unexplained
@@ -293,8 +287,7 @@ fn format_parity(parity: &ParityCounts, theme: Theme) -> String {
 
 /// Lists the parts of the outage with their time and share.
 fn format_outage_parts(parts: &[(String, f64)]) -> impl Iterator<Item = (&'static str, Text)> {
-    let names = parts.iter().map(|(name, _)| name.len()).max();
-    let names = names.unwrap_or_default();
+    let names = parts.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
     let total: f64 = parts.iter().map(|(_, seconds)| seconds).sum();
     parts.iter().map(move |(name, seconds)| {
         let time = format_seconds(*seconds);
@@ -313,7 +306,7 @@ pub(super) fn format_rollback(end: &RolledBack, theme: Theme) -> Vec<Line> {
     let mut rows = Vec::from_iter((!end.why.is_empty()).then(|| ("why", end.why.as_str().into())));
     let outage = |seconds| text::format_outage(seconds, end.outage_at_least).into();
     rows.extend(end.outage_seconds.map(|it| ("outage", outage(it))));
-    rows.extend(format_leftovers(&end.leftovers));
+    rows.extend(end.leftovers.iter().map(|it| ("remaining", it.into())));
     lines.extend(format_rows(rows));
     lines
 }

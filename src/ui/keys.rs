@@ -1,13 +1,12 @@
 //! Reads keys at the terminal, until the question is withdrawn.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-
 use console::{Key, Term};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
+use tokio_util::sync::CancellationToken;
 
 use super::Sink;
+use crate::event::Answer;
 
 /// The time between two looks at whether the question still stands.
 const PAUSE: Timespec = Timespec {
@@ -15,35 +14,10 @@ const PAUSE: Timespec = Timespec {
     tv_nsec: 100_000_000,
 };
 
-/// Result of reading a line.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) enum Input {
-    Line(String),
-    /// Ctrl-D on an empty line, Escape, or a terminal that is gone.
-    Cancelled,
-    /// Ctrl-C.
-    Interrupted,
-}
-
-/// The keys of the terminal. They end when [`Cancel`] is dropped.
-pub(super) struct Keys(Arc<AtomicBool>);
-
-/// Ends [`Keys`] when dropped.
-pub(super) struct Cancel(Arc<AtomicBool>);
-
-impl Drop for Cancel {
-    fn drop(&mut self) {
-        self.0.store(true, Ordering::Relaxed);
-    }
-}
+/// The keys of the terminal, until the token is cancelled. The caller restores its settings.
+pub(super) struct Keys(pub(super) CancellationToken);
 
 impl Keys {
-    /// Starts to read. The caller restores the settings of the terminal.
-    pub(super) fn open() -> (Self, Cancel) {
-        let cancelled = Arc::new(AtomicBool::new(false));
-        (Self(cancelled.clone()), Cancel(cancelled))
-    }
-
     /// Waits for a key. Returns `None` when the terminal is gone or the question is withdrawn.
     pub(super) fn next(&self) -> Option<Key> {
         let stdin = std::io::stdin();
@@ -56,7 +30,7 @@ impl Keys {
         loop {
             let mut stdin = [PollFd::new(&stdin, PollFlags::IN)];
             let ready = poll(&mut stdin, Some(&PAUSE));
-            if self.0.load(Ordering::Relaxed) {
+            if self.0.is_cancelled() {
                 return None;
             }
             match ready {
@@ -67,29 +41,29 @@ impl Keys {
         }
     }
 
-    /// Reads a line and shows it.
-    pub(super) fn read_line(&self, out: &Sink) -> Input {
+    /// Shows `label`, reads a line and shows it.
+    ///
+    /// Ctrl-C interrupts. Ctrl-D on an empty line, Escape and a terminal that is gone decline.
+    pub(super) fn read_line(&self, label: &str, out: &Sink) -> Result<String, Answer> {
+        out.write(label);
         let mut line = String::new();
         let end = loop {
             match self.next() {
-                Some(Key::Enter) => break Input::Line(line),
+                Some(Key::Enter) => break Ok(line),
                 Some(Key::Backspace) => {
                     if let Some(c) = line.pop() {
                         erase(out, c.encode_utf8(&mut [0; 4]));
                     }
                 }
                 // Ctrl-U clears the line.
-                Some(Key::Char('\u{15}')) => {
-                    erase(out, &line);
-                    line.clear();
-                }
-                Some(Key::Char('\u{4}')) if line.is_empty() => break Input::Cancelled,
+                Some(Key::Char('\u{15}')) => erase(out, &std::mem::take(&mut line)),
+                Some(Key::Char('\u{4}')) if line.is_empty() => break Err(Answer::Declined),
                 Some(Key::Char(c)) if !c.is_control() => {
                     line.push(c);
                     out.write(c.encode_utf8(&mut [0; 4]));
                 }
-                Some(Key::CtrlC) => break Input::Interrupted,
-                Some(Key::Escape) | None => break Input::Cancelled,
+                Some(Key::CtrlC) => break Err(Answer::Interrupted),
+                Some(Key::Escape) | None => break Err(Answer::Declined),
                 Some(_) => {}
             }
         };

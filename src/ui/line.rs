@@ -40,14 +40,8 @@ impl Text {
     }
 }
 
-impl From<String> for Text {
-    fn from(text: String) -> Self {
-        Self::new(Role::None, text)
-    }
-}
-
-impl From<&str> for Text {
-    fn from(text: &str) -> Self {
+impl<T: Into<String>> From<T> for Text {
+    fn from(text: T) -> Self {
         Self::new(Role::None, text)
     }
 }
@@ -150,10 +144,9 @@ impl Line {
 
 /// Writes lines beside the run: a failure, an error or a question.
 pub(super) fn write_lines(lines: &[Line], out: &Sink, theme: Theme, width: usize) {
-    for line in lines {
-        if let Some(line) = line.format_for_terminal(theme, width) {
-            out.write_line(&line);
-        }
+    let format = |line: &Line| line.format_for_terminal(theme, width);
+    for line in lines.iter().filter_map(format) {
+        out.write_line(&line);
     }
 }
 

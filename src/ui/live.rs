@@ -78,7 +78,8 @@ impl RunningAction {
         let line = screen.map(|screen| {
             let bar = ProgressBar::no_length().with_elapsed(started.elapsed());
             let line = screen.add_first(bar);
-            line.bar.set_style(spinner_style(theme));
+            let style = template("  {spinner:.cyan} {clock}  {wide_msg}");
+            line.bar.set_style(with_clock(style, theme));
             line.bar.set_message(title.clone());
             line.bar.enable_steady_tick(TICK);
             line
@@ -154,15 +155,14 @@ impl RunningAction {
     }
 
     fn message(&self) -> String {
-        let waiting = Some(self.stall.waiting()).filter(|waiting| !waiting.is_empty());
+        let waiting = Some(&*self.stall.waiting).filter(|waiting| !waiting.is_empty());
         let other = self.counts().filter(|(unit, count)| {
             count.done > 0 && self.bar_style.is_none_or(|(shown, _)| shown != *unit)
         });
         let other = other.map(|(unit, count)| text::format_progress(unit, count.done, count.total));
         let details = waiting.map(text::clean_line).into_iter().chain(other);
-        let details: String = details
-            .flat_map(|detail| [self.theme.separator().to_owned(), detail])
-            .collect();
+        let separator = self.theme.separator();
+        let details: String = details.map(|it| separator.to_owned() + &it).collect();
         format!("{}{}", self.title, self.theme.paint(Role::Dim, &details))
     }
 }
@@ -224,10 +224,6 @@ fn with_clock(style: ProgressStyle, theme: Theme) -> ProgressStyle {
         .with_key("clock", clock)
 }
 
-fn spinner_style(theme: Theme) -> ProgressStyle {
-    with_clock(template("  {spinner:.cyan} {clock}  {wide_msg}"), theme)
-}
-
 fn bar_style(theme: Theme, unit: Unit, has_rate: bool) -> ProgressStyle {
     let numbers = if has_rate {
         "{percent:>3} %  {amount}  {rate}"
@@ -235,10 +231,9 @@ fn bar_style(theme: Theme, unit: Unit, has_rate: bool) -> ProgressStyle {
         "{percent:>3} %"
     };
     let indent = " ".repeat(LEAD);
-    let frame = (theme.symbol("▕", "["), theme.symbol("▏", "]"));
+    let (left, right) = (theme.symbol("▕", "["), theme.symbol("▏", "]"));
     let style = template(&format!(
-        "  {{spinner:.cyan}} {{clock}}  {{wide_msg}}\n{indent}{}{{wide_bar:.cyan}}{} {numbers}",
-        frame.0, frame.1
+        "  {{spinner:.cyan}} {{clock}}  {{wide_msg}}\n{indent}{left}{{wide_bar:.cyan}}{right} {numbers}"
     ));
     let amount = move |state: &ProgressState, out: &mut dyn Write| {
         let _ = out.write_str(&text::format_progress(unit, state.pos(), state.len()));

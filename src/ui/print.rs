@@ -49,9 +49,6 @@ pub fn print_note(text: &str) {
 /// Returns the columns of stderr where that is a terminal.
 pub(super) fn stderr_width() -> usize {
     let term = Term::stderr();
-    if term.is_term() {
-        usize::from(term.size().1)
-    } else {
-        UNLIMITED
-    }
+    let columns = term.is_term().then(|| term.size().1);
+    columns.map_or(UNLIMITED, usize::from)
 }

@@ -5,9 +5,10 @@ use std::io::IsTerminal;
 use console::Key;
 use rustix::termios::{self, LocalModes, OptionalActions, QueueSelector, Termios};
 use secrecy::SecretString;
+use tokio_util::sync::CancellationToken;
 use zeroize::Zeroizing;
 
-use super::keys::{Input, Keys};
+use super::keys::Keys;
 use super::line::{Line, Text, write_lines};
 use super::print::stderr_width;
 use super::screen::Screen;
@@ -50,10 +51,8 @@ impl Prompt {
 
     /// Writes to `out` instead of stderr.
     #[must_use]
-    pub fn with_output(mut self, out: Sink, theme: Theme) -> Self {
-        self.out = out;
-        self.theme = theme;
-        self
+    pub fn with_output(self, out: Sink, theme: Theme) -> Self {
+        Self { out, theme, ..self }
     }
 
     /// Asks for a secret without showing it. Returns `None` without a terminal or without input.
@@ -89,7 +88,22 @@ impl Prompt {
 
     /// Shows a question with its consequences.
     pub fn show(&self, question: &Question) {
-        self.write(&self.format_question(question));
+        let (word, role) = describe_impact(question.impact);
+        let title = Text::new(Role::Strong, &question.step).and(role, format!("  {word}"));
+        let mut lines = vec![
+            Line::for_terminal_only(Text::new(Role::Accent, "? "), title).after_gap(),
+            Line::for_terminal_only("  ", question.text.as_str()),
+        ];
+        let lead = Text::new(role, self.theme.symbol("    • ", "    * "));
+        let consequence = |line: &String| Line::for_terminal_only(lead.clone(), line.as_str());
+        lines.extend(question.consequences.iter().map(consequence));
+        if let Some(since) = self.screen.as_ref().and_then(Screen::outage_since) {
+            let seconds = text::format_seconds(since.elapsed().as_secs_f64());
+            let text = format!("the outage has lasted {seconds} so far");
+            let lead = Text::new(Role::Alarm, self.theme.symbol("    ● ", "    * "));
+            lines.push(Line::for_terminal_only(lead, Text::new(Role::Alarm, text)));
+        }
+        self.write(&lines);
     }
 
     /// Shows an answer that was not typed here. Its question is repeated if it was not shown.
@@ -112,22 +126,20 @@ impl Prompt {
             Confirmation::YesNo | Confirmation::InPerson => prompt.ask_yes_no(keys),
             Confirmation::TypeName(name) => prompt.ask_name(keys, name),
         };
-        let answer = self.at_terminal(ask).await.unwrap_or(Answer::Declined);
-        if answer == Answer::Declined {
-            let lead = Text::new(Role::Bad, format!("  {} ", self.theme.cross()));
-            self.write(&[Line::for_terminal_only(lead, "not confirmed")]);
+        let answer = self.at_terminal(ask).await.unwrap_or(Err(Answer::Declined));
+        if answer == Err(Answer::Declined) {
+            self.write_refusal("not confirmed");
         }
-        answer
+        answer.err().unwrap_or(Answer::Approved(ApprovedBy::Person))
     }
 
     /// Offers choices by a key each. Ctrl-C is the first one, any other key is none.
     pub async fn choose(&self, title: &str, choices: &[(char, String)]) -> Option<char> {
         let _paused = self.screen.as_ref().map(Screen::pause);
         self.show_choices(title, choices.iter().map(|(key, text)| (*key, text)));
-        let first = choices.first().map(|(key, _)| *key);
         let known: Vec<char> = choices.iter().map(|(key, _)| *key).collect();
         let pressed = self.at_terminal(move |_, keys| match keys.next() {
-            Some(Key::CtrlC) => first,
+            Some(Key::CtrlC) => known.first().copied(),
             Some(Key::Char(key)) => known.contains(&key).then_some(key),
             _ => None,
         });
@@ -140,15 +152,11 @@ impl Prompt {
         let count = choices.len();
         let ask = move |prompt: &Self, keys: &Keys| {
             for _ in 0..MAX_ATTEMPTS {
-                prompt.out.write(&format!("  Type 1 to {count} [1]: "));
-                match keys.read_line(&prompt.out) {
-                    Input::Line(line) if line.trim().is_empty() => return Ok(0),
-                    Input::Line(line) => match line.trim().parse::<usize>() {
-                        Ok(number @ 1..) if number <= count => return Ok(number - 1),
-                        _ => {}
-                    },
-                    Input::Cancelled => break,
-                    Input::Interrupted => return Err(Answer::Interrupted),
+                let line = keys.read_line(&format!("  Type 1 to {count} [1]: "), &prompt.out)?;
+                match line.trim().parse::<usize>() {
+                    _ if line.trim().is_empty() => return Ok(0),
+                    Ok(number @ 1..) if number <= count => return Ok(number - 1),
+                    _ => {}
                 }
             }
             Err(Answer::Declined)
@@ -170,24 +178,9 @@ impl Prompt {
         write_lines(lines, &self.out, self.theme, stderr_width());
     }
 
-    /// Formats the question with its consequences.
-    fn format_question(&self, question: &Question) -> Vec<Line> {
-        let (word, role) = describe_impact(question.impact);
-        let title = Text::new(Role::Strong, &question.step).and(role, format!("  {word}"));
-        let mut lines = vec![
-            Line::for_terminal_only(Text::new(Role::Accent, "? "), title).after_gap(),
-            Line::for_terminal_only("  ", question.text.as_str()),
-        ];
-        let lead = Text::new(role, self.theme.symbol("    • ", "    * "));
-        let consequence = |line: &String| Line::for_terminal_only(lead.clone(), line.as_str());
-        lines.extend(question.consequences.iter().map(consequence));
-        if let Some(since) = self.screen.as_ref().and_then(Screen::outage_since) {
-            let seconds = text::format_seconds(since.elapsed().as_secs_f64());
-            let text = format!("the outage has lasted {seconds} so far");
-            let lead = Text::new(Role::Alarm, self.theme.symbol("    ● ", "    * "));
-            lines.push(Line::for_terminal_only(lead, Text::new(Role::Alarm, text)));
-        }
-        lines
+    fn write_refusal(&self, text: impl Into<Text>) {
+        let lead = Text::new(Role::Bad, format!("  {} ", self.theme.cross()));
+        self.write(&[Line::for_terminal_only(lead, text)]);
     }
 
     /// Runs `ask` on its own thread: a runtime that shuts down does not wait for it.
@@ -195,63 +188,47 @@ impl Prompt {
         &self,
         ask: impl FnOnce(&Self, &Keys) -> T + Send + 'static,
     ) -> Option<T> {
-        let _settings = TerminalSettings::save();
-        let (keys, _cancelled_when_dropped) = Keys::open();
+        let _settings = TerminalSettings(termios::tcgetattr(std::io::stdin()).ok());
+        let keys = Keys(CancellationToken::new());
+        let _cancelled_when_dropped = keys.0.clone().drop_guard();
         let (send, receive) = tokio::sync::oneshot::channel();
         let prompt = self.clone();
-        let spawned = std::thread::Builder::new()
-            .name("prompt".to_owned())
-            .spawn(move || {
-                drop(send.send(ask(&prompt, &keys)));
-            });
-        spawned.ok()?;
+        let thread = std::thread::Builder::new().name("prompt".to_owned());
+        let answer = move || drop(send.send(ask(&prompt, &keys)));
+        thread.spawn(answer).ok()?;
         receive.await.ok()
     }
 
-    fn ask_yes_no(&self, keys: &Keys) -> Answer {
+    /// Succeeds for a yes.
+    fn ask_yes_no(&self, keys: &Keys) -> Result<(), Answer> {
         let question = format!("  Continue? {} ", self.theme.paint(Role::Dim, "[y/N]"));
         for _ in 0..MAX_ATTEMPTS {
-            self.out.write(&question);
-            let line = match keys.read_line(&self.out) {
-                Input::Line(line) => line.trim().to_ascii_lowercase(),
-                Input::Cancelled => return Answer::Declined,
-                Input::Interrupted => return Answer::Interrupted,
-            };
-            match line.as_str() {
-                "y" | "yes" => return Answer::Approved(ApprovedBy::Person),
-                "" | "n" | "no" => return Answer::Declined,
+            let line = keys.read_line(&question, &self.out)?;
+            match line.trim().to_ascii_lowercase().as_str() {
+                "y" | "yes" => return Ok(()),
+                "" | "n" | "no" => break,
                 _ => self.out.write_line("  Type y or n."),
             }
         }
-        Answer::Declined
+        Err(Answer::Declined)
     }
 
-    fn ask_name(&self, keys: &Keys, name: &str) -> Answer {
+    /// Succeeds if the name is typed.
+    fn ask_name(&self, keys: &Keys, name: &str) -> Result<(), Answer> {
         let shown = text::clean_line(name);
-        let question = format!(
-            "  Type {} to confirm: ",
-            self.theme.paint(Role::Strong, &shown)
-        );
+        let painted = self.theme.paint(Role::Strong, &shown);
+        let question = format!("  Type {painted} to confirm: ");
         for left in (0..MAX_ATTEMPTS).rev() {
-            self.out.write(&question);
-            match keys.read_line(&self.out) {
-                Input::Interrupted => return Answer::Interrupted,
-                Input::Line(line) if line.trim() == name => {
-                    return Answer::Approved(ApprovedBy::Person);
-                }
-                Input::Line(line) if left > 0 && !line.trim().is_empty() => {
-                    let attempts = if left == 1 { "attempt" } else { "attempts" };
-                    self.write(&[Line::for_terminal_only(
-                        Text::new(Role::Bad, format!("  {} ", self.theme.cross())),
-                        format!(
-                            "that is not {shown}; {left} {attempts} left, Enter alone declines"
-                        ),
-                    )]);
-                }
-                _ => return Answer::Declined,
+            let attempts = if left == 1 { "attempt" } else { "attempts" };
+            match keys.read_line(&question, &self.out)?.trim() {
+                line if line == name => return Ok(()),
+                line if left == 0 || line.is_empty() => break,
+                _ => self.write_refusal(format!(
+                    "that is not {shown}; {left} {attempts} left, Enter alone declines"
+                )),
             }
         }
-        Answer::Declined
+        Err(Answer::Declined)
     }
 }
 
@@ -260,12 +237,6 @@ impl Prompt {
 /// Reading keys or a secret changes them until something is typed. A signal may end the question
 /// before that, and the operator's shell would no longer show what is typed.
 struct TerminalSettings(Option<Termios>);
-
-impl TerminalSettings {
-    fn save() -> Self {
-        Self(termios::tcgetattr(std::io::stdin()).ok())
-    }
-}
 
 impl Drop for TerminalSettings {
     fn drop(&mut self) {

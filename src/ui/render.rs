@@ -82,11 +82,8 @@ impl Renderer {
             let lead =
                 Text::new(Role::Good, format!("  {tick} ")).and(Role::Strong, format!("{group}: "));
             let checks = if count == 1 { "check" } else { "checks" };
-            Line::new(
-                format!("checks of {group}"),
-                lead,
-                format!("{count} {checks} passed"),
-            )
+            let text = format!("{count} {checks} passed");
+            Line::new(format!("checks of {group}"), lead, text)
         };
         self.passed.drain(..).map(line).collect()
     }
@@ -212,10 +209,9 @@ impl Renderer {
                 action,
                 calls,
             } => {
-                let verbosity = if self.mode == Some(Mode::DryRun) {
-                    Verbosity::Normal
-                } else {
-                    Verbosity::Verbose
+                let verbosity = match self.mode {
+                    Some(Mode::DryRun) => Verbosity::Normal,
+                    _ => Verbosity::Verbose,
                 };
                 let topic = format!("{step}/{action} calls");
                 let lead = format!("{:LEAD$}{}", "", theme.symbol("→ ", "> "));
@@ -267,8 +263,7 @@ impl Renderer {
                 let index = self.running.iter().position(|running| running.id == id);
                 // Dropping it removes its bar.
                 let title = index.map_or(action.clone(), |index| self.running.remove(index).title);
-                let end = (*status, *seconds);
-                let line = finished_action(&id, title, end, summary, theme);
+                let line = finished_action(&id, title, (*status, *seconds), summary, theme);
                 vec![match status {
                     ActionStatus::NotApplicable => line.at_verbosity(Verbosity::Verbose),
                     _ => line,
@@ -326,10 +321,8 @@ impl Renderer {
             let hint = running.stall.hint_when_due(now, self.patience)?;
             Some(Line::new(running.id.as_str(), lead.clone(), hint))
         };
-        let slow = self
-            .running
-            .iter_mut()
-            .filter(|it| it.started.elapsed() >= A_WHILE);
+        let is_slow = |it: &&mut RunningAction| it.started.elapsed() >= A_WHILE;
+        let slow = self.running.iter_mut().filter(is_slow);
         let mut lines: Vec<Line> = slow.filter_map(announce).collect();
         lines.extend(self.running.iter_mut().filter_map(hint));
         lines
@@ -416,15 +409,10 @@ fn finished_action(
         ActionStatus::NotApplicable => ((theme.dash(), Role::Dim), Role::Dim),
         ActionStatus::WouldRun => ((theme.symbol("○", "o"), Role::Accent), Role::None),
     };
-    let mut topic = id.to_owned();
-    let mut end = Vec::new();
-    let mut time = None;
-    if status == ActionStatus::Done {
-        time = Some(seconds);
-        topic = format!("{id} done in {}", text::format_seconds(seconds));
-    } else {
-        end.push(theme::describe_action(status));
-    }
+    let time = (status == ActionStatus::Done).then_some(seconds);
+    let done = |seconds| format!("{id} done in {}", text::format_seconds(seconds));
+    let topic = time.map_or_else(|| id.to_owned(), done);
+    let mut end = Vec::from_iter(time.is_none().then(|| theme::describe_action(status)));
     end.extend(Some(summary).filter(|summary| !summary.is_empty()));
     let mut text = Text::new(role, title);
     if !end.is_empty() {

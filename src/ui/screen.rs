@@ -86,18 +86,14 @@ impl Screen {
 
     /// Adds a moving line below the others.
     pub(super) fn add_last(&self, bar: ProgressBar) -> LiveLine {
-        LiveLine {
-            bar: self.bars.add(bar),
-            screen: self.clone(),
-        }
+        let (screen, bar) = (self.clone(), self.bars.add(bar));
+        LiveLine { screen, bar }
     }
 
     /// Adds a moving line above the others.
     pub(super) fn add_first(&self, bar: ProgressBar) -> LiveLine {
-        LiveLine {
-            bar: self.bars.insert(0, bar),
-            screen: self.clone(),
-        }
+        let (screen, bar) = (self.clone(), self.bars.insert(0, bar));
+        LiveLine { screen, bar }
     }
 }
 

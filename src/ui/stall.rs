@@ -10,7 +10,7 @@ const REPEAT: Duration = Duration::from_secs(30);
 #[derive(Debug)]
 pub(super) struct Stall {
     last_progress: Instant,
-    waiting: String,
+    pub(super) waiting: String,
     last_logged: Instant,
     has_hinted: bool,
 }
@@ -43,10 +43,6 @@ impl Stall {
         is_due
     }
 
-    pub(super) fn waiting(&self) -> &str {
-        &self.waiting
-    }
-
     /// Returns the hint, once, after this time without progress.
     pub(super) fn hint_when_due(&mut self, now: Instant, patience: Duration) -> Option<String> {
         if self.has_hinted || now.duration_since(self.last_progress) < patience {
@@ -67,17 +63,15 @@ impl Stall {
 /// Calls `check` twice a second until `watched` is dropped.
 pub(super) fn spawn_watcher<T: Send + Sync + 'static>(watched: &Arc<T>, check: fn(&T)) {
     let weak = Arc::downgrade(watched);
-    let spawned = std::thread::Builder::new()
-        .name("stall-watch".to_owned())
-        .spawn(move || {
-            while let Some(watched) = weak.upgrade() {
-                check(&watched);
-                drop(watched);
-                std::thread::sleep(Duration::from_millis(500));
-            }
-        });
+    let thread = std::thread::Builder::new().name("stall-watch".to_owned());
     // Without the thread there are no hints; nothing else depends on it.
-    drop(spawned);
+    let _ = thread.spawn(move || {
+        while let Some(watched) = weak.upgrade() {
+            check(&watched);
+            drop(watched);
+            std::thread::sleep(Duration::from_millis(500));
+        }
+    });
 }
 
 #[cfg(test)]

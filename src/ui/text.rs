@@ -109,10 +109,8 @@ pub(crate) fn format_progress(unit: Unit, done: u64, total: Option<u64>) -> Stri
 
 /// Returns whole percent, 100 only when all is done.
 pub(crate) fn percent(done: u64, total: u64) -> u8 {
-    if total == 0 {
-        return 100;
-    }
-    u8::try_from((u128::from(done) * 100 / u128::from(total)).min(100)).unwrap_or(100)
+    let percent = (u128::from(done) * 100).checked_div(total.into());
+    percent.map_or(100, |it| u8::try_from(it.min(100)).unwrap_or(100))
 }
 
 /// Replaces control characters, which would move the cursor or change colours. Line ends stay.

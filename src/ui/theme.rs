@@ -42,20 +42,14 @@ impl Theme {
     /// Decides for a stream by the environment that `var` reads.
     pub fn from_env(is_terminal: bool, var: impl Fn(&str) -> Option<String>) -> Self {
         let set = |name: &str| var(name).filter(|value| !value.is_empty());
-        let color = if set("NO_COLOR").is_some() {
-            false
-        } else if set("CLICOLOR_FORCE").is_some_and(|value| value != "0") {
-            true
-        } else {
-            is_terminal
-                && set("CLICOLOR").is_none_or(|value| value != "0")
-                && set("TERM").is_some_and(|value| value != "dumb")
-        };
+        let is_forced = set("CLICOLOR_FORCE").is_some_and(|value| value != "0");
+        let is_able = is_terminal
+            && set("CLICOLOR").is_none_or(|value| value != "0")
+            && set("TERM").is_some_and(|value| value != "dumb");
+        let color = set("NO_COLOR").is_none() && (is_forced || is_able);
         let locale = ["LC_ALL", "LC_CTYPE", "LANG"].into_iter().find_map(set);
-        let unicode = locale.is_some_and(|value| {
-            let value = value.to_ascii_lowercase();
-            value.contains("utf-8") || value.contains("utf8")
-        });
+        let locale = locale.unwrap_or_default().to_ascii_lowercase();
+        let unicode = locale.contains("utf-8") || locale.contains("utf8");
         Self { color, unicode }
     }
 
