@@ -191,20 +191,14 @@ pub(crate) fn read_up_to(from: impl Read, limit: u64, into: &mut Vec<u8>) -> io:
 
 /// Reads a file; `None` if it does not exist.
 pub fn read_if_exists(path: &Path) -> Result<Option<Vec<u8>>> {
-    match fs::read(path) {
-        Ok(bytes) => Ok(Some(bytes)),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(file_error("read", path)(error)),
-    }
+    if_exists(fs::read(path)).map_err(file_error("read", path))
 }
 
 /// Removes a file for good; succeeds if it does not exist.
 pub fn remove_file(path: &Path) -> Result<()> {
-    match remove_entry(path, |path| fs::remove_file(path)) {
-        Ok(true) => sync_parent(path),
-        Ok(false) => Ok(()),
-        Err(error) => Err(file_error("remove", path)(error)),
-    }
+    let removed = remove_entry(path, |path| fs::remove_file(path));
+    let removed = removed.map_err(file_error("remove", path))?;
+    if removed { sync_parent(path) } else { Ok(()) }
 }
 
 /// Gives a file another name, durably.
@@ -215,18 +209,21 @@ pub(crate) fn rename(from: &Path, to: &Path) -> Result<()> {
 
 /// Removes a directory with its contents; succeeds if it does not exist.
 pub fn remove_directory(path: &Path) -> Result<()> {
-    remove_entry(path, |path| fs::remove_dir_all(path))
-        .map(drop)
-        .map_err(file_error("remove", path))
+    remove_entry(path, |path| fs::remove_dir_all(path)).map_err(file_error("remove", path))?;
+    Ok(())
 }
 
 /// True if there was something to remove.
 fn remove_entry(path: &Path, remove: impl Fn(&Path) -> io::Result<()>) -> io::Result<bool> {
     // A read-only file system refuses also to remove what does not exist.
-    match path.symlink_metadata().and_then(|_| remove(path)) {
-        Ok(()) => Ok(true),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
-        Err(error) => Err(error),
+    Ok(if_exists(path.symlink_metadata().and_then(|_| remove(path)))?.is_some())
+}
+
+/// Turns the error of a missing file into `None`.
+pub(crate) fn if_exists<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        result => result.map(Some),
     }
 }
 

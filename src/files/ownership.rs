@@ -31,8 +31,7 @@ pub fn copy_owner(model: &Path, to: &Path) -> Result<()> {
             write_attribute(&path, LABEL, label).map_err(file_error("label", &path))?;
         }
         if found.is_dir() {
-            let entries = fs::read_dir(&path).map_err(file_error("list", &path))?;
-            for entry in entries {
+            for entry in fs::read_dir(&path).map_err(file_error("list", &path))? {
                 pending.push(entry.map_err(file_error("list", &path))?.path());
             }
         }
@@ -84,9 +83,8 @@ fn give_owner(path: &Path, found: &Metadata, owner: &Metadata) -> io::Result<()>
 fn list_attributes(path: &Path) -> io::Result<Vec<String>> {
     let mut names = vec![0; MAX_BYTES];
     let length = match llistxattr(path, &mut names[..]) {
-        Ok(length) => length,
         Err(Errno::NOTSUP) => 0,
-        Err(error) => return Err(error.into()),
+        length => length?,
     };
     let names = names[..length].split(|byte| *byte == 0);
     let names = names.map(|name| String::from_utf8_lossy(name).into_owned());
@@ -98,10 +96,7 @@ fn list_attributes(path: &Path) -> io::Result<Vec<String>> {
 fn read_attribute(path: &Path, name: &str) -> io::Result<Option<Vec<u8>>> {
     let mut value = vec![0; MAX_BYTES];
     match lgetxattr(path, name, &mut value[..]) {
-        Ok(length) => {
-            value.truncate(length);
-            Ok(Some(value))
-        }
+        Ok(length) => Ok(Some(value[..length].to_vec())),
         Err(Errno::NODATA | Errno::NOTSUP) => Ok(None),
         #[cfg(target_os = "macos")]
         Err(Errno::NOATTR) => Ok(None),

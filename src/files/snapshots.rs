@@ -2,6 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use itertools::Itertools;
+
 use super::{Result, file_error};
 
 /// The end of such a name, with the time in UTC.
@@ -11,14 +13,10 @@ pub(crate) const SNAPSHOT_TIME: &str = "-%Y%m%dT%H%M%SZ.snap";
 /// first.
 pub(crate) fn list_snapshots(directory: &Path, prefix: &str) -> Result<Vec<PathBuf>> {
     let format = format!("{prefix}{SNAPSHOT_TIME}");
-    let entries = directory
-        .read_dir()
-        .map_err(file_error("read", directory))?;
+    let entries = std::fs::read_dir(directory).map_err(file_error("read", directory))?;
     let own = entries.flatten().filter(|it| {
         jiff::civil::DateTime::strptime(&format, it.file_name().as_encoded_bytes()).is_ok()
             && it.file_type().is_ok_and(|it| it.is_file())
     });
-    let mut all: Vec<PathBuf> = own.map(|it| it.path()).collect();
-    all.sort_by(|one, other| other.cmp(one));
-    Ok(all)
+    Ok(own.map(|it| it.path()).sorted().rev().collect())
 }

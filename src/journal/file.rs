@@ -145,10 +145,8 @@ impl Journal {
         kind: &str,
         calls: Vec<String>,
     ) -> Result<Armed> {
-        let seq = self.append(Record::Undoing {
-            action: ActionId::new(step, action, kind),
-            calls,
-        })?;
+        let action = ActionId::new(step, action, kind);
+        let seq = self.append(Record::Undoing { action, calls })?;
         Ok(Armed::by_record(seq))
     }
 

@@ -90,10 +90,8 @@ pub(super) fn decode(line: &[u8], seq: u64, before: u32, state: &State) -> Resul
     let mut read: DecodedLine = serde_json::from_slice(line)
         .map_err(|error| LineError::Damaged(format!("it is not a record ({error})")))?;
     if read.seq != seq {
-        return Err(LineError::Damaged(format!(
-            "it has the number {} instead of {seq}",
-            read.seq
-        )));
+        let why = format!("it has the number {} instead of {seq}", read.seq);
+        return Err(LineError::Damaged(why));
     }
     let mut started = state.actions().values().filter(|it| it.has_started());
     let has_data =

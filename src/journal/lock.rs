@@ -7,11 +7,12 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use itertools::Itertools;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::error::{Error, Result};
-use crate::files::{file_error, write_private};
+use crate::files::{file_error, if_exists, write_private};
 
 /// Attempts to take the lock while others only test it, each for an instant.
 const TRIES: u32 = 2000;
@@ -50,16 +51,13 @@ pub fn user_and_host() -> String {
 
 impl Holder {
     fn this_process() -> Self {
-        let command: Vec<String> = std::env::args_os()
-            .take(2)
-            .map(|argument| argument.to_string_lossy().into_owned())
-            .collect();
+        let words = std::env::args_os().take(2);
         Self {
             pid: std::process::id(),
             host: host(),
             user: user(),
             since: super::line::now(),
-            command: command.join(" "),
+            command: words.map(|it| it.display().to_string()).join(" "),
         }
     }
 
@@ -84,10 +82,8 @@ impl fmt::Display for Holder {
 
 /// True while a process writes to the journal at `path`.
 pub fn is_locked(path: &Path) -> Result<bool> {
-    let file = match File::open(path) {
-        Ok(file) => file,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
-        Err(error) => return Err(file_error("open", path)(error).into()),
+    let Some(file) = if_exists(File::open(path)).map_err(file_error("open", path))? else {
+        return Ok(false);
     };
     match file.try_lock_shared() {
         Ok(()) => Ok(false),
@@ -126,12 +122,9 @@ impl Lock {
         }
         // A lock on a removed file protects nothing.
         let ours = file.metadata().map_err(file_error("check", path))?;
-        match std::fs::metadata(path) {
-            Ok(there) if (there.dev(), there.ino()) == (ours.dev(), ours.ino()) => {}
-            Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                return Err(file_error("check", path)(error).into());
-            }
-            _ => return Err(Error::Replaced(path.to_owned())),
+        let there = if_exists(std::fs::metadata(path)).map_err(file_error("check", path))?;
+        if there.is_none_or(|it| (it.dev(), it.ino()) != (ours.dev(), ours.ino())) {
+            return Err(Error::Replaced(path.to_owned()));
         }
         let note = note(path);
         let holder = serde_json::to_vec(&Holder::this_process()).map_err(io::Error::from);

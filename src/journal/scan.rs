@@ -8,9 +8,10 @@ use super::record::Record;
 use super::state::State;
 
 /// The end of a file.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum Tail {
     /// A whole line.
+    #[default]
     Whole,
     /// A whole line without its line end: the write lacked one byte.
     NoLineEnd,
@@ -19,7 +20,7 @@ pub(super) enum Tail {
 }
 
 /// The content of a file.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Scan {
     pub lines: Vec<Line>,
     pub state: State,
@@ -41,13 +42,7 @@ pub(super) fn scan_run(path: &Path, bytes: &[u8]) -> Result<Scan> {
 
 /// Reads and verifies the bytes of the journal at `path`.
 pub(super) fn scan(path: &Path, bytes: &[u8]) -> Result<Scan> {
-    let mut scan = Scan {
-        lines: Vec::new(),
-        state: State::default(),
-        tail: Tail::Whole,
-        good: 0,
-        crc: 0,
-    };
+    let mut scan = Scan::default();
     let mut last_version = None;
     for (seq, piece) in (1..).zip(bytes.split_inclusive(|byte| *byte == b'\n')) {
         let whole = piece.strip_suffix(b"\n");
@@ -63,11 +58,8 @@ pub(super) fn scan(path: &Path, bytes: &[u8]) -> Result<Scan> {
                 break;
             }
             Err(LineError::Damaged(why)) => {
-                return Err(Error::Damaged {
-                    path: path.to_owned(),
-                    line: seq,
-                    why,
-                });
+                let (path, line) = (path.to_owned(), seq);
+                return Err(Error::Damaged { path, line, why });
             }
             Err(LineError::Newer { what, written_by }) => {
                 return Err(Error::Newer {

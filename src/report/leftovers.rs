@@ -2,6 +2,8 @@
 
 use std::path::Path;
 
+use itertools::Itertools;
+
 use crate::action::{OUTPUT_DIRECTORY, RETURN_POINT, cleanup::COPIES, last_writes::last_export};
 use crate::context::{
     BackupJobs, KeptSnapshot, LostData, Source, StoppedCluster, SuspendedReconcilers,
@@ -46,11 +48,8 @@ pub(super) fn list_leftovers(state: &State, journal: &Path) -> Vec<String> {
         return Vec::new();
     };
     let directory = journal.parent().unwrap_or(Path::new("."));
-    let copies: Vec<&str> = COPIES
-        .into_iter()
-        .chain([RETURN_POINT])
-        .filter(|name| directory.join(name).is_file())
-        .collect();
+    let names = COPIES.into_iter().chain([RETURN_POINT]);
+    let copies = names.filter(|it| directory.join(it).is_file()).join(", ");
     if header.mode == Mode::Rehearsal && copies.is_empty() {
         // It removes its servers with their data.
         return Vec::new();
@@ -79,15 +78,14 @@ pub(super) fn list_leftovers(state: &State, journal: &Path) -> Vec<String> {
     let export = state.lost_writes().and_then(|it| it.export.as_deref());
     if let Some(last) = export.map(last_export).filter(|it| it.is_file()) {
         let last = last.display();
-        leftovers.insert(
-            0,
-            format!("to do: read the lost writes from {last}, which has more than the export"),
-        );
+        let task =
+            format!("to do: read the lost writes from {last}, which has more than the export");
+        leftovers.insert(0, task);
     }
     leftovers.extend(export.map(|it| format!("what clients wrote since, in {}", it.display())));
     leftovers.extend(fact::<KeptSnapshot>(state).map(|it| it.0));
     if !copies.is_empty() {
-        let (directory, copies) = (directory.display(), copies.join(", "));
+        let directory = directory.display();
         leftovers.push(format!(
             "encrypted copies of the data in {directory}: {copies}"
         ));
@@ -110,8 +108,7 @@ pub(super) fn list_leftovers(state: &State, journal: &Path) -> Vec<String> {
 fn list_migration_leftovers(state: &State, platform: &str) -> Vec<String> {
     // Manual steps from before the outage are done.
     let is_after_outage = |step: &&Step| {
-        let first = state.action(&step.id, 0);
-        let result = first.and_then(|action| action.result.as_ref());
+        let result = state.result(&step.id, 0);
         // Without an outage, those from the restore on.
         let opened = state.actions().values().filter(|it| it.serves_clients);
         let opened = || opened.filter_map(|it| Some(it.result.as_ref()?.at)).min();
@@ -121,13 +118,8 @@ fn list_migration_leftovers(state: &State, platform: &str) -> Vec<String> {
     let runbook = state.runbook().and_then(|it| Loaded::recorded(it).ok());
     let steps = runbook.iter().flat_map(|it| &it.runbook.steps);
     let manual = steps.filter(is_after_outage).flat_map(|it| &it.manual);
-    let results = state
-        .actions()
-        .values()
-        .filter(|it| it.kind == "write-repository");
-    let committed = results
-        .flat_map(|it| &it.result)
-        .find(|it| it.status != ActionStatus::NotApplicable);
+    let mut results = state.results_of("write-repository");
+    let committed = results.find(|it| it.status != ActionStatus::NotApplicable);
     let mut leftovers: Vec<String> = manual
         .filter(|it| **it != ManualStep::UpdateGit || committed.is_none())
         .filter_map(|step| step.instruction(platform))
@@ -144,11 +136,7 @@ fn list_migration_leftovers(state: &State, platform: &str) -> Vec<String> {
     }));
     let suspended: Option<SuspendedReconcilers> = fact(state);
     leftovers.extend(suspended.into_iter().flat_map(|it| it.reminders));
-    if state
-        .actions()
-        .values()
-        .any(|it| it.kind == "back-up-volume" && it.intents > 0)
-    {
+    if state.count_intents("back-up-volume") > 0 {
         let backup = "the backup of the volume by Velero or a VolumeSnapshot, named after the run: delete it yourself";
         leftovers.push(backup.to_owned());
     }
@@ -159,25 +147,21 @@ fn list_migration_leftovers(state: &State, platform: &str) -> Vec<String> {
     let backups = jobs.into_iter().chain(snapshots);
     leftovers.extend(backups.map(|it| format!("to do: {it}")));
     let has_moved = state.count_intents("switch-to-raft") > 0;
-    if has_moved
-        && ["kubernetes", "host"].contains(&platform)
-        && fact::<BackupJobs>(state).is_none()
-    {
+    let has_no_jobs = fact::<BackupJobs>(state).is_none();
+    if has_moved && has_no_jobs && ["kubernetes", "host"].contains(&platform) {
         let offer = "to do: unless a job saves snapshots, set one up: `baoctl backup --schedule`";
         leftovers.push(offer.to_owned());
     }
     leftovers.extend(problems.map(|(client, problem)| {
         format!("to do: find out why {client} is not healthy: {problem}")
     }));
-    let stopped: Option<StoppedCluster> = fact(state);
-    if let Some(file) = stopped.and_then(|it| it.snapshot) {
+    if let Some(file) = fact::<StoppedCluster>(state).and_then(|it| it.snapshot) {
         leftovers.push(format!(
             "what the cluster held that the run stopped, in {}: `baoctl docs rescue` says how to \
              read it. Its key may only be in the Secrets of the run, until `baoctl cleanup`",
             file.display()
         ));
     }
-    let lost: Option<LostData> = fact(state);
-    leftovers.extend(lost.map(|lost| lost.describe()));
+    leftovers.extend(fact::<LostData>(state).map(|lost| lost.describe()));
     leftovers
 }

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use serde_json::Value;
 
 use super::RunHistory;
 use super::leftovers::describe_cleanup;
@@ -19,19 +18,11 @@ use crate::ui::{text, theme};
 
 /// Writes all sections that follow the records.
 pub(super) fn write_log(out: &mut String, run: &RunHistory<'_>) {
-    let mut log = Log {
-        run,
-        state: State::default(),
-        step: None,
-        times: BTreeMap::new(),
-        checks: String::new(),
-        actions: String::new(),
-        notes: String::new(),
-    };
+    let mut log = Log::default();
     for (number, (at, record)) in (1..).zip(run.records) {
         // The whole file was verified before: every record follows.
         let _ = log.state.apply(number, *at, record);
-        log.add(*at, record);
+        log.add(run, *at, record);
     }
     write_steps(out, run, &log.times);
     let checks = "\n## Checks\n\n| Check | Group | Result | Found | To do |\n|---|---|---|---|---|";
@@ -44,8 +35,8 @@ pub(super) fn write_log(out: &mut String, run: &RunHistory<'_>) {
 /// The times of the first and the last record of a step.
 type Times = BTreeMap<String, (Timestamp, Timestamp)>;
 
-struct Log<'a> {
-    run: &'a RunHistory<'a>,
+#[derive(Default)]
+struct Log {
     /// The state after the current record.
     state: State,
     /// The step of the last action.
@@ -56,8 +47,8 @@ struct Log<'a> {
     notes: String,
 }
 
-impl Log<'_> {
-    fn add(&mut self, at: Timestamp, record: &Record) {
+impl Log {
+    fn add(&mut self, run: &RunHistory<'_>, at: Timestamp, record: &Record) {
         match record {
             Record::Resumed { baoctl, .. } => {
                 self.add_note(at, &format!("resumed by baoctl {baoctl}"));
@@ -68,7 +59,7 @@ impl Log<'_> {
                 ..
             } => self.add_note(at, &format!("confirmed by {approved_by}: {question}")),
             Record::Intent { action, calls, .. } => {
-                self.start_step(at, &action.step);
+                self.start_step(run, at, &action.step);
                 self.add_calls(at, &action.kind, calls);
             }
             Record::Result {
@@ -79,9 +70,12 @@ impl Log<'_> {
                 facts,
                 ..
             } => {
-                self.start_step(at, &action.step);
-                self.add_checks(facts);
-                let title = self.title(action).unwrap_or(&action.kind);
+                self.start_step(run, at, &action.step);
+                let checks = facts.get(Checks::NAME).cloned().map(serde_json::from_value);
+                if let Some(Ok(Checks(checks))) = checks {
+                    self.add_checks(&checks);
+                }
+                let title = find_title(run, action).unwrap_or(&action.kind);
                 let how = match status {
                     ActionStatus::Done => format!("done in {}", text::format_seconds(*seconds)),
                     status => theme::describe_action(*status).to_owned(),
@@ -94,7 +88,7 @@ impl Log<'_> {
                 self.add_warning(at, &format!("{} failed: {why}", action.kind));
             }
             Record::Stopped(failure) => {
-                failure.checks.iter().for_each(|it| self.add_check(it));
+                self.add_checks(&failure.checks);
                 self.add_action(at, &format!("**stopped**: {}", escape(&failure.message)));
             }
             Record::Mark { mark } => self.add_mark(at, *mark),
@@ -115,8 +109,7 @@ impl Log<'_> {
                 self.add_action(at, &escape(&undone));
             }
             Record::Finished if self.state.is_cleaning_up() => {
-                let message = describe_cleanup(&self.state);
-                self.add_note(at, &message);
+                self.add_note(at, &describe_cleanup(&self.state));
             }
             Record::Started(_) | Record::RolledBack | Record::Finished => {}
         }
@@ -137,7 +130,7 @@ impl Log<'_> {
     }
 
     /// Starts the section of a step, unless the last action was in the same one.
-    fn start_step(&mut self, at: Timestamp, step: &str) {
+    fn start_step(&mut self, run: &RunHistory<'_>, at: Timestamp, step: &str) {
         let times = self.times.entry(step.to_owned()).or_insert((at, at));
         times.1 = at;
         if self.step.as_deref() == Some(step) {
@@ -145,7 +138,7 @@ impl Log<'_> {
         }
         self.step = Some(step.to_owned());
         let heading = |title: &str| format!("\n### {}: {}\n", escape(step), escape(title));
-        let plan = self.run.plan;
+        let plan = run.plan;
         let own = match step {
             CLEANUP => Some(ExecutionPlan::cleanup(false)),
             LAND if plan.position(LAND).is_none() => Some(ExecutionPlan::landing(Duration::ZERO)),
@@ -158,24 +151,11 @@ impl Log<'_> {
             return;
         };
         line(&mut self.actions, &heading(&plan.steps[index].title));
-        let header = self.run.state.header();
+        let header = run.state.header();
         let platform = header.map_or("", |header| &header.target.platform);
-        for manual in &plan.steps[index].manual {
-            if let Some(instruction) = manual.instruction(platform) {
-                self.add_note(at, &format!("manual step: {instruction}"));
-            }
-        }
-    }
-
-    /// Returns the title that the runbook gives to a command or a pause.
-    fn title(&self, action: &ActionId) -> Option<&str> {
-        let step = self.run.runbook?.step(&action.step)?;
-        match step.actions.get(action.index)? {
-            ActionSpec::Command { title, .. }
-            | ActionSpec::Pause {
-                question: title, ..
-            } => Some(title),
-            _ => None,
+        let manual = plan.steps[index].manual.iter();
+        for instruction in manual.filter_map(|it| it.instruction(platform)) {
+            self.add_note(at, &format!("manual step: {instruction}"));
         }
     }
 
@@ -200,19 +180,22 @@ impl Log<'_> {
         line(&mut self.notes, &warning);
     }
 
-    fn add_checks(&mut self, facts: &BTreeMap<String, Value>) {
-        let checks = facts.get(Checks::NAME).cloned();
-        let checks = checks.and_then(|checks| serde_json::from_value::<Checks>(checks).ok());
-        for check in checks.iter().flat_map(|Checks(checks)| checks) {
-            self.add_check(check);
+    fn add_checks(&mut self, checks: &[Finding]) {
+        for check in checks {
+            let status = theme::describe_check(check.status);
+            let [id, group, message, hint] =
+                [&check.id, &check.group, &check.message, &check.hint].map(|text| escape(text));
+            row(&mut self.checks, &[&id, &group, status, &message, &hint]);
         }
     }
+}
 
-    fn add_check(&mut self, check: &Finding) {
-        let status = theme::describe_check(check.status);
-        let [id, group, message, hint] =
-            [&check.id, &check.group, &check.message, &check.hint].map(|text| escape(text));
-        row(&mut self.checks, &[&id, &group, status, &message, &hint]);
+/// Returns the title that the runbook gives to a command or a pause.
+fn find_title<'a>(run: &RunHistory<'a>, action: &ActionId) -> Option<&'a str> {
+    match run.runbook?.step(&action.step)?.actions.get(action.index)? {
+        ActionSpec::Command { title, .. } => Some(title),
+        ActionSpec::Pause { question, .. } => Some(question),
+        _ => None,
     }
 }
 
@@ -228,18 +211,16 @@ fn write_steps(out: &mut String, run: &RunHistory<'_>, times: &Times) {
         let ended = times.filter(|_| step.is_done(run.state) || run.state.is_rolling_back());
         let time = |at: Option<Timestamp>| at.map_or_else(String::new, format_time);
         let seconds = run.state.step_seconds(&step.id);
-        row(
-            &mut rows,
-            &[
-                &(index + 1).to_string(),
-                &format!("{}: {}", escape(&step.id), escape(&step.title)),
-                theme::describe_impact(find_impact(run.state, step)).0,
-                status,
-                &time(times.map(|(started, _)| *started)),
-                &time(ended.map(|(_, ended)| *ended)),
-                &ended.map_or_else(String::new, |_| text::format_seconds(seconds)),
-            ],
-        );
+        let cells: [&str; _] = [
+            &(index + 1).to_string(),
+            &format!("{}: {}", escape(&step.id), escape(&step.title)),
+            theme::describe_impact(find_impact(run.state, step)).0,
+            status,
+            &time(times.map(|(started, _)| *started)),
+            &time(ended.map(|(_, ended)| *ended)),
+            &ended.map_or_else(String::new, |_| text::format_seconds(seconds)),
+        ];
+        row(&mut rows, &cells);
     }
     let heading = "\n## Steps\n\n| # | Step | Impact | Status | Started (UTC) | Ended (UTC) | Time |\n|---:|---|---|---|---|---|---:|";
     write_section(out, heading, &rows);
@@ -248,8 +229,7 @@ fn write_steps(out: &mut String, run: &RunHistory<'_>, times: &Times) {
 /// Finds the strongest impact of the actions that were needed on this platform.
 fn find_impact(state: &State, step: &Step) -> Impact {
     let impact = |action: &StepAction| {
-        let known = state.action(&step.id, action.index);
-        let result = known.and_then(|known| known.result.as_ref());
+        let result = state.result(&step.id, action.index);
         let is_needed = result.is_none_or(|it| it.status != ActionStatus::NotApplicable);
         is_needed.then_some(action.impact)
     };

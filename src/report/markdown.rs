@@ -35,12 +35,8 @@ pub(super) fn write_table<N: AsRef<str>, V: AsRef<str>>(
 /// Writes a code block whose fence is longer than any run of backticks within it.
 pub(super) fn code(out: &mut String, lines: &[String], indent: &str) {
     let lines: Vec<_> = lines.iter().map(|text| text::clean_text(text)).collect();
-    let longest = lines
-        .iter()
-        .flat_map(|text| text.split(|c| c != '`').map(str::len))
-        .max()
-        .unwrap_or(0);
-    let fence = "`".repeat(longest.max(2) + 1);
+    let ticks = lines.iter().flat_map(|text| text.split(|c| c != '`'));
+    let fence = "`".repeat(ticks.map(str::len).fold(2, usize::max) + 1);
     line(out, &format!("{indent}{fence}text"));
     for part in lines.iter().flat_map(|text| text.lines()) {
         line(out, &format!("{indent}{part}"));
@@ -57,8 +53,7 @@ pub(super) fn escape(text: &str) -> String {
             '<' => out.push_str("&lt;"),
             '&' => out.push_str("&amp;"),
             '\\' | '`' | '*' | '_' | '[' | ']' | '|' | '#' | '~' | '!' | '$' | '>' => {
-                out.push('\\');
-                out.push(c);
+                out.extend(['\\', c]);
             }
             c => out.push(c),
         }

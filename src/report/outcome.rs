@@ -92,12 +92,9 @@ fn write_rollback(out: &mut String, end: &RolledBack, failure: Option<&Failure>)
 }
 
 fn write_list(out: &mut String, heading: &str, items: &[String]) {
-    if !items.is_empty() {
-        line(out, &format!("\n### {heading}\n"));
-    }
-    for item in items {
-        line(out, &format!("- {}", escape(item)));
-    }
+    let item = |it: &String| format!("- {}\n", escape(it));
+    let lines: String = items.iter().map(item).collect();
+    write_section(out, &format!("\n### {heading}\n"), &lines);
 }
 
 fn write_failure(out: &mut String, failure: &Failure) {
@@ -138,10 +135,8 @@ fn write_summary(out: &mut String, summary: &Summary, changes: &LaterChanges) {
         write_comparison(out, summary);
         write_changes(out, changes);
     } else {
-        line(
-            out,
-            &format!("**Done.** The data was {}.", describe_uncompared(summary)),
-        );
+        let data = describe_uncompared(summary);
+        line(out, &format!("**Done.** The data was {data}."));
     }
     write_outage(out, summary);
     write_list(out, "Leftovers", &summary.leftovers);

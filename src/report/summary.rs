@@ -20,11 +20,8 @@ pub(super) fn list_checksums(state: &State) -> Vec<(String, String)> {
     if let Some(backup) = fact::<Backup>(state) {
         let (sha256, entries, bytes) = (backup.sha256, backup.entries, backup.bytes);
         let sum = format!("SHA-256 {sha256}, {entries} entries, {bytes} bytes");
-        let name = backup.archive.file_name().unwrap_or_default();
-        add(
-            &format!("{}, the backup of the live data", name.display()),
-            sum,
-        );
+        let name = backup.archive.file_name().unwrap_or_default().display();
+        add(&format!("{name}, the backup of the live data"), sum);
     }
     if let Some(Snapshot { path, sha256, .. }) = fact(state) {
         let name = format!("{}, the snapshot", path.display());

@@ -275,8 +275,21 @@ impl State {
 
     /// True when the action has a result, and no rewind or rollback dropped it.
     pub fn is_done(&self, step: &str, action: usize) -> bool {
-        self.action(step, action)
-            .is_some_and(|action| action.result.is_some())
+        self.result(step, action).is_some()
+    }
+
+    /// The result of an action that is done.
+    pub(crate) fn result(&self, step: &str, action: usize) -> Option<&ActionResult> {
+        self.action(step, action)?.result.as_ref()
+    }
+
+    /// The results of the actions of a kind that are done.
+    pub(crate) fn results_of(&self, kind: &str) -> impl Iterator<Item = &ActionResult> {
+        self.actions_of(kind).filter_map(|it| it.result.as_ref())
+    }
+
+    fn actions_of(&self, kind: &str) -> impl Iterator<Item = &ActionState> {
+        self.actions.values().filter(move |it| it.kind == kind)
     }
 
     /// The actions whose effect is not known: those with an intent and no result.
@@ -286,17 +299,12 @@ impl State {
 
     /// Number of intents ever recorded for actions of this kind.
     pub fn count_intents(&self, kind: &str) -> u32 {
-        self.actions
-            .values()
-            .filter(|state| state.kind == kind)
-            .map(|state| state.intents)
-            .sum()
+        self.actions_of(kind).map(|state| state.intents).sum()
     }
 
     /// True if an earlier process did an action of this kind. No process watched since it ended.
     pub fn was_done_earlier(&self, kind: &str) -> bool {
-        let results = self.actions.values().filter(|it| it.kind == kind);
-        let mut results = results.filter_map(|it| it.result.as_ref());
+        let mut results = self.results_of(kind);
         results.any(|result| self.resumed_at.is_some_and(|resumed| result.at <= resumed))
     }
 
@@ -330,9 +338,7 @@ impl State {
 
     /// True while clients are not served, as far as the journal knows.
     pub fn is_in_outage(&self) -> bool {
-        self.outages
-            .last()
-            .is_some_and(|outage| outage.ended.is_none())
+        self.outages.last().is_some_and(|it| it.ended.is_none())
     }
 
     /// The length of the outage up to now, while it lasts.

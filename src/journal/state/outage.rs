@@ -81,11 +81,8 @@ impl State {
 
     /// Seconds that the actions of a step took, over all their executions.
     pub fn step_seconds(&self, step: &str) -> f64 {
-        self.spans
-            .iter()
-            .filter(|span| span.action.step == step)
-            .map(|span| span.seconds)
-            .sum()
+        let spans = self.spans.iter().filter(|span| span.action.step == step);
+        spans.map(|span| span.seconds).sum()
     }
 
     fn outage(&self) -> Option<(Timestamp, Timestamp)> {
