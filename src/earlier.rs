@@ -54,6 +54,12 @@ const FACTS: &Names = &[
     ("throwaway", "temporary-cluster"),
     ("voters", "voter-processes"),
 ];
+/// Fields of a record itself.
+const RECORD: &Names = &[
+    ("asked", "question"),
+    ("by", "approved_by"),
+    ("loss", "lost_writes"),
+];
 /// Fields, each within the value that a pointer into the record names.
 const FIELDS: [(&str, &Names); 6] = [
     ("/facts", FACTS),
@@ -110,14 +116,7 @@ pub(crate) fn translate_record(record: &mut Value, has_data: bool) {
             fields.insert(field.to_owned(), name.into());
         }
     }
-    rename(
-        fields,
-        &[
-            ("asked", "question"),
-            ("by", "approved_by"),
-            ("loss", "lost_writes"),
-        ],
-    );
+    rename(fields, RECORD);
     let has_earlier_facts = !fields.contains_key("serves_clients");
     let kind = fields.get("kind").and_then(Value::as_str);
     let serves = kind == Some("store-keys") || kind == Some("unseal") && has_data;
@@ -146,10 +145,8 @@ pub(crate) fn translate_record(record: &mut Value, has_data: bool) {
 
 /// Returns a runbook with today's names, each on its line; `None` if it has no earlier one.
 pub(crate) fn translate_runbook(text: &str) -> Option<String> {
-    let (runbook, document): (Value, _) = (
-        serde_saphyr::from_str(text).ok()?,
-        Document::new(text).ok()?,
-    );
+    let runbook: Value = serde_saphyr::from_str(text).ok()?;
+    let document = Document::new(text).ok()?;
     let mut changes = Vec::new();
     for (step, it) in runbook["steps"].as_array()?.iter().enumerate() {
         for (index, action) in it["actions"].as_array().into_iter().flatten().enumerate() {
@@ -158,12 +155,9 @@ pub(crate) fn translate_runbook(text: &str) -> Option<String> {
                 if name.is_none() || changes.len() >= MAX_CHANGES {
                     return;
                 }
-                let to_action: [Component<'_>; 4] =
-                    ["steps".into(), step.into(), "actions".into(), index.into()];
-                let route = to_action
-                    .into_iter()
-                    .chain(path.iter().map(|it| (*it).into()));
-                let route = route.collect::<Vec<_>>().into();
+                let mut route = vec!["steps".into(), step.into(), "actions".into(), index.into()];
+                route.extend(path.iter().copied().map(Component::from));
+                let route = route.into();
                 let found = if is_key {
                     document.query_key_only(&route).ok()
                 } else {

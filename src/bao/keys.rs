@@ -208,9 +208,8 @@ pub fn read_shares(data: &BTreeMap<String, SecretString>) -> Vec<SecretString> {
 /// Decodes a share from hex or base64, the forms that servers accept.
 pub fn decode_share(share: &SecretString) -> Option<Zeroizing<Vec<u8>>> {
     let text = share.expose_secret();
-    let bytes = hex::decode(text)
-        .ok()
-        .or_else(|| base64_simd::STANDARD.decode_to_vec(text).ok())?;
+    let as_base64 = |_| base64_simd::STANDARD.decode_to_vec(text);
+    let bytes = hex::decode(text).or_else(as_base64).ok()?;
     (!bytes.is_empty()).then(|| Zeroizing::new(bytes))
 }
 

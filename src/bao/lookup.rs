@@ -62,10 +62,8 @@ impl Resolve for Resolver {
 pub(crate) fn find_home() -> Option<PathBuf> {
     let user = rustix::process::getuid().as_raw().to_string();
     let lacks_variable = env::var_os("HOME").is_none_or(|it| it.is_empty());
-    match lacks_variable
-        .then(|| read_entries("passwd", &user))
-        .flatten()
-    {
+    let entry = lacks_variable.then(|| read_entries("passwd", &user));
+    match entry.flatten() {
         Some(entry) => entry.ok()?.split(':').nth(5).map(PathBuf::from),
         None => env::home_dir(),
     }

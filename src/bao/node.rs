@@ -138,10 +138,8 @@ pub trait Node: Send + Sync {
     -> Result<Option<Zeroizing<Vec<u8>>>>;
     /// Returns the length of [`Node::read_raw`] in bytes.
     async fn raw_length(&self, token: &SecretString, key: &str) -> Result<Option<u64>> {
-        Ok(self
-            .read_raw(token, key)
-            .await?
-            .map(|value| value.len() as u64))
+        let value = self.read_raw(token, key).await?;
+        Ok(value.map(|value| value.len() as u64))
     }
     /// `PUT sys/raw/<key>`: writes an entry. It can be repeated.
     async fn write_raw(

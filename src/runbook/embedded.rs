@@ -4,10 +4,8 @@ use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
-use sha2::{Digest, Sha256};
-
 use super::error::{Error, Finding, Result, Severity, suggest};
-use super::load::{read, read_voters, write_voters};
+use super::load::{self, read_voters, write_voters};
 use super::model::Runbook;
 use crate::journal::RunbookText;
 
@@ -102,19 +100,16 @@ impl Loaded {
             return Ok(loaded.clone());
         }
         let origin = format!("{} (as recorded in the journal)", recorded.name);
-        let loaded = Self::read(&recorded.text, &origin, recorded.file.clone())?;
+        let loaded = load::read(&recorded.text, &origin, recorded.file.clone())?;
         read.push((recorded.clone(), loaded.clone()));
         Ok(loaded)
     }
 
     /// Parses and validates a runbook. `origin` is its path or name, for messages.
     pub fn parse(text: &str, origin: &str, file: Option<PathBuf>) -> Result<Self> {
-        let loaded = Self::read(text, origin, file)?;
-        if loaded
-            .warnings
-            .iter()
-            .any(|it| it.severity == Severity::Error)
-        {
+        let loaded = load::read(text, origin, file)?;
+        let is_error = |it: &Finding| it.severity == Severity::Error;
+        if loaded.warnings.iter().any(is_error) {
             return Err(Error::Invalid(loaded.warnings));
         }
         Ok(loaded)
@@ -140,24 +135,11 @@ impl Loaded {
     /// True if the file still has the recorded text, but for the number of voters.
     pub fn is_unchanged(recorded: &RunbookText) -> bool {
         let file = recorded.file.as_deref().map(crate::files::read_saved_text);
-        file.is_some_and(|text| {
-            text.is_ok_and(|text| match read_voters(&recorded.text) {
-                Some(voters) => write_voters(&text, voters) == recorded.text,
-                None => text == recorded.text,
-            })
-        })
-    }
-
-    fn read(text: &str, origin: &str, file: Option<PathBuf>) -> Result<Self> {
-        let directory = file.as_deref().and_then(Path::parent);
-        let (runbook, warnings) = read(text, origin, directory)?;
-        Ok(Self {
-            runbook,
-            sha256: hex::encode(Sha256::digest(text)),
-            text: text.to_owned(),
-            file,
-            warnings,
-        })
+        match (file, read_voters(&recorded.text)) {
+            (Some(Ok(text)), Some(voters)) => write_voters(&text, voters) == recorded.text,
+            (Some(Ok(text)), None) => text == recorded.text,
+            _ => false,
+        }
     }
 
     /// The directory in which its programs are looked up.

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use itertools::Itertools;
 use serde::Serialize;
 use serde_saphyr::Location;
 
@@ -12,7 +13,7 @@ pub type Result<T> = std::result::Result<T, Error>;
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// It is not valid: all findings.
-    #[error("{}", lines(.0))]
+    #[error("{}", .0.iter().join("\n"))]
     Invalid(Vec<Finding>),
     /// The file could not be read.
     #[error("reading the runbook {}: {source}", path.display())]
@@ -94,10 +95,8 @@ impl Findings {
     }
 
     /// Returns each finding once, errors first.
-    pub(super) fn into_sorted(mut self) -> Vec<Finding> {
-        self.list.sort();
-        self.list.dedup();
-        self.list
+    pub(super) fn into_sorted(self) -> Vec<Finding> {
+        self.list.into_iter().sorted().dedup().collect()
     }
 }
 
@@ -110,11 +109,6 @@ impl std::fmt::Display for Finding {
         };
         write!(f, "{origin}:{line}:{column}: {severity}{}", self.message)
     }
-}
-
-fn lines(findings: &[Finding]) -> String {
-    let lines: Vec<String> = findings.iter().map(ToString::to_string).collect();
-    lines.join("\n")
 }
 
 /// Suggests the known word that is most similar to a mistyped one. Empty if none is.

@@ -1,12 +1,14 @@
 //! Reads a runbook from text: its version, then its types, then its meaning.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde::de::DeserializeOwned;
 use serde_saphyr::{DefaultMessageFormatter, Error as YamlError, Location, MessageFormatter};
+use sha2::{Digest, Sha256};
 
-use super::error::{Error, Finding, Findings, Result, suggest};
-use super::model::{Runbook, VERSION};
+use super::embedded::Loaded;
+use super::error::{Error, Findings, Result, suggest};
+use super::model::VERSION;
 use super::raw::{Counted, RawRunbook, Versioned};
 use super::type_errors::find_type_errors;
 use super::validate::validate;
@@ -17,12 +19,8 @@ pub(super) type TypeError = (Location, String);
 
 /// Reads a runbook and all findings about it. Only type errors refuse it.
 ///
-/// `origin` is its path or name, for messages. Its programs are looked up in `directory`.
-pub(super) fn read(
-    text: &str,
-    origin: &str,
-    directory: Option<&Path>,
-) -> Result<(Runbook, Vec<Finding>)> {
+/// `origin` is its path or name, for messages. Its programs are looked up beside `file`.
+pub(super) fn read(text: &str, origin: &str, file: Option<PathBuf>) -> Result<Loaded> {
     let mut findings = Findings::new(origin);
     // An earlier runbook has fewer errors with today's names.
     let translated =
@@ -33,8 +31,15 @@ pub(super) fn read(
         };
     match parse(text).or_else(translated) {
         Ok(runbook) => {
+            let directory = file.as_deref().and_then(Path::parent);
             validate(&runbook, directory, &mut findings);
-            Ok((runbook.into(), findings.into_sorted()))
+            Ok(Loaded {
+                runbook: runbook.into(),
+                sha256: hex::encode(Sha256::digest(text)),
+                text: text.to_owned(),
+                file,
+                warnings: findings.into_sorted(),
+            })
         }
         Err(errors) => {
             for (at, message) in errors {
@@ -47,8 +52,7 @@ pub(super) fn read(
 
 /// Returns the number of voters in a runbook's text.
 pub(super) fn read_voters(text: &str) -> Option<u32> {
-    let counted = parse_yaml::<Counted>(text).ok()?;
-    Some(counted.replicas.value)
+    Some(parse_yaml::<Counted>(text).ok()?.replicas.value)
 }
 
 /// Writes another number of voters into a runbook's text. All else stays as it is.
@@ -91,11 +95,7 @@ fn parse_yaml<T: DeserializeOwned>(text: &str) -> std::result::Result<T, TypeErr
 /// Converts an error of the parser to a message with its position.
 pub(super) fn describe_error(error: &YamlError) -> TypeError {
     let at = error.location().unwrap_or(Location::UNKNOWN);
-    (at, translate(error.without_snippet()))
-}
-
-fn translate(error: &YamlError) -> String {
-    match error {
+    let message = match error.without_snippet() {
         YamlError::SerdeUnknownField {
             field, expected, ..
         } => unknown("field", field, expected),
@@ -114,9 +114,15 @@ fn translate(error: &YamlError) -> String {
         }
         YamlError::InvalidScalar { ty: "u32", .. } => "expected a whole number from 0".to_owned(),
         YamlError::InvalidScalar { ty: "boolean", .. } => "expected `true` or `false`".to_owned(),
-        YamlError::Unexpected { expected, .. } => translate_expected(expected),
+        YamlError::Unexpected { expected, .. } => match *expected {
+            "mapping start" => "expected a mapping, such as `{}` without parameters".to_owned(),
+            "mapping end" => "an action has one key: start a new `- ` line".to_owned(),
+            "sequence start" => "expected a list of `- ` lines".to_owned(),
+            other => format!("expected {other}"),
+        },
         other => DefaultMessageFormatter.format_message(other).into_owned(),
-    }
+    };
+    (at, message)
 }
 
 pub(super) fn missing(field: &str) -> String {
@@ -134,15 +140,5 @@ pub(super) fn unknown(what: &str, found: &str, expected: &[&'static str]) -> Str
     } else {
         let expected = expected.join(", ");
         format!("unknown {what} `{found}`: expected one of {expected}")
-    }
-}
-
-/// Translates the parser's own terms for what it expects.
-fn translate_expected(expected: &str) -> String {
-    match expected {
-        "mapping start" => "expected a mapping, such as `{}` without parameters".to_owned(),
-        "mapping end" => "an action has one key: start a new `- ` line".to_owned(),
-        "sequence start" => "expected a list of `- ` lines".to_owned(),
-        other => format!("expected {other}"),
     }
 }

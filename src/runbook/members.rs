@@ -63,12 +63,11 @@ pub(super) fn check_members(
             ),
             _ => {}
         }
-        let acts_on_followers =
-            matches!(it.kind(), "join" | "unseal") && it.action.needs_followers();
+        let kind = it.kind();
+        let acts_on_followers = matches!(kind, "join" | "unseal") && it.action.needs_followers();
         if acts_on_followers && switch.is_some() && members == 1 && all > 1 {
             let message = format!(
-                "`{}` has no effect: `switch-to-raft` in line {line} makes one member, without followers",
-                it.kind()
+                "`{kind}` has no effect: `switch-to-raft` in line {line} makes one member, without followers"
             );
             findings.warn(it.at, message);
         }
@@ -76,12 +75,11 @@ pub(super) fn check_members(
             ActionSpec::Unseal { key: Key::Old, .. } => sealed = None,
             ActionSpec::Join {} | ActionSpec::AwaitVoters { .. } if sealed.is_some() => {
                 let message = format!(
-                    "`{}` needs `unseal: {{key: old}}` before it: the data is still sealed",
-                    it.kind()
+                    "`{kind}` needs `unseal: {{key: old}}` before it: the data is still sealed"
                 );
                 findings.error(it.at, message);
             }
-            _ if DATA_ACTIONS.contains(&it.kind()) => sealed = Some(members),
+            _ if DATA_ACTIONS.contains(&kind) => sealed = Some(members),
             _ => {}
         }
     }

@@ -68,15 +68,16 @@ fn is_one_of(action: &ActionSpec, names: &str) -> bool {
     names.split(" or ").any(|name| name == action.rule_name())
 }
 
+/// True when any of the actions is one of these.
+fn has(actions: &[LocatedAction], names: &str) -> bool {
+    actions.iter().any(|it| is_one_of(it.action, names))
+}
+
 /// Reports each action that breaks a rule. A missing prerequisite is reported once, where it is first needed.
 pub(super) fn check_order(actions: &[LocatedAction], findings: &mut Findings) {
     let mut missing = Vec::new();
     for (index, it) in actions.iter().enumerate() {
         let (earlier, later) = actions.split_at(index);
-        let has = |actions: &[LocatedAction], names| {
-            let mut actions = actions.iter();
-            actions.any(|other| is_one_of(other.action, names))
-        };
         let name = it.action.rule_name();
         for rule in it.action.rules() {
             let is_broken = match rule {
@@ -97,8 +98,7 @@ pub(super) fn check_order(actions: &[LocatedAction], findings: &mut Findings) {
 
 /// Reports actions that are missing or doubled.
 pub(super) fn check_counts(steps: Location, actions: &[LocatedAction], findings: &mut Findings) {
-    let has_any = |names: &&str| actions.iter().any(|it| is_one_of(it.action, names));
-    let moves_data = ONE_OF.iter().any(has_any);
+    let moves_data = ONE_OF.iter().any(|names| has(actions, names));
     for names in ONE_OF.into_iter().chain(list_single()) {
         let quoted = quote(names);
         let mut found = actions.iter().filter(|it| is_one_of(it.action, names));
@@ -115,8 +115,7 @@ pub(super) fn check_counts(steps: Location, actions: &[LocatedAction], findings:
         }
     }
     // The tables of a snapshot are entries, which `compare-entries` compares.
-    let either = "compare-configuration or prepare-snapshot";
-    let compares = actions.iter().any(|it| is_one_of(it.action, either));
+    let compares = has(actions, "compare-configuration or prepare-snapshot");
     let data = actions.iter().find(|it| DATA_ACTIONS.contains(&it.kind()));
     if let Some(data) = data.filter(|_| !compares) {
         let name = data.kind();

@@ -56,29 +56,22 @@ pub(super) struct RawStep {
 impl RawRunbook {
     /// Returns the ids of the steps, in order.
     pub(super) fn step_ids(&self) -> Vec<&str> {
-        self.steps
-            .value
-            .iter()
-            .map(|it| it.id.value.as_str())
-            .collect()
+        self.steps.value.iter().map(|it| &*it.id.value).collect()
     }
 }
 
 impl From<RawRunbook> for Runbook {
     fn from(raw: RawRunbook) -> Self {
-        let step = |raw: RawStep| Step {
-            id: raw.id.value,
-            title: raw.title.value,
-            rollback: raw.rollback.value,
-            manual: {
-                let parts = raw
-                    .actions
-                    .value
-                    .iter()
-                    .filter_map(|it| ManualStep::of(&it.value.0));
-                raw.manual.into_iter().chain(parts).collect()
-            },
-            actions: raw.actions.value.into_iter().map(|it| it.value.0).collect(),
+        let step = |mut raw: RawStep| {
+            let actions: Vec<_> = raw.actions.value.into_iter().map(|it| it.value.0).collect();
+            raw.manual.extend(actions.iter().filter_map(ManualStep::of));
+            Step {
+                id: raw.id.value,
+                title: raw.title.value,
+                rollback: raw.rollback.value,
+                manual: raw.manual,
+                actions,
+            }
         };
         Self {
             version: raw.version,

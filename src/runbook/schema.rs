@@ -29,8 +29,6 @@ pub fn schema() -> Value {
 /// The kind of an action, if it needs no parameters.
 fn plain(form: &Value) -> Option<Value> {
     let (kind, parameters) = form.get("properties")?.as_object()?.iter().next()?;
-    parameters
-        .get("required")
-        .is_none()
-        .then(|| kind.clone().into())
+    let is_plain = parameters.get("required").is_none();
+    is_plain.then(|| kind.clone().into())
 }

@@ -72,9 +72,8 @@ impl Parts<'_> {
         if self.found.len() >= MAX_ERRORS {
             return None;
         }
-        let part = PhantomData;
-        let read =
-            with_deserializer_from_str(self.text, |yaml| Only { path, part }.deserialize(yaml));
+        let part = Only::new(path);
+        let read = with_deserializer_from_str(self.text, |yaml| part.deserialize(yaml));
         read.unwrap_or_else(|error| {
             self.found.push(describe_error(&error));
             None
@@ -120,13 +119,10 @@ struct Only<'a, T> {
     part: PhantomData<T>,
 }
 
-impl<T> Only<'_, T> {
-    /// Returns the path without its first step.
-    fn below(&self) -> Self {
-        Self {
-            path: &self.path[1..],
-            part: PhantomData,
-        }
+impl<'a, T> Only<'a, T> {
+    const fn new(path: &'a [At]) -> Self {
+        let part = PhantomData;
+        Self { path, part }
     }
 }
 
@@ -153,7 +149,7 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for Only<'_, T> {
         let mut found = None;
         while let Some(key) = map.next_key::<String>()? {
             if matches!(self.path[0], At::Key(name) if name == key) {
-                found = map.next_value_seed(self.below())?;
+                found = map.next_value_seed(Self::new(&self.path[1..]))?;
             } else {
                 map.next_value::<IgnoredAny>()?;
             }
@@ -165,7 +161,7 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for Only<'_, T> {
         let mut found = None;
         for index in 0.. {
             if matches!(self.path[0], At::Item(item) if item == index) {
-                found = seq.next_element_seed(self.below())?.flatten();
+                found = seq.next_element_seed(Self::new(&self.path[1..]))?.flatten();
             } else if seq.next_element::<IgnoredAny>()?.is_none() {
                 break;
             }

@@ -31,16 +31,13 @@ impl LocatedAction<'_> {
 
 /// Validates a runbook. Programs with a relative path are looked up in `directory`.
 pub(super) fn validate(runbook: &RawRunbook, directory: Option<&Path>, findings: &mut Findings) {
-    let steps = runbook.steps.value.iter().enumerate();
-    let actions: Vec<LocatedAction> = steps
-        .flat_map(|(step, it)| {
-            it.actions.value.iter().map(move |it| LocatedAction {
-                step,
-                action: &it.value.0,
-                at: it.referenced,
-            })
-        })
-        .collect();
+    let mut actions = Vec::new();
+    for (step, raw) in runbook.steps.value.iter().enumerate() {
+        for it in &raw.actions.value {
+            let (action, at) = (&it.value.0, it.referenced);
+            actions.push(LocatedAction { step, action, at });
+        }
+    }
     if actions.len().max(runbook.steps.value.len()) > MAX_ACTIONS {
         let why = format!("it has more actions or steps than the limit of {MAX_ACTIONS}");
         return findings.error(runbook.steps.referenced, why);

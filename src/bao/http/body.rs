@@ -7,6 +7,7 @@ use secrecy::{ExposeSecret, SecretString};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use serde_json::error::Category;
 use zeroize::Zeroizing;
 
 use crate::bao::{RaftConfiguration, VoterState};
@@ -95,16 +96,13 @@ pub(super) fn errors(body: &[u8]) -> Vec<String> {
     struct Errors {
         errors: Vec<Value>,
     }
+    let describe = |error: &Value| match error {
+        Value::String(text) => text.trim().to_owned(),
+        _ => "an error that is not a text".to_owned(),
+    };
     match serde_json::from_slice::<Errors>(body) {
         Ok(list) if list.errors.is_empty() => vec!["no reason given".to_owned()],
-        Ok(list) => list
-            .errors
-            .into_iter()
-            .map(|error| match error {
-                Value::String(text) => text.trim().to_owned(),
-                _ => "an error that is not a text".to_owned(),
-            })
-            .collect(),
+        Ok(list) => list.errors.iter().map(describe).collect(),
         Err(_) if body.is_empty() => vec!["empty body".to_owned()],
         Err(_) => vec![format!(
             "a body of {} bytes that is not an error list",
@@ -117,16 +115,12 @@ pub(super) fn errors(body: &[u8]) -> Vec<String> {
 pub(super) fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, String> {
     serde_json::from_slice(body).map_err(|error| {
         let kind = match error.classify() {
-            serde_json::error::Category::Io => "unreadable JSON",
-            serde_json::error::Category::Syntax => "not JSON",
-            serde_json::error::Category::Data => "JSON with a missing or differing field",
-            serde_json::error::Category::Eof => "JSON that ends too early",
+            Category::Io => "unreadable JSON",
+            Category::Syntax => "not JSON",
+            Category::Data => "JSON with a missing or differing field",
+            Category::Eof => "JSON that ends too early",
         };
-        format!(
-            "{kind} at line {} column {}, {} bytes",
-            error.line(),
-            error.column(),
-            body.len()
-        )
+        let (line, column, length) = (error.line(), error.column(), body.len());
+        format!("{kind} at line {line} column {column}, {length} bytes")
     })
 }

@@ -165,9 +165,8 @@ impl Node for HttpNode {
             let answer = request.carrying(share).json(&body)?.send().await?;
             let progress: RootProgress = answer.parse()?;
             if progress.complete {
-                return attempt
-                    .token(&progress)
-                    .ok_or_else(|| answer.call.malformed("the token does not decode"));
+                let token = attempt.token(&progress);
+                return token.ok_or_else(|| answer.call.malformed("the token does not decode"));
             }
         }
         let why = "the server needs more shares than were given";

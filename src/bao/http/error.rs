@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use itertools::Itertools;
 use secrecy::{ExposeSecret, SecretString};
 
 use crate::bao::{Error, Result};
@@ -104,10 +105,7 @@ impl Call {
 /// Joins the causes of an error; the outermost message only repeats the address.
 fn chain(error: &reqwest::Error) -> String {
     let causes = std::iter::successors(std::error::Error::source(error), |it| it.source());
-    let mut reasons: Vec<String> = causes.map(ToString::to_string).collect();
-    reasons.dedup();
-    if reasons.is_empty() {
-        return "no further reason".to_owned();
-    }
-    reasons.join(": ")
+    let reasons = causes.map(ToString::to_string).dedup();
+    let joined = reasons.reduce(|all, next| format!("{all}: {next}"));
+    joined.unwrap_or_else(|| "no further reason".to_owned())
 }

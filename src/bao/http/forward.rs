@@ -19,14 +19,11 @@ const REASON: Duration = Duration::from_secs(2);
 
 /// Returns responses of the server, and converts those of a failed port-forward into errors.
 pub(super) async fn judge(call: &Call, response: Response) -> Result<Response> {
-    if response.status() != StatusCode::BAD_GATEWAY {
-        return Ok(response);
-    }
-    let Some(kind) = response.headers().get(FORWARD_HEADER).cloned() else {
+    let kind = response.headers().get(FORWARD_HEADER).cloned();
+    let Some(kind) = kind.filter(|_| response.status() == StatusCode::BAD_GATEWAY) else {
         return Ok(response);
     };
-    let reason = tokio::time::timeout(REASON, response.text()).await;
-    let why = match reason {
+    let why = match tokio::time::timeout(REASON, response.text()).await {
         Ok(Ok(why)) if !why.is_empty() => why,
         _ => "no further reason".to_owned(),
     };

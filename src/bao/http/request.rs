@@ -63,10 +63,8 @@ impl Request {
     /// Sets a JSON body in memory that is wiped after the request.
     pub fn json(mut self, value: &impl Serialize) -> Result<Self> {
         let body = body::wiped(value).map_err(|error| self.call.malformed(error.to_string()))?;
-        self.builder = self
-            .builder
-            .header(CONTENT_TYPE, "application/json")
-            .body(body);
+        let builder = self.builder.header(CONTENT_TYPE, "application/json");
+        self.builder = builder.body(body);
         Ok(self)
     }
 

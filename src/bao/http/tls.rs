@@ -81,11 +81,9 @@ fn read_authorities() -> Result<Vec<Vec<u8>>, String> {
     };
     let entries = std::fs::read_dir(&directory);
     let entries = entries.map_err(|error| format!("{name}: cannot list {directory}: {error}"))?;
-    let paths = entries
-        .flatten()
-        .map(|it| it.path())
-        .filter(|it| it.is_file());
-    paths.map(|it| read_file(&name, &it)).collect()
+    let paths = entries.flatten().map(|it| it.path());
+    let files = paths.filter(|it| it.is_file());
+    files.map(|it| read_file(&name, &it)).collect()
 }
 
 fn read_named((name, path): &(String, String)) -> Result<Vec<u8>, String> {
