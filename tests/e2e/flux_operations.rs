@@ -62,6 +62,34 @@ impl Platform {
         self.await_ready();
     }
 
+    /// Moves to Raft, repairs a member before and after the landing, and gives Flux a schedule.
+    fn migrate_and_keep(&self, repository: &str) {
+        let release = &self.release;
+        let expect_after_repair = |is_pending: bool| {
+            crate::repair::damage_store(release, &release.member(2));
+            self.baoctl(&["repair"]);
+            assert_eq!(self.are_suspended(), [is_pending; 2]);
+            let health = release.run(&["check", repository]).expect(0).text;
+            assert_eq!(health.contains("Git lacks"), is_pending, "{health}");
+        };
+        self.baoctl(&["migrate-raft", repository]);
+        expect_after_repair(true);
+        self.merge();
+        self.land(Some(("Git to have what runs", [false, true])));
+        expect_after_repair(false);
+
+        crate::backup::schedule(release);
+        release
+            .run(&["backup", "--schedule=yearly", "--yes", repository])
+            .expect(0);
+        self.merge();
+        self.publish();
+        wait_for("Flux to apply the schedule", || {
+            let labels = &self.get("cronjob/openbao-raft-backup")["metadata"]["labels"];
+            labels["kustomize.toolkit.fluxcd.io/name"].is_string()
+        });
+    }
+
     fn read_key(&self) -> String {
         let secret = ["get", "secret", "openbao-unseal", "--template", KEY];
         self.release.kubectl(&secret)
@@ -89,9 +117,7 @@ pub fn full_flux_follows_raft_seal_keys_and_upgrade() -> Figures {
     let keys = format!("--keys-file={old_keys}");
     let client = Client::start(release);
 
-    platform.baoctl(&["migrate-raft", &repository]);
-    platform.merge();
-    platform.land(Some(("Git to have what runs", [false, true])));
+    platform.migrate_and_keep(&repository);
 
     let migrate = ["migrate-seal", "--seal", &seal, "--seal-secret=transit"];
     let output = platform.baoctl(&[&migrate[..], &[&keys, &repository]].concat());

@@ -9,7 +9,7 @@ use crate::operator::in_action;
 use crate::release::{Kind, PLAIN, Release};
 use crate::rolling::{await_serving, run};
 
-fn damage_store(release: &Release, member: &str) {
+pub fn damage_store(release: &Release, member: &str) {
     let script = "cd /openbao/data && yes | head -c 16384 >broken && mv broken vault.db";
     release.kubectl(&["exec", member, "--", "sh", "-c", script]);
     release.kubectl(&["delete", "pod", member]);

@@ -126,7 +126,7 @@ fn repair_resumes_after_crash_at_any_point() {
 fn repair_resumes_after_all_members_restarted_while_run_was_dead() {
     for damage in [Damage::Member, Damage::Quorum] {
         crash_everywhere(damage, EXAMINING, async |lab| {
-            if lab.state().ended_at().is_none() {
+            if lab.state().fact("verified-keys").is_none() {
                 lab.world().restart_all(true);
             }
             match finish(lab).await {

@@ -5,8 +5,7 @@ use crate::machine::{Container, assert_ends};
 use crate::unit::{LOG_IN, LOST, WRITER};
 
 const DAMAGE: &str = "systemctl stop openbao; yes | head -c 16384 >/opt/openbao/data/vault.db";
-const LOSE_DISK: &str =
-    "systemctl stop openbao; find /opt/openbao/data -mindepth 1 -delete; systemctl start openbao";
+const LOSE_DISK: &str = "systemctl stop openbao; find /opt/openbao/data -mindepth 1 -delete; systemctl start --no-block openbao";
 
 /// Starts a cluster with a client on its second machine.
 fn start_cluster() -> Machines {
@@ -53,6 +52,8 @@ fn damaged_store_and_two_lost_disks_are_repaired() {
     let machines = start_cluster();
     machines.machines[0].shell(DAMAGE);
     repair_as_printed(&machines, "bao-1 is broken");
+    // Its unseal script fails on an empty server, and is left out of that start alone.
+    machines.machines[0].shell("systemctl show -P ExecStartPost openbao | grep -q unseal-openbao");
     for machine in list_followers(&machines) {
         machine.shell(LOSE_DISK);
     }

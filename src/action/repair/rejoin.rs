@@ -86,7 +86,7 @@ pub(super) async fn rejoin_members(ctx: &Context, armed: &Armed) -> Result<Outco
         start_and_unseal(ctx, &members[..1], &keys, armed).await?;
     }
     // Voters may have restarted since an earlier process.
-    if ctx.earlier_intents() > 0
+    if (found.has_leader || ctx.earlier_intents() > 0)
         && ctx.cluster_address.is_none()
         && find_leader(ctx).await?.is_none()
     {

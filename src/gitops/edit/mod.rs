@@ -15,6 +15,7 @@
 //! | `first_member` | addresses of Jobs that initialise |
 //! | `jobs` | an annotation that lets changed Jobs be replaced |
 //! | `monitoring` | an alert on the audit volumes |
+//! | `alerts` | values that scrape each member, with alerts |
 
 mod alerts;
 pub mod background;

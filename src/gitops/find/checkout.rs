@@ -201,7 +201,7 @@ impl Checkout {
 
     /// Returns the tracked files with this text that are neither YAML nor documentation.
     pub fn other_files_with(&self, text: &str) -> Vec<PathBuf> {
-        self.grep(&["-F", text, "--", ":!*.yaml", ":!*.yml", ":!*.md"])
+        self.grep(&["-Fe", text, "--", ":!*.yaml", ":!*.yml", ":!*.md"])
     }
 
     /// Reads a file of the checkout that may be no YAML, such as a script. Its lines end with `\n`.

@@ -329,7 +329,7 @@ pub fn compare_maker(root: &Path, change: &Change, live: &ReleaseMaker) -> Resul
             git(root, &["merge-base", "--is-ancestor", commit, "HEAD"]).is_ok(),
             "the cluster has {name} from commit {}, which is not in the current branch of {}. Switch to the branch that the \
              cluster follows and run `git pull`, or name the right repository with --repo",
-            &commit[..12],
+            commit.get(..12).unwrap_or(commit),
             root.display()
         );
     }

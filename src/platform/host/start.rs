@@ -2,8 +2,11 @@
 
 use std::path::Path;
 
+use super::installation::Runner;
 use super::platform::HostPlatform;
+use super::unit::{Unit, systemctl};
 use crate::files;
+use crate::model::StorageKind;
 use crate::platform::local::Machine;
 use crate::platform::{Error, Result};
 
@@ -12,6 +15,8 @@ impl HostPlatform {
     pub(super) async fn start_twice(&self) -> Result<()> {
         let (before, member) = (self.configuration()?, &self.installation.name);
         let service = self.service(member)?;
+        let is_empty = before.parsed.storage == StorageKind::Raft.name()
+            && !self.files(member)?.data().join("vault.db").exists();
         let start = async || {
             service.start().await?;
             // The server may have another address than the one before it.
@@ -33,6 +38,9 @@ impl HostPlatform {
             if let Some(old) = files::read_if_exists(&self.fallback_file())? {
                 files::replace_content(&before.file, &old)?;
             }
+            if is_empty && let Runner::Unit(unit) = &self.installation.runner {
+                skip_hooks_once(unit)?;
+            }
             start().await?;
         }
         Ok(files::remove_file(&self.fallback_file())?)
@@ -48,4 +56,22 @@ impl HostPlatform {
             self.installation.name
         )
     }
+}
+
+/// Leaves each `ExecStartPost` out of the next start. An unseal script fails on a server that has
+/// yet to join, and systemd would stop it.
+///
+/// The drop-in removes itself, so a killed run leaves no hook switched off.
+fn skip_hooks_once(unit: &Unit) -> Result<()> {
+    const FILE: &str = "/run/systemd/system/%n.d/zz-baoctl-join.conf";
+    if unit.command_after_start()?.is_none() {
+        return Ok(());
+    }
+    let text = format!(
+        "[Service]\nExecStartPost=\nExecStartPost=-+/bin/sh -c 'rm \"{FILE}\"; systemctl daemon-reload'\n"
+    );
+    let file = FILE.replace("%n", &unit.id);
+    files::create_private_directory(files::directory_of(file.as_ref()))?;
+    files::write_private(file.as_ref(), text.as_bytes())?;
+    systemctl(&["daemon-reload"]).map(drop)
 }

@@ -108,7 +108,7 @@ fn full_member_that_missed_new_keys_joins_again() {
     target
         .run(&["repair", "--yes"])
         .expect_code(0)
-        .expect_words(&["no member is broken"]);
+        .expect_words(&["0 broken member(s)"]);
     let out = format!("--out={}", target.path("new.json").display());
     run(
         &target,
