@@ -99,3 +99,27 @@ impl Error {
         }
     }
 }
+
+/// Builds a refusal with this message.
+macro_rules! refused {
+    ($($message:tt)+) => {
+        $crate::platform::Error::Refused(format!($($message)+))
+    };
+}
+
+/// Returns a refusal with this message.
+macro_rules! bail {
+    ($($message:tt)+) => {
+        return Err($crate::platform::refused!($($message)+))
+    };
+}
+
+/// Returns a refusal with this message unless the condition holds.
+macro_rules! ensure {
+    ($condition:expr, $($message:tt)+) => {
+        if !$condition {
+            $crate::platform::bail!($($message)+);
+        }
+    };
+}
+pub(crate) use {bail, ensure, refused};

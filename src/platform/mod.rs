@@ -29,6 +29,7 @@ pub use automation::{Automation, AutomationControl, JobState, Jobs, ReleaseMaker
 pub use backups::{BackupSystem, Backups};
 pub use clients::{Client, Clients, FoundClients, name_some};
 pub use error::{Error, Result};
+pub(crate) use error::{bail, ensure, refused};
 pub use network::Network;
 pub use pebbledb::{PEBBLEDB_LOCK, is_pebbledb_file};
 pub use release::{

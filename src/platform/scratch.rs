@@ -8,7 +8,7 @@ use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 
 use super::volumes::NO_WRITTEN_STORE;
-use super::{Error, Platform, RaftSwitch, Result, ServerChange};
+use super::{Error, Platform, RaftSwitch, Result, ServerChange, refused};
 use crate::bao::{Keys, Node};
 use crate::journal::Armed;
 use crate::model::Meter;
@@ -133,7 +133,7 @@ pub(super) async fn write_scratch_store(
 ) -> Result<f64> {
     let (from, to, began) = (snapshot.to_owned(), to.to_owned(), Instant::now());
     let written = tokio::task::spawn_blocking(move || write_store(&from, &voter, &to)).await;
-    written.map_err(|error| Error::Refused(format!("a background task failed: {error}")))??;
+    written.map_err(|error| refused!("a background task failed: {error}"))??;
     Ok(began.elapsed().as_secs_f64())
 }
 

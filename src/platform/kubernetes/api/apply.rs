@@ -10,7 +10,7 @@ use super::client::{Cluster, call, change};
 use super::objects::Object;
 use crate::journal::Armed;
 use crate::platform::kubernetes::automation::owners::is_reconciler;
-use crate::platform::{Error, Result};
+use crate::platform::{Error, Result, refused};
 
 /// The field manager's name.
 pub(crate) const MANAGER: &str = "baoctl";
@@ -155,12 +155,12 @@ fn conflict_error(conflicts: &[FieldConflict]) -> Error {
     } else {
         ""
     };
-    Error::Refused(format!(
+    refused!(
         "other field managers own fields that have to change: {}. Suspend what applies these objects until the run has ended: it \
          would restore file storage. Then repeat the command with --force-conflicts, which makes {MANAGER} the manager of \
          these fields.{helm}",
         fields.join(", ")
-    ))
+    )
 }
 
 /// True if baoctl has applied the object before.

@@ -17,7 +17,7 @@ use super::proxy::set_proxy;
 use crate::bao::{install_crypto, lookup};
 use crate::journal::Armed;
 use crate::model::kubectl;
-use crate::platform::{Error, Result};
+use crate::platform::{Error, Result, bail, refused};
 
 /// The deadline of one call. Port-forwards and execs have deadlines of their own.
 const DEADLINE: Duration = Duration::from_secs(20);
@@ -69,22 +69,20 @@ async fn load_context(
     context: Option<&str>,
 ) -> Result<(Config, String, Option<Timestamp>)> {
     let file = read_kubeconfig(kubeconfig).map_err(|error| {
-        Error::Refused(format!(
+        refused!(
             "cannot read the kubeconfig: {}; name another with --kubeconfig",
             error_chain(&error)
-        ))
+        )
     })?;
     let Some(context) = context.map(str::to_owned).or(file.current_context.clone()) else {
-        return Err(Error::Refused(
-            "the kubeconfig has no current context; name one with --context".to_owned(),
-        ));
+        bail!("the kubeconfig has no current context; name one with --context");
     };
     let Some(named) = file.contexts.iter().find(|it| it.name == context) else {
         let names: Vec<&str> = file.contexts.iter().map(|it| it.name.as_str()).collect();
-        return Err(Error::Refused(format!(
+        bail!(
             "the kubeconfig has no context {context:?}; it has: {}",
             names.join(", ")
-        )));
+        );
     };
     let settings = named.context.clone().unwrap_or_default();
     let expires = settings.user.and_then(|user| token_expiry(&file, &user));
@@ -96,10 +94,10 @@ async fn load_context(
     let mut config = Config::from_custom_kubeconfig(file, &options)
         .await
         .map_err(|error| {
-            Error::Refused(format!(
+            refused!(
                 "cannot use the context {context:?} of the kubeconfig: {}",
                 error_chain(&error)
-            ))
+            )
         })?;
     config.connect_timeout = Some(CONNECT);
     set_proxy(&mut config, proxy, |name| std::env::var(name).ok())?;
@@ -339,10 +337,7 @@ pub(crate) fn api_error(doing: &str, error: &kube::Error) -> Error {
         ),
         kube::Error::SerdeError(_) | kube::Error::BuildRequest(_) => {
             // Another try would fail as well.
-            return Error::Refused(format!(
-                "{doing}: unexpected answer: {}",
-                error_chain(error)
-            ));
+            return refused!("{doing}: unexpected answer: {}", error_chain(error));
         }
         error => (
             format!("cannot reach the API server: {}", error_chain(error)),

@@ -13,7 +13,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::time::{sleep, timeout};
 
 use super::client::{Cluster, call_within};
-use crate::platform::{Error, Result};
+use crate::platform::{Error, Result, ensure, refused};
 
 /// The deadline for opening a stream.
 const OPEN: Duration = Duration::from_secs(20);
@@ -123,15 +123,14 @@ impl Shell {
 
     /// Returns an error unless the script ended with 0.
     pub fn check_exit(&self, exit: &ScriptExit) -> Result<()> {
-        if exit.code == 0 {
-            return Ok(());
-        }
-        Err(Error::Refused(format!(
+        ensure!(
+            exit.code == 0,
             "a script in pod {} failed with exit code {}: {}",
             self.pod,
             exit.code,
             exit.last_lines()
-        )))
+        );
+        Ok(())
     }
 
     /// Runs a program without a shell; its output is discarded.
@@ -233,7 +232,7 @@ impl Shell {
                         let piece = tail.push(&out_piece[..length]);
                         on_bytes(&piece);
                         sink.write_all(&piece).await.map_err(|error| {
-                            Error::Refused(format!("cannot write the output of pod {}: {error}", self.pod))
+                            refused!("cannot write the output of pod {}: {error}", self.pod)
                         })?;
                     }
                 },

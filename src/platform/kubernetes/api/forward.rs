@@ -24,7 +24,7 @@ use tokio_util::task::AbortOnDropHandle;
 use super::client::{Cluster, call_within};
 use crate::bao::{FORWARD_BROKEN, FORWARD_HEADER, FORWARD_UNREACHABLE};
 use crate::files::file_error;
-use crate::platform::{Error, Result};
+use crate::platform::{Result, refused};
 
 /// The deadline for opening a port-forward.
 ///
@@ -58,8 +58,8 @@ impl Forwards {
     ///
     /// They work as long as this value and the async runtime live.
     pub fn new(cluster: &Cluster) -> Result<Self> {
-        let runtime = Handle::try_current()
-            .map_err(|error| Error::Refused(format!("no async runtime: {error}")))?;
+        let runtime =
+            Handle::try_current().map_err(|error| refused!("no async runtime: {error}"))?;
         Ok(Self {
             cluster: cluster.clone(),
             runtime,

@@ -15,7 +15,7 @@ use super::client::{Cluster, call, change, ignore_missing};
 use super::labels::is_ours;
 use super::wait::{POLL_INTERVAL, wait_until};
 use crate::journal::Armed;
-use crate::platform::{Error, Result};
+use crate::platform::{Result, bail, ensure, refused};
 
 /// Time for an object to go after it was deleted.
 pub(crate) const DELETE_TIMEOUT: Duration = Duration::from_mins(1);
@@ -42,7 +42,7 @@ impl<K> Object for K where
 /// Converts JSON to an object of the API.
 pub(crate) fn from_json<K: DeserializeOwned>(object: Value) -> Result<K> {
     serde_json::from_value(object)
-        .map_err(|error| Error::Refused(format!("cannot build an object for the cluster: {error}")))
+        .map_err(|error| refused!("cannot build an object for the cluster: {error}"))
 }
 
 /// Returns the parameters that delete an object only if it still has this uid.
@@ -103,19 +103,16 @@ impl Cluster {
             return Ok(());
         };
         if !is_ours(&found) {
-            return Err(Error::Refused(format!(
-                "{what} exists and was not created by baoctl; rename or remove it, then resume"
-            )));
+            bail!("{what} exists and was not created by baoctl; rename or remove it, then resume");
         }
         let params = DeleteParams::default().grace_period(grace);
         self.delete::<K>(name, &params, armed).await?;
-        if self.await_gone::<K>(name, DELETE_TIMEOUT).await? {
-            return Ok(());
-        }
-        Err(Error::Refused(format!(
+        ensure!(
+            self.await_gone::<K>(name, DELETE_TIMEOUT).await?,
             "{what} still exists {} s after it was deleted",
             DELETE_TIMEOUT.as_secs()
-        )))
+        );
+        Ok(())
     }
 
     /// Discards several objects at the same time, without a grace period.

@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use hyper_util::client::proxy::matcher::Matcher;
 use kube::Config;
 
-use crate::platform::{Error, Result};
+use crate::platform::{Result, bail};
 
 /// Sets the proxy that the kubeconfig has `named`, or else that of the environment.
 pub(super) fn set_proxy(
@@ -30,8 +30,9 @@ pub(super) fn set_proxy(
     config.proxy_url = url.filter(|_| ["http", "https", "socks5"].contains(&&*scheme));
     if config.proxy_url.is_none() {
         // Its text may have a password.
-        let why = "the proxy is no http, https or socks5 URL: correct HTTPS_PROXY, or `proxy-url` in the kubeconfig";
-        return Err(Error::Refused(why.to_owned()));
+        bail!(
+            "the proxy is no http, https or socks5 URL: correct HTTPS_PROXY, or `proxy-url` in the kubeconfig"
+        );
     }
     Ok(())
 }

@@ -17,7 +17,7 @@ use super::client::{Cluster, call};
 use super::labels::is_ours;
 use super::objects::from_json;
 use crate::journal::Armed;
-use crate::platform::{Error, Result};
+use crate::platform::{Result, refused};
 
 /// The pod of a Deployment.
 pub(super) struct DeploymentPod {
@@ -31,8 +31,7 @@ impl Cluster {
     pub(crate) fn with_deployment(&self, deployment: &Deployment) -> Result<Self> {
         let name = deployment.name_any();
         let selector = Selector::try_from(deployment.spec.clone().unwrap_or_default().selector);
-        let selector =
-            selector.map_err(|error| Error::Refused(format!("Deployment {name}: {error}")))?;
+        let selector = selector.map_err(|error| refused!("Deployment {name}: {error}"))?;
         let member = format!("{name}-0");
         let mut cluster = self.clone();
         cluster.deployment = Some(Arc::new(DeploymentPod { member, selector }));

@@ -13,7 +13,7 @@ use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::client::call;
 use crate::platform::kubernetes::api::labels::{MANAGED_BY, OURS, RELEASE, own_metadata};
 use crate::platform::kubernetes::inspect::permissions::{RESEED, missing_permissions};
-use crate::platform::{Error, JobState, Jobs, Result};
+use crate::platform::{JobState, Jobs, Result, ensure, refused};
 
 /// Labels by which a controller finds the pods of one Job.
 const OF_ONE_JOB: [&str; 4] = [
@@ -101,14 +101,13 @@ impl KubernetesPlatform {
         }
         let params = DeleteParams::foreground();
         self.cluster.delete::<Job>(name, &params, armed).await?;
-        if self.cluster.await_gone::<Job>(name, DELETE_TIMEOUT).await? {
-            return Ok(());
-        }
-        Err(Error::Refused(format!(
+        ensure!(
+            self.cluster.await_gone::<Job>(name, DELETE_TIMEOUT).await?,
             "Job {name} still exists {} s after it was deleted, and its pods may act on the servers: find out why they do not \
              end, then resume",
             DELETE_TIMEOUT.as_secs()
-        )))
+        );
+        Ok(())
     }
 }
 
@@ -148,7 +147,7 @@ impl Jobs for KubernetesPlatform {
             return Ok(());
         }
         let spec = self.read_job_spec(job).await?;
-        let missing = || Error::Refused(format!("the Job or CronJob {job} no longer exists"));
+        let missing = || refused!("the Job or CronJob {job} no longer exists");
         let object = Job {
             metadata: own_metadata(&copy, &self.options.release),
             spec: Some(reset_job_spec(spec.ok_or_else(missing)?)),

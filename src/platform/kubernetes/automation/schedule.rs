@@ -24,7 +24,7 @@ use crate::platform::kubernetes::pods::status::check_start;
 use crate::platform::kubernetes::release::{helm::Values, layout::source_of};
 use crate::platform::kubernetes::volume::{helper_pod, job_files::JobFile};
 use crate::platform::schedule::{LOGIN, SCRIPT, Schedule, Scheduler};
-use crate::platform::{Error, JobState, Jobs, Result};
+use crate::platform::{JobState, Jobs, Result, bail, refused};
 
 /// The label of a schedule's objects and pods; its value is the release.
 const LABEL: &str = "baoctl/backup";
@@ -102,8 +102,7 @@ impl KubernetesPlatform {
         let mut objects = self.plan_upgrade(values, None).await?.rendered.objects;
         objects.retain(|it| it["metadata"]["name"] == format!("{}-snapshot", self.layout.set));
         if objects.is_empty() {
-            let why = "the installed chart has no `snapshotAgent`: upgrade it, or leave out --s3";
-            return Err(Error::Refused(why.to_owned()));
+            bail!("the installed chart has no `snapshotAgent`: upgrade it, or leave out --s3");
         }
         for it in &mut objects {
             // Without these, helm refuses to render objects that exist.
@@ -190,10 +189,9 @@ impl KubernetesPlatform {
         let (kind, name) = (K::kind(&()), from_json::<K>(object.clone())?.name_any());
         let found = self.cluster.find::<K>(&name).await?;
         if kind != PVC && found.is_some_and(|it| !it.labels().contains_key(LABEL)) {
-            let why = format!(
+            bail!(
                 "{kind} {name} exists and was not created by baoctl: keep using it, or remove it"
             );
-            return Err(Error::Refused(why));
         }
         let (_, conflicts) = apply::<K>(&self.cluster, object, mode).await?;
         Ok(match conflicts.first().map(|it| &it.manager) {
@@ -227,7 +225,7 @@ impl KubernetesPlatform {
         merge_patch(&jobs, &job, &patch, "changing the first Job", armed).await?;
         let kubectl = self.cluster.kubectl();
         let see = format!("see `{kubectl} logs job/{job}` and `{kubectl} describe job {job}`");
-        let failed = |why| Error::Refused(format!("Job {job} has not succeeded: {why}; {see}"));
+        let failed = |why| refused!("Job {job} has not succeeded: {why}; {see}");
         let observe = || async {
             if let Some(JobState::Complete) = self.job_state(name, id).await? {
                 return Ok(Ok(()));

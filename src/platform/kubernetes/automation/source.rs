@@ -24,7 +24,7 @@ use crate::platform::kubernetes::api::wait::wait_for;
 use crate::platform::kubernetes::release::spec::ReleaseSpec;
 use crate::platform::{
     Automation, AutomationControl, ClusterRelease, Error, Instance, PreviousRelease,
-    ReleaseControl, ReleaseMaker, Result, Servers, SuspendedBy,
+    ReleaseControl, ReleaseMaker, Result, Servers, SuspendedBy, bail, refused,
 };
 
 /// Time for the source to be fetched. Flux does that each minute to each hour.
@@ -66,11 +66,12 @@ impl KubernetesPlatform {
                 .iter()
                 .find(|it| is_applied && it.kind == KUSTOMIZATION)
         {
-            return Err(Error::Refused(format!(
+            bail!(
                 "{first} applies the release itself, so baoctl cannot see what it would change. Compare \
                  with `flux diff kustomization {}`, then resume it: {}",
-                first.name, first.command
-            )));
+                first.name,
+                first.command
+            );
         }
         let before = Before {
             spec: self.release_spec().await?,
@@ -229,8 +230,9 @@ impl KubernetesPlatform {
     ) -> Result<()> {
         let observe = || async {
             if meter.is_interrupted() {
-                let why = "stopped before Git had what runs: Flux or Argo CD stays suspended. Repeat the command";
-                return Err(Error::Refused(why.to_owned()));
+                bail!(
+                    "stopped before Git had what runs: Flux or Argo CD stays suspended. Repeat the command"
+                );
             }
             let found = match self.find_changes(now).await {
                 Ok(found) if found.is_empty() => return Ok(Ok(())),
@@ -246,10 +248,10 @@ impl KubernetesPlatform {
         };
         let last = wait_for(SOURCE_LIMIT, PAUSE, observe).await?;
         last.map_err(|found| {
-            Error::Refused(format!(
+            refused!(
                 "Git would still change the release: {found}. Merge the branch of `baoctl land`, or \
                  revert it after a rollback. Wait until Flux or Argo CD has fetched it, then repeat the command"
-            ))
+            )
         })
     }
 
@@ -286,10 +288,10 @@ impl KubernetesPlatform {
             return Ok(if is_synced { Vec::new() } else { vec![change] });
         }
         if maker.object.data["spec"]["suspend"] != true {
-            return Err(Error::Refused(format!(
+            bail!(
                 "{name} runs already, before its values were compared: its source in Git has `suspend: false`. \
                  Remove that line, then repeat the command"
-            )));
+            );
         }
         let found = self.changes_by_flux(&maker.object, now).await?;
         Ok(found
@@ -317,20 +319,20 @@ impl KubernetesPlatform {
                 self.switch_back(&before.release, meter, armed).await?;
                 let step = self.tidy_up(&before.release, armed).await;
                 let step = step.map_or_else(String::new, |it| format!(". Also {it}"));
-                return Err(Error::Refused(format!(
+                bail!(
                     "Flux or Argo CD changed the release. baoctl suspended them and returned to revision {}. \
                      Compare the release with Git, then repeat the command{step}",
                     before.release.revision
-                )));
+                );
             }
             spec.map(|_| None).or_else(patient)?;
             if ready.is_none()
                 && let Some(failure) = self.find_failure(resumed).await.or_else(patient)?
             {
                 if began.elapsed() >= READY_LIMIT {
-                    return Err(Error::Refused(format!(
+                    bail!(
                         "Flux or Argo CD manages the release again, but has not applied all of Git: {failure}. See `flux get all -A` or `argocd app list`"
-                    )));
+                    );
                 }
                 meter.waiting(&format!("Git to be applied: {failure}"));
             } else if ready.get_or_insert_with(Instant::now).elapsed() >= watch {

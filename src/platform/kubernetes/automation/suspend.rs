@@ -16,7 +16,9 @@ use crate::model::Meter;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::apply::merge_patch;
 use crate::platform::kubernetes::api::client::{call, ignore_missing};
-use crate::platform::{Automation, AutomationControl, Error, ReleaseMaker, Result, SuspendedBy};
+use crate::platform::{
+    Automation, AutomationControl, Error, ReleaseMaker, Result, SuspendedBy, refused,
+};
 
 /// The annotation on what a run suspended; its value is the release.
 pub(super) const SUSPENDED: &str = "baoctl/suspended";
@@ -199,9 +201,9 @@ impl AutomationControl for KubernetesPlatform {
             self.save_marks(automation, armed).await?;
         }
         match ignore_missing(merge_patch(&api, name, patch, doing, armed).await) {
-            Err(error) if error.status() == Some(403) => Err(Error::Refused(format!(
+            Err(error) if error.status() == Some(403) => Err(refused!(
                 "no permission to change {automation}: grant it (see `baoctl docs rbac`), or have an administrator run `{command}`; then resume"
-            ))),
+            )),
             Ok(_) if has_marks && resumes => self.remove_marks(automation, armed).await,
             patched => patched.map(drop),
         }

@@ -13,7 +13,7 @@ use super::journal_secrets::CAPACITY;
 use super::version;
 use crate::platform::kubernetes::api::client::Cluster;
 use crate::platform::kubernetes::api::labels::labels;
-use crate::platform::{Error, Result};
+use crate::platform::{Error, Result, refused};
 
 /// The largest journal that is unpacked.
 const MAX_BYTES: u64 = 64 << 20;
@@ -55,11 +55,7 @@ pub(crate) async fn save_earlier_copy(
     while data.values().map(|it| it.0.len()).sum::<usize>() > CAPACITY {
         data.pop_first();
     }
-    let changed = || {
-        Error::Refused(format!(
-            "Secret {name} has just changed: repeat the command"
-        ))
-    };
+    let changed = || refused!("Secret {name} has just changed: repeat the command");
     version::write(cluster, &secret)
         .await?
         .map(drop)

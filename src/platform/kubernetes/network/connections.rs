@@ -25,7 +25,7 @@ use crate::platform::kubernetes::pods::builder::{TemporaryPod, variable};
 use crate::platform::kubernetes::pods::placement::schedule_like_member;
 use crate::platform::kubernetes::pods::scratch::{CONTAINER, server_pod};
 use crate::platform::kubernetes::volume::helper_pod::limits_of;
-use crate::platform::{Error, Result, Servers};
+use crate::platform::{Error, Result, Servers, bail};
 
 /// The name of the `ConfigMap`, and the beginning of the pods' names.
 pub(crate) const NAME: &str = "baoctl-network";
@@ -125,18 +125,16 @@ impl KubernetesPlatform {
         let api = self.plain_node(&name, self.port)?;
         let started = match self.await_container(&name, CONTAINER, Some(&api)).await {
             Err(Error::DidNotStart { why, .. }) => {
-                return Err(Error::Refused(format!(
+                bail!(
                     "{member} would not start during the outage: its test pod {name} did not start: {why}"
-                )));
+                );
             }
             answers => answers?,
         };
         let node = started.spec.and_then(|it| it.node_name);
         let address = started.status.and_then(|it| it.pod_ip?.parse().ok());
         let (Some(node), Some(address)) = (node, address) else {
-            return Err(Error::Refused(format!(
-                "pod {name} was deleted while it started"
-            )));
+            bail!("pod {name} was deleted while it started");
         };
         Ok(TestPod {
             name,

@@ -18,7 +18,7 @@ use crate::platform::kubernetes::api::client::{call, ignore_existing, unless_for
 use crate::platform::kubernetes::api::fields::{Labels, pod_labels, pod_of, selector_of, text};
 use crate::platform::kubernetes::api::labels::{MANAGED_BY, OURS, labels};
 use crate::platform::kubernetes::api::objects::from_json;
-use crate::platform::{Error, Network, Result};
+use crate::platform::{Network, Result, bail};
 
 /// Raft's port in the chart.
 pub(super) const RAFT_PORT: u16 = 8201;
@@ -296,9 +296,9 @@ impl Network for KubernetesPlatform {
         policies.retain(|it| !is_own(it));
         let closed = find_closed(&members, &policies, ports);
         if let Some(denied) = closed.iter().find(|it| it.is_denied) {
-            return Err(Error::Refused(format!(
+            bail!(
                 "between the members, {denied}. No other policy can allow it: remove that deny rule, then `baoctl resume`"
-            )));
+            );
         }
         let test = self.test_labels(&members, &policies).await?;
         let selector = set.spec.and_then(|it| it.selector.match_labels);

@@ -7,7 +7,7 @@ use kube::ResourceExt;
 
 use crate::journal::Armed;
 use crate::platform::kubernetes::KubernetesPlatform;
-use crate::platform::{Error, Result};
+use crate::platform::{Result, bail};
 
 /// The annotation with the wanted replicas while members are scaled away.
 pub(crate) const REPLICAS: &str = "baoctl/replicas";
@@ -65,11 +65,11 @@ impl KubernetesPlatform {
         let noted = noted_replicas(&set);
         let replicas = noted.unwrap_or(0).max(spec_replicas(&set));
         if ordinal >= replicas {
-            return Err(Error::Refused(format!(
+            bail!(
                 "cannot start {}: StatefulSet {} has {replicas} replicas",
                 self.layout.member(ordinal),
                 self.layout.set,
-            )));
+            );
         }
         if replicas > spec_replicas(&set) {
             self.scale(replicas, armed).await?;

@@ -34,7 +34,7 @@ use crate::platform::kubernetes::volume::migrator::{MIGRATOR_STARTS, POD_SECONDS
 use crate::platform::kubernetes::volume::written_store::upload;
 use crate::platform::scratch::write_scratch_store;
 use crate::platform::{
-    Error, RaftSwitch, Result, ScratchOptions, ScratchServer, StartedScratch, TriedTarget,
+    RaftSwitch, Result, ScratchOptions, ScratchServer, StartedScratch, TriedTarget, bail,
 };
 use crate::storage::StoreVoter;
 
@@ -249,9 +249,7 @@ impl KubernetesPlatform {
 /// clients.
 pub(crate) fn server_pod(set: &StatefulSet, own: TemporaryPod<'_>, config: &str) -> Result<Pod> {
     let (Some(pod), Some(server)) = (pod_of(set), server_of(set)) else {
-        return Err(Error::Refused(
-            "the StatefulSet has no container".to_owned(),
-        ));
+        bail!("the StatefulSet has no container");
     };
     let mut pod_security = json!(pod.security_context.clone().unwrap_or_default());
     pod_security["seccompProfile"] = json!({"type": "RuntimeDefault"});

@@ -23,7 +23,7 @@ use crate::platform::kubernetes::api::exec::Shell;
 use crate::platform::kubernetes::api::objects::with_uid;
 use crate::platform::kubernetes::api::wait::{Observed, tolerate_transient, wait_for, wait_until};
 use crate::platform::kubernetes::volume;
-use crate::platform::{Error, Instance, Result, Servers};
+use crate::platform::{Error, Instance, Result, Servers, ensure};
 
 /// Time for a pod to go: its grace period and some.
 const DELETE_TIMEOUT: Duration = Duration::from_mins(3);
@@ -263,14 +263,13 @@ impl KubernetesPlatform {
             let set = self.stateful_set().await?;
             Ok(set.status.and_then(|it| it.observed_generation) >= set.metadata.generation)
         };
-        if wait_until(OBSERVE_TIMEOUT, POLL_INTERVAL, is_observed).await? {
-            return Ok(());
-        }
-        Err(Error::Refused(format!(
+        ensure!(
+            wait_until(OBSERVE_TIMEOUT, POLL_INTERVAL, is_observed).await?,
             "the controller did not observe StatefulSet {} within {} s: check that the controller manager runs",
             self.layout.set,
             OBSERVE_TIMEOUT.as_secs()
-        )))
+        );
+        Ok(())
     }
 
     /// Waits until the member's server answers `sys/seal-status`, sealed or not.

@@ -18,7 +18,7 @@ use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::client::{Cluster, call, change};
 use crate::platform::kubernetes::api::labels::{MANAGED_BY, OURS, is_ours, labels};
 use crate::platform::kubernetes::api::objects::with_uid;
-use crate::platform::{Error, Result, SecretData, SecretName, Secrets, Servers, UNSEAL_KEY};
+use crate::platform::{Result, SecretData, SecretName, Secrets, Servers, UNSEAL_KEY, bail, ensure};
 
 /// An annotation whose change makes the kubelet update a pod's mounted Secrets at once.
 const TOUCHED: &str = "baoctl/touched";
@@ -138,21 +138,20 @@ impl SecretStore {
         wipe(&mut secret);
         sent?;
         let written = self.cluster.find(&name).await?.map(take_fields);
-        if has_fields(&written.unwrap_or_default(), data) {
-            return Ok(());
-        }
-        Err(Error::Refused(format!(
+        ensure!(
+            has_fields(&written.unwrap_or_default(), data),
             "Secret {name} does not have the values that were just written: something else writes to it. Find and suspend that, then \
              resume"
-        )))
+        );
+        Ok(())
     }
 
     /// Creates a Secret, or replaces the version that was read.
     async fn send(&self, name: &str, secret: &Secret, armed: &Armed) -> Result<()> {
         if secret.immutable == Some(true) {
-            return Err(Error::Refused(format!(
+            bail!(
                 "Secret {name} is immutable, so baoctl cannot write to it; replace it by a mutable one, then resume"
-            )));
+            );
         }
         let (secrets, params) = (self.cluster.api::<Secret>(), PostParams::default());
         let sent = async {
@@ -170,9 +169,7 @@ impl SecretStore {
     async fn remove(&self, which: SecretName, word: &str, armed: &Armed) -> Result<()> {
         let name = self.name_with(which, word);
         if which == SecretName::Unseal {
-            return Err(Error::Refused(format!(
-                "Secret {name} belongs to the release and is never removed"
-            )));
+            bail!("Secret {name} belongs to the release and is never removed");
         }
         let Some(mut found) = self.cluster.find(&name).await? else {
             return Ok(());
@@ -211,12 +208,11 @@ fn rename_field(which: SecretName, mut data: SecretData, from: &str, to: &str) -
 
 /// Refuses a Secret that baoctl did not create.
 fn check_owner(name: &str, found: &Secret) -> Result<()> {
-    if is_ours(found) {
-        return Ok(());
-    }
-    Err(Error::Refused(format!(
+    ensure!(
+        is_ours(found),
         "Secret {name} exists and was not created by baoctl (no label {MANAGED_BY}={OURS}); rename or remove it, then resume"
-    )))
+    );
+    Ok(())
 }
 
 /// Sets fields and overwrites their old values. Returns true if one changed.

@@ -11,7 +11,7 @@ use crate::platform::kubernetes::api::exec::Shell;
 use crate::platform::kubernetes::api::fields::pod_of;
 use crate::platform::kubernetes::api::wait::wait_until;
 use crate::platform::kubernetes::release::layout::server_in;
-use crate::platform::{Error, Result, Servers};
+use crate::platform::{Result, Servers, ensure};
 
 /// Time for a kubelet to update mounted files. It does so about once a minute, and at once if the
 /// pod changes.
@@ -51,16 +51,15 @@ impl KubernetesPlatform {
         // Prints a word for each file that is not empty.
         let script = r#"for file; do [ ! -s "$file" ] || echo key; done"#;
         let are_empty = || async { Ok(shell.run(script, &files).await?.is_empty()) };
-        if wait_until(MOUNT_TIMEOUT, POLL_INTERVAL, are_empty).await? {
-            return Ok(());
-        }
-        Err(Error::Refused(format!(
+        ensure!(
+            wait_until(MOUNT_TIMEOUT, POLL_INTERVAL, are_empty).await?,
             "{member}, container {container}: the unseal key is still in {}, {} s after Secret {} was emptied. A restart would \
              unseal the server. Check that the kubelet on the node of {member} runs, then resume",
             files.join(", "),
             MOUNT_TIMEOUT.as_secs(),
             self.secrets.unseal
-        )))
+        );
+        Ok(())
     }
 }
 

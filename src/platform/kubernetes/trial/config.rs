@@ -8,7 +8,7 @@ use serde_json::{Map, Value};
 
 use crate::platform::config::hcl::{Object, is_json};
 use crate::platform::kubernetes::release::layout::named_host;
-use crate::platform::{Error, Result};
+use crate::platform::{Error, Result, refused};
 
 /// An option that says where a leader is, in HCL or JSON.
 const LEADER: &str = r#"\b(leader_api_addr|auto_join)("?\s*[=:]\s*)"((?:[^"\\]|\\.)*)""#;
@@ -48,7 +48,7 @@ fn without_remote_audit(text: &str) -> Result<String> {
     let mut spans: Vec<_> = remote.map(|it| it.span.clone()).collect();
     if is_json(text) && !spans.is_empty() {
         let mut config: Map<String, Value> = serde_json::from_str(text)
-            .map_err(|_| Error::Refused("cannot parse the server's configuration".to_owned()))?;
+            .map_err(|_| refused!("cannot parse the server's configuration"))?;
         config.retain(|name, _| !name.eq_ignore_ascii_case("audit"));
         return Ok(Value::Object(config).to_string());
     }

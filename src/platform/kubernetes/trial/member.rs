@@ -14,7 +14,7 @@ use crate::platform::kubernetes::pods::status::{
     PodFault, START_TIMEOUT, await_pod, check_start, container_state, container_status,
     explain_pod, failed_container, instance_of,
 };
-use crate::platform::{Error, Result};
+use crate::platform::{Error, Result, refused};
 
 /// Time for each state after that.
 const LIMIT: Duration = Duration::from_secs(45);
@@ -153,12 +153,12 @@ impl TrialMember<'_> {
             },
         };
         problem.map_or(Ok(()), |text| {
-            Err(Error::Refused(format!(
+            Err(refused!(
                 "{} cannot resolve the names of the members (see its `dnsPolicy`, and allow port 53 in the \
                  network policies): {}",
                 self.name,
                 text.trim()
-            )))
+            ))
         })
     }
 
@@ -220,6 +220,6 @@ impl TrialMember<'_> {
         if lines.is_empty() {
             lines = explain_pod(&self.platform.cluster, &self.name, self.container()).await;
         }
-        Error::Refused(format!("{} {what}\n  {}", self.name, lines.join("\n  ")))
+        refused!("{} {what}\n  {}", self.name, lines.join("\n  "))
     }
 }

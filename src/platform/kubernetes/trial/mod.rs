@@ -31,7 +31,9 @@ use crate::journal::Armed;
 use crate::model::{Meter, kubectl};
 use crate::platform::config::ServerConfig;
 use crate::platform::config::hcl::Object;
-use crate::platform::{Error, RaftSwitch, Result, Servers, TriedTarget, find_auto_seal};
+use crate::platform::{
+    Error, RaftSwitch, Result, Servers, TriedTarget, bail, find_auto_seal, refused,
+};
 
 /// The beginning of the names of the trial's pods, `ConfigMap`s and `NetworkPolicy`.
 const NAME: &str = "baoctl-trial";
@@ -82,14 +84,14 @@ impl KubernetesPlatform {
                     ServiceAccount: set `automountServiceAccountToken: true`.";
         }
         tried.warnings.insert(0, why);
-        Err(Error::Refused(format!(
+        Err(refused!(
             "the members would fail during the outage. In a trial of them, {}\nNothing was sealed. Correct that and \
              resume; after a change of the release, roll back and start again. If the server only lacks what a trial has \
              not (sidecars, files on its data volume), skip the trial: {} annotate \
              statefulset {set} {SKIP}=true",
             tried.warnings.join("\n"),
             kubectl(self.cluster.context(), namespace),
-        )))
+        ))
     }
 
     /// Builds a pod like a member of this release, for a server that is alone.
@@ -130,10 +132,10 @@ impl KubernetesPlatform {
         trial.labels.extend(labels(&self.options.release));
         let mut services: Vec<Service> = self.cluster.list().await?;
         if let Some(service) = services.iter().find(|it| may_select(it, &trial.labels)) {
-            return Err(Error::Refused(format!(
+            bail!(
                 "Service {} would send clients to a trial member: add a label of the release to its selector",
                 service.name_any()
-            )));
+            );
         }
         if let Some(spec) = policies::copy_policies(&members, &trial.labels, &policies) {
             let metadata = own_metadata(&self.trial_name(0), &self.options.release);
@@ -228,11 +230,11 @@ impl KubernetesPlatform {
         if set.and_then(|it| it.pod_management_policy.as_deref()) != Some("Parallel") {
             // With `sealedcode` the pod is ready from its start, and for some probes longer.
             if let Some(path) = accept_standbys(&pods.release.set) {
-                return Err(Error::Refused(format!(
+                bail!(
                     "{} fails its readiness probe as a standby, so the next member would not start. \
                      Set the probe's path to '{path}'",
                     follower.name
-                )));
+                );
             }
             leader.await_ready().await?;
             follower.await_ready().await?;
