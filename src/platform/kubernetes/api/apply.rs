@@ -1,13 +1,14 @@
 //! Server-side apply with baoctl as the field manager, and its conflicts with other managers.
 
+use itertools::Itertools;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::api::{Api, Patch, PatchParams};
 use kube::core::Status;
-use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::client::{Cluster, call, change};
-use super::objects::Object;
+use super::client::{Cluster, call};
+use super::fields::text;
+use super::objects::{Object, Payload};
 use crate::journal::Armed;
 use crate::platform::kubernetes::automation::owners::is_reconciler;
 use crate::platform::{Error, Result, refused};
@@ -37,7 +38,7 @@ pub(crate) enum ApplyMode<'a> {
 }
 
 /// Changes some fields of an object by a JSON merge patch (RFC 7386): `null` removes one.
-pub(crate) async fn merge_patch<K: Clone + DeserializeOwned + std::fmt::Debug>(
+pub(crate) async fn merge_patch<K: Payload>(
     api: &Api<K>,
     name: &str,
     patch: &Value,
@@ -48,7 +49,7 @@ pub(crate) async fn merge_patch<K: Clone + DeserializeOwned + std::fmt::Debug>(
 }
 
 /// Sends a JSON merge patch; as a dry run without `armed`.
-pub(crate) async fn merge_or_try<K: Clone + DeserializeOwned + std::fmt::Debug>(
+pub(crate) async fn merge_or_try<K: Payload>(
     api: &Api<K>,
     name: &str,
     patch: &Value,
@@ -76,20 +77,18 @@ pub(crate) async fn apply<K: Object>(
     body: &Value,
     mode: ApplyMode<'_>,
 ) -> Result<(K, Vec<FieldConflict>)> {
-    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let name = text(&body["metadata"]["name"]);
     let object = format!("{} {name}", text(&body["kind"]));
     let objects = cluster.api::<K>();
+    let armed = match mode {
+        ApplyMode::DryRun => None,
+        ApplyMode::Apply(armed) | ApplyMode::Force(armed) => Some(armed),
+    };
     let send = async |force| {
-        let params = PatchParams {
-            dry_run: matches!(mode, ApplyMode::DryRun),
-            force,
-            field_manager: Some(MANAGER.to_owned()),
-            ..PatchParams::default()
-        };
-        let patch = Patch::Apply(body);
+        let mut params = patch_params(MANAGER, armed);
+        params.force = force;
         let sent = async {
-            match objects.patch(&name, &params, &patch).await {
+            match objects.patch(name, &params, &Patch::Apply(body)).await {
                 Ok(applied) => Ok(Ok(applied)),
                 Err(kube::Error::Api(status)) if !conflicts_in(&status, &object).is_empty() => {
                     Ok(Err(conflicts_in(&status, &object)))
@@ -97,11 +96,7 @@ pub(crate) async fn apply<K: Object>(
                 Err(error) => Err(error),
             }
         };
-        let doing = format!("applying {object}");
-        match mode {
-            ApplyMode::DryRun => call(doing, sent).await,
-            ApplyMode::Apply(armed) | ApplyMode::Force(armed) => change(armed, doing, sent).await,
-        }
+        call(format!("applying {object}"), sent).await
     };
     let mut conflicts = match send(false).await? {
         Ok(applied) => return Ok((applied, Vec::new())),
@@ -120,16 +115,15 @@ pub(crate) async fn apply<K: Object>(
 /// Returns the conflicts in an answer, one per field and manager.
 fn conflicts_in(status: &Status, object: &str) -> Vec<FieldConflict> {
     let causes = status.details.iter().flat_map(|it| &it.causes);
-    causes
-        .filter(|cause| cause.reason == CONFLICT)
-        .map(|cause| {
-            let manager = cause.message.split('"').nth(1);
-            FieldConflict {
-                field: format!("{} of {object}", cause.field),
-                manager: manager.unwrap_or(&cause.message).to_owned(),
-            }
-        })
-        .collect()
+    let causes = causes.filter(|cause| cause.reason == CONFLICT);
+    let conflicts = causes.map(|cause| {
+        let manager = cause.message.split('"').nth(1);
+        FieldConflict {
+            field: format!("{} of {object}", cause.field),
+            manager: manager.unwrap_or(&cause.message).to_owned(),
+        }
+    });
+    conflicts.collect()
 }
 
 /// Refuses conflicts, except those with Flux and Argo CD.
@@ -146,10 +140,7 @@ pub(crate) fn check_conflicts(conflicts: &[FieldConflict]) -> Result<()> {
 
 /// Returns an error that says what to do about the conflicts.
 fn conflict_error(conflicts: &[FieldConflict]) -> Error {
-    let fields: Vec<String> = conflicts
-        .iter()
-        .map(|it| format!("{} belongs to {}", it.field, it.manager))
-        .collect();
+    let describe = |it: &FieldConflict| format!("{} belongs to {}", it.field, it.manager);
     let helm = if conflicts.iter().any(|it| it.manager == "helm") {
         " If helm manages the release, use --driver helm."
     } else {
@@ -159,7 +150,7 @@ fn conflict_error(conflicts: &[FieldConflict]) -> Error {
         "other field managers own fields that have to change: {}. Suspend what applies these objects until the run has ended: it \
          would restore file storage. Then repeat the command with --force-conflicts, which makes {MANAGER} the manager of \
          these fields.{helm}",
-        fields.join(", ")
+        conflicts.iter().map(describe).join(", ")
     )
 }
 

@@ -16,13 +16,9 @@ use rustls::{CertificateError, Error};
 pub(crate) fn matching_name<'names>(pem: &[u8], names: &'names [String]) -> Option<&'names str> {
     let certificate = CertificateDer::from_pem_slice(pem).ok()?;
     let certificate = ParsedCertificate::try_from(&certificate).ok()?;
-    names
-        .iter()
-        .find(|name| {
-            ServerName::try_from(name.as_str())
-                .is_ok_and(|name| verify_server_name(&certificate, &name).is_ok())
-        })
-        .map(String::as_str)
+    names.iter().map(String::as_str).find(|name| {
+        ServerName::try_from(*name).is_ok_and(|it| verify_server_name(&certificate, &it).is_ok())
+    })
 }
 
 /// True if a server accepts the certificate for this host: also by a wildcard that this library

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use itertools::Itertools;
 use jiff::Timestamp;
 use k8s_openapi::{ClusterResourceScope, NamespaceResourceScope};
 use kube::config::{KubeConfigOptions, Kubeconfig, KubeconfigError};
@@ -69,20 +70,15 @@ async fn load_context(
     context: Option<&str>,
 ) -> Result<(Config, String, Option<Timestamp>)> {
     let file = read_kubeconfig(kubeconfig).map_err(|error| {
-        refused!(
-            "cannot read the kubeconfig: {}; name another with --kubeconfig",
-            error_chain(&error)
-        )
+        let why = error_chain(&error);
+        refused!("cannot read the kubeconfig: {why}; name another with --kubeconfig")
     })?;
     let Some(context) = context.map(str::to_owned).or(file.current_context.clone()) else {
         bail!("the kubeconfig has no current context; name one with --context");
     };
     let Some(named) = file.contexts.iter().find(|it| it.name == context) else {
-        let names: Vec<&str> = file.contexts.iter().map(|it| it.name.as_str()).collect();
-        bail!(
-            "the kubeconfig has no context {context:?}; it has: {}",
-            names.join(", ")
-        );
+        let names = file.contexts.iter().map(|it| &it.name).join(", ");
+        bail!("the kubeconfig has no context {context:?}; it has: {names}");
     };
     let settings = named.context.clone().unwrap_or_default();
     let expires = settings.user.and_then(|user| token_expiry(&file, &user));
@@ -91,14 +87,11 @@ async fn load_context(
         context: Some(context.clone()),
         ..KubeConfigOptions::default()
     };
-    let mut config = Config::from_custom_kubeconfig(file, &options)
-        .await
-        .map_err(|error| {
-            refused!(
-                "cannot use the context {context:?} of the kubeconfig: {}",
-                error_chain(&error)
-            )
-        })?;
+    let config = Config::from_custom_kubeconfig(file, &options).await;
+    let mut config = config.map_err(|error| {
+        let why = error_chain(&error);
+        refused!("cannot use the context {context:?} of the kubeconfig: {why}")
+    })?;
     config.connect_timeout = Some(CONNECT);
     set_proxy(&mut config, proxy, |name| std::env::var(name).ok())?;
     Ok((config, context, expires))
@@ -118,11 +111,8 @@ impl Cluster {
         let (config, context, expires) = load_context(kubeconfig, context).await?;
         let client = build_client(&config)
             .map_err(|error| api_error(&format!("connecting to context {context:?}"), &error))?;
-        let first = (
-            kubeconfig.map(Path::to_owned),
-            context.clone(),
-            config.cluster_url,
-        );
+        let file = kubeconfig.map(Path::to_owned);
+        let first = (file, context.clone(), config.cluster_url);
         let client = with_renewal(client, namespace, move || {
             let (file, context, server) = first.clone();
             async move {
@@ -246,57 +236,50 @@ pub fn change<T>(
 }
 
 /// Makes one call to the API with a deadline of its own.
-pub(crate) fn call_within<T, F>(
+pub(crate) fn call_within<T, F: Future<Output = kube::Result<T>>>(
     doing: &str,
     deadline: Duration,
     future: F,
-) -> impl Future<Output = Result<T>> + use<T, F>
-where
-    F: Future<Output = kube::Result<T>>,
-{
+) -> impl Future<Output = Result<T>> + use<T, F> {
     // The client's futures are large. Without the box each caller would be as large as all of its
     // calls.
     let answer = tokio::time::timeout(deadline, Box::pin(future));
     let doing = doing.to_owned();
     async move {
-        match answer.await {
-            Ok(answer) => answer.map_err(|error| api_error(&doing, &error)),
-            Err(_) => Err(Error::Cluster {
-                doing,
-                why: format!(
-                    "the API server did not answer within {} s; check `kubectl get --raw /readyz`",
-                    deadline.as_secs()
-                ),
-                status: None,
-            }),
+        if let Ok(answer) = answer.await {
+            return answer.map_err(|error| api_error(&doing, &error));
         }
+        let (seconds, status) = (deadline.as_secs(), None);
+        let why = format!(
+            "the API server did not answer within {seconds} s; check `kubectl get --raw /readyz`"
+        );
+        Err(Error::Cluster { doing, why, status })
+    }
+}
+
+/// Turns an error with one of these HTTP statuses into `None`.
+pub(crate) fn ignore_status<T>(answer: Result<T>, statuses: &[u16]) -> Result<Option<T>> {
+    match answer {
+        Err(error) if error.status().is_some_and(|it| statuses.contains(&it)) => Ok(None),
+        answer => answer.map(Some),
     }
 }
 
 /// Turns the error "not found" into `None`.
 pub fn ignore_missing<T>(answer: Result<T>) -> Result<Option<T>> {
-    match answer {
-        Err(error) if error.status() == Some(404) => Ok(None),
-        answer => answer.map(Some),
-    }
+    ignore_status(answer, &[404])
 }
 
 /// Returns `None` if the user lacks the right.
 pub fn unless_forbidden<T>(answer: Result<T>) -> Result<Option<T>> {
-    match answer {
-        Err(error) if error.status() == Some(403) => Ok(None),
-        answer => answer.map(Some),
-    }
+    ignore_status(answer, &[403])
 }
 
 /// Accepts that an object to create exists.
 ///
 /// An earlier call, whose answer was lost, has created it.
 pub(crate) fn ignore_existing<T>(answer: Result<T>) -> Result<()> {
-    match answer {
-        Err(error) if error.status() == Some(409) => Ok(()),
-        answer => answer.map(drop),
-    }
+    ignore_status(answer, &[409]).map(drop)
 }
 
 /// Repeats a read and its write while another writer comes between them.
@@ -344,11 +327,8 @@ pub(crate) fn api_error(doing: &str, error: &kube::Error) -> Error {
             None,
         ),
     };
-    Error::Cluster {
-        doing: doing.to_owned(),
-        why,
-        status,
-    }
+    let doing = doing.to_owned();
+    Error::Cluster { doing, why, status }
 }
 
 fn explain_status(code: u16, message: &str, reason: &str) -> String {
@@ -408,14 +388,11 @@ pub(crate) fn error_chain(error: &(dyn std::error::Error + 'static)) -> String {
         return failure;
     }
     let mut text = error.to_string();
-    let mut source = error.source();
-    while let Some(inner) = source {
+    for inner in std::iter::successors(error.source(), |it| it.source()) {
         let reason = inner.to_string();
         if !text.contains(&reason) {
-            text.push_str(": ");
-            text.push_str(&reason);
+            text = format!("{text}: {reason}");
         }
-        source = inner.source();
     }
     text
 }

@@ -1,22 +1,20 @@
 //! Objects of systems that may not be installed, such as Flux.
 
-use std::fmt::Debug;
-
 use kube::api::{Api, ApiResource, DynamicObject, GroupVersionKind, ListParams};
-use kube::discovery;
+use kube::discovery::{self, ApiGroup};
 use kube::error::DiscoveryError;
-use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::client::{Cluster, call, unless_forbidden};
 use super::fields::list;
+use super::objects::Payload;
 use crate::platform::Result;
 
 /// Number of objects in one answer. A big cluster has tens of thousands of pods.
 const PAGE: u32 = 500;
 
 /// Calls `visit` with each object that an API lists, page by page.
-pub async fn visit_pages<K: Clone + Debug + DeserializeOwned>(
+pub async fn visit_pages<K: Payload>(
     api: &Api<K>,
     params: ListParams,
     doing: &str,
@@ -42,11 +40,8 @@ pub fn ready_condition(object: &DynamicObject) -> Option<&Value> {
 ///
 /// The rest may quote an object or the answer of a server, and so secrets.
 pub fn short_message(condition: &Value) -> Option<&str> {
-    let message = condition["message"].as_str()?;
-    message
-        .split([':', '\n'])
-        .next()
-        .filter(|it| !it.is_empty())
+    let mut parts = condition["message"].as_str()?.split([':', '\n']);
+    parts.next().filter(|it| !it.is_empty())
 }
 
 impl Cluster {
@@ -69,11 +64,8 @@ impl Cluster {
             }
         };
         let found = call(format!("looking for {group}"), discovered).await?;
-        let all = found
-            .iter()
-            .flat_map(discovery::ApiGroup::resources_by_stability);
-        let mut all = all.map(|(resource, _)| resource);
-        Ok(all.find(|it| it.kind == kind))
+        let all = found.iter().flat_map(ApiGroup::resources_by_stability);
+        Ok(all.map(|(resource, _)| resource).find(|it| it.kind == kind))
     }
 
     /// Calls `visit` with each object of a kind. Returns false if the cluster does not have it.
@@ -99,10 +91,8 @@ impl Cluster {
         kind: &str,
     ) -> Result<Option<Vec<DynamicObject>>> {
         let mut all = Vec::new();
-        let is_known = self
-            .visit_everywhere(group, kind, |it| all.push(it))
-            .await?;
-        Ok(is_known.then_some(all))
+        let is_known = self.visit_everywhere(group, kind, |it| all.push(it)).await;
+        Ok(is_known?.then_some(all))
     }
 
     /// Lists a kind in all namespaces. Without the kind or the right to see it, there is none.

@@ -6,10 +6,11 @@
 
 use std::time::Duration;
 
+use futures_util::future::OptionFuture;
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Status;
 use kube::api::{AttachParams, AttachedProcess};
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::time::{sleep, timeout};
 
 use super::client::{Cluster, call_within};
@@ -115,10 +116,13 @@ impl Shell {
         let mut output = Vec::new();
         let mut on_bytes = |_: &[u8]| {};
         let running = self.stream(script, args, stdin, &mut output, &mut on_bytes);
-        let exit = timeout(SHORT, running)
-            .await
-            .map_err(|_| self.broken(&format!("it did not end within {} s", SHORT.as_secs())))??;
-        Ok((exit, output))
+        Ok((self.await_exit(running).await?, output))
+    }
+
+    /// Gives a script or a program with little output its time to end.
+    async fn await_exit<T>(&self, running: impl Future<Output = Result<T>>) -> Result<T> {
+        let late = |_| self.broken(&format!("it did not end within {} s", SHORT.as_secs()));
+        timeout(SHORT, Box::pin(running)).await.map_err(late)?
     }
 
     /// Returns an error unless the script ended with 0.
@@ -144,16 +148,12 @@ impl Shell {
                 // The exit code says whether it worked, the text only why not.
                 let _ = from.read_to_end(&mut stderr).await;
             }
-            let status = match status {
-                Some(status) => status.await,
-                None => None,
-            };
+            let status = OptionFuture::from(status).await.flatten();
             let code = parse_status(status.as_ref()).map_err(|why| self.broken(&why))?;
             let stderr = String::from_utf8_lossy(&stderr).into_owned();
             Ok(ScriptExit { code, stderr })
         };
-        let late = |_| self.broken(&format!("it did not end within {} s", SHORT.as_secs()));
-        timeout(SHORT, running).await.map_err(late)?
+        self.await_exit(running).await
     }
 
     /// True if the container has a shell.
@@ -196,9 +196,8 @@ impl Shell {
         sink: &mut (dyn AsyncWrite + Unpin + Send),
         on_bytes: &mut (dyn FnMut(&[u8]) + Send),
     ) -> Result<ScriptExit> {
-        let mut process = self
-            .start(&command(script, args), !stdin.is_empty())
-            .await?;
+        let command = command(script, args);
+        let mut process = self.start(&command, !stdin.is_empty()).await?;
         let (Some(status), Some(mut out), Some(mut err)) = (
             process.take_status(),
             AttachedProcess::stdout(&mut process),
@@ -226,9 +225,10 @@ impl Shell {
             let limit = if status_seen.is_some() { DRAIN } else { IDLE };
             tokio::select! {
                 biased;
-                read = read(&mut out, &mut out_piece), if out_open => match read {
-                    0 => out_open = false,
-                    length => {
+                // The exit status and the mark tell the end of a stream from a failure.
+                read = out.read(&mut out_piece), if out_open => match read {
+                    Ok(0) | Err(_) => out_open = false,
+                    Ok(length) => {
                         let piece = tail.push(&out_piece[..length]);
                         on_bytes(&piece);
                         sink.write_all(&piece).await.map_err(|error| {
@@ -236,9 +236,9 @@ impl Shell {
                         })?;
                     }
                 },
-                read = read(&mut err, &mut err_piece), if err_open => match read {
-                    0 => err_open = false,
-                    length => keep_end(&mut stderr, &err_piece[..length]),
+                read = err.read(&mut err_piece), if err_open => match read {
+                    Ok(0) | Err(_) => err_open = false,
+                    Ok(length) => keep_end(&mut stderr, &err_piece[..length]),
                 },
                 status = &mut status, if status_seen.is_none() => {
                     status_seen = Some(parse_status(status.as_ref()));
@@ -252,21 +252,20 @@ impl Shell {
                 }
             }
         }
-        let exit = |code, stderr| ScriptExit { code, stderr };
+        let exit = |code, stderr| Ok(ScriptExit { code, stderr });
         let stderr = String::from_utf8_lossy(&stderr).into_owned();
-        match (status_seen, tail.exit_code()) {
-            (Some(Ok(code)), Some(marked)) if code == marked => Ok(exit(code, stderr)),
+        let status = status_seen.ok_or_else(|| self.broken("it ended without an exit status"))?;
+        match (status.map_err(|why| self.broken(&why))?, tail.exit_code()) {
+            (code, Some(marked)) if code == marked => exit(code, stderr),
             // Some runtimes report a missing shell as a shell reports a missing program.
-            (Some(Ok(126 | NOT_FOUND)), None) => Ok(exit(
+            (126 | NOT_FOUND, None) => exit(
                 NOT_FOUND,
                 format!("container {} has no shell", self.container),
-            )),
-            (Some(Ok(code)), _) => Err(self.broken(&format!(
+            ),
+            (code, _) => Err(self.broken(&format!(
                 "its output is incomplete (exit code {code}): {}",
-                exit(code, stderr).last_lines()
+                ScriptExit { code, stderr }.last_lines()
             ))),
-            (Some(Err(why)), _) => Err(self.broken(&why)),
-            (None, _) => Err(self.broken("it ended without an exit status")),
         }
     }
 
@@ -288,13 +287,6 @@ pub(crate) fn command(script: &str, args: &[&str]) -> Vec<String> {
     words.into_iter().map(str::to_owned).collect()
 }
 
-/// Reads a piece; 0 at the end of the stream or after a failure.
-///
-/// The exit status and the mark tell these two apart.
-async fn read(from: &mut (impl AsyncRead + Unpin), into: &mut [u8]) -> usize {
-    from.read(into).await.unwrap_or(0)
-}
-
 /// Adds to the error output and keeps the last bytes of it.
 fn keep_end(stderr: &mut Vec<u8>, more: &[u8]) {
     stderr.extend_from_slice(more);
@@ -304,16 +296,11 @@ fn keep_end(stderr: &mut Vec<u8>, more: &[u8]) {
 
 /// Returns the exit code in a status; an error if it has none.
 fn parse_status(status: Option<&Status>) -> std::result::Result<i32, String> {
-    let Some(status) = status else {
-        return Err("the stream ended without an exit status".to_owned());
-    };
+    let status = status.ok_or("the stream ended without an exit status")?;
     if status.status.as_deref() == Some("Success") {
         return Ok(0);
     }
-    let causes = status
-        .details
-        .iter()
-        .flat_map(|it| it.causes.iter().flatten());
+    let causes = status.details.iter().flat_map(|it| &it.causes).flatten();
     let code = causes
         .filter(|cause| cause.reason.as_deref() == Some("ExitCode"))
         .find_map(|cause| cause.message.as_deref()?.parse().ok());

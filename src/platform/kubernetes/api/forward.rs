@@ -71,21 +71,16 @@ impl Forwards {
     /// Returns the socket that leads to a port of the pod with this name.
     pub fn socket(&self, pod: &str, port: u16) -> Result<PathBuf> {
         let mut sockets = self.sockets.lock().unwrap_or_else(PoisonError::into_inner);
-        let number = sockets.len();
         if let Some((known, _)) = sockets.get(&(pod.to_owned(), port)) {
             return Ok(known.clone());
         }
-        let path = self.directory.path().join(number.to_string());
+        let path = self.directory.path().join(sockets.len().to_string());
         let listener = {
             let _inside = self.runtime.enter();
             UnixListener::bind(&path).map_err(file_error("listen on", &path))?
         };
-        let target = PodPort {
-            cluster: self.cluster.clone(),
-            pod: pod.to_owned(),
-            port,
-        };
-        let accepting = self.runtime.spawn(accept(listener, target));
+        let accepting = accept(listener, self.cluster.clone(), pod.to_owned(), port);
+        let accepting = self.runtime.spawn(accepting);
         let socket = (path.clone(), AbortOnDropHandle::new(accepting));
         sockets.insert((pod.to_owned(), port), socket);
         Ok(path)
@@ -105,23 +100,14 @@ fn private_directory() -> Result<TempDir> {
     Ok(created.map_err(file_error("create a directory in", &parent))?)
 }
 
-/// The other end of a socket: a port of the pod that has this name.
-#[derive(Clone)]
-struct PodPort {
-    cluster: Cluster,
-    pod: String,
-    port: u16,
-}
-
 /// Accepts connections until it is dropped, which ends them.
-async fn accept(listener: UnixListener, target: PodPort) {
+async fn accept(listener: UnixListener, cluster: Cluster, pod: String, port: u16) {
     let mut connections = JoinSet::new();
     loop {
         tokio::select! {
             accepted = listener.accept() => match accepted {
                 Ok((client, _)) => {
-                    let target = target.clone();
-                    connections.spawn(async move { target.serve(client).await });
+                    connections.spawn(serve(client, cluster.clone(), pod.clone(), port));
                 }
                 // For example out of file descriptors, until other connections end.
                 Err(_) => tokio::time::sleep(Duration::from_millis(50)).await,
@@ -138,34 +124,28 @@ struct Failure {
     why: String,
 }
 
-impl PodPort {
-    async fn serve(&self, mut client: UnixStream) {
-        let pods = self.cluster.api::<Pod>();
-        let doing = format!("opening a port-forward to {}:{}", self.pod, self.port);
-        let ports = [self.port];
-        let opened = async {
-            let pod = self.cluster.pod_name(&self.pod).await?;
-            call_within(&doing, OPEN, pods.portforward(&pod, &ports)).await
-        };
-        let mut forward = match opened.await {
-            Ok(forward) => forward,
-            Err(error) => {
-                let failure = Failure {
-                    kind: FORWARD_UNREACHABLE,
-                    why: error.to_string(),
-                };
-                return refuse(client, None, &failure).await;
-            }
-        };
-        if let (Some(stream), Some(reason)) = (
-            forward.take_stream(self.port),
-            forward.take_error(self.port),
-        ) && let Some((first, failure)) = relay(&mut client, stream, reason).await
-        {
-            refuse(client, first, &failure).await;
+/// Connects a client with a port of the pod that has this name.
+async fn serve(mut client: UnixStream, cluster: Cluster, pod: String, port: u16) {
+    let pods = cluster.api::<Pod>();
+    let doing = format!("opening a port-forward to {pod}:{port}");
+    let opened = async {
+        let pod = cluster.pod_name(&pod).await?;
+        call_within(&doing, OPEN, pods.portforward(&pod, &[port])).await
+    };
+    let mut forward = match opened.await {
+        Ok(forward) => forward,
+        Err(error) => {
+            let (kind, why) = (FORWARD_UNREACHABLE, error.to_string());
+            return refuse(client, None, &Failure { kind, why }).await;
         }
-        forward.abort();
+    };
+    if let Some(stream) = forward.take_stream(port)
+        && let Some(reason) = forward.take_error(port)
+        && let Some((first, failure)) = relay(&mut client, stream, reason).await
+    {
+        refuse(client, first, &failure).await;
     }
+    forward.abort();
 }
 
 /// Copies both ways until one side ends.
@@ -253,11 +233,10 @@ async fn refuse(mut client: UnixStream, first: Option<u8>, failure: &Failure) {
         // Closing during the handshake says that the call was not made, which is true.
         return;
     }
+    let Failure { kind, why } = failure;
     let answer = format!(
-        "HTTP/1.1 502 Bad Gateway\r\n{FORWARD_HEADER}: {}\r\ncontent-type: text/plain\r\ncontent-length: {}\r\nconnection: close\r\n\r\n{}",
-        failure.kind,
-        failure.why.len(),
-        failure.why
+        "HTTP/1.1 502 Bad Gateway\r\n{FORWARD_HEADER}: {kind}\r\ncontent-type: text/plain\r\ncontent-length: {}\r\nconnection: close\r\n\r\n{why}",
+        why.len()
     );
     if client.write_all(answer.as_bytes()).await.is_err() || client.shutdown().await.is_err() {
         return;

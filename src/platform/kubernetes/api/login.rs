@@ -12,14 +12,11 @@ use tokio::sync::Mutex;
 use tower::service_fn;
 
 /// Returns a client that repeats a call once after a new login. Nothing has handled such a call.
-pub(super) fn with_renewal<F>(
+pub(super) fn with_renewal<F: Future<Output = Option<Client>> + Send + 'static>(
     first: Client,
     namespace: &str,
     connect: impl Fn() -> F + Send + 'static,
-) -> Client
-where
-    F: Future<Output = Option<Client>> + Send + 'static,
-{
+) -> Client {
     let shared = Arc::new(Mutex::new(Arc::new(first)));
     let service = service_fn(move |request: Request<Body>| {
         let (shared, login) = (shared.clone(), connect());

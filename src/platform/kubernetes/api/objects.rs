@@ -20,24 +20,15 @@ use crate::platform::{Result, bail, ensure, refused};
 /// Time for an object to go after it was deleted.
 pub(crate) const DELETE_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// An object in a namespace.
-pub trait Object:
-    Resource<Scope = NamespaceResourceScope, DynamicType = ()>
-    + Clone
-    + Debug
-    + Serialize
-    + DeserializeOwned
-{
-}
+/// A value that the client can send and receive.
+pub trait Payload: Clone + Debug + Serialize + DeserializeOwned {}
 
-impl<K> Object for K where
-    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>
-        + Clone
-        + Debug
-        + Serialize
-        + DeserializeOwned
-{
-}
+impl<K: Clone + Debug + Serialize + DeserializeOwned> Payload for K {}
+
+/// An object in a namespace.
+pub trait Object: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Payload {}
+
+impl<K: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Payload> Object for K {}
 
 /// Converts JSON to an object of the API.
 pub(crate) fn from_json<K: DeserializeOwned>(object: Value) -> Result<K> {
@@ -68,8 +59,7 @@ impl Cluster {
     /// Lists the objects of a kind.
     pub(crate) async fn list<K: Object>(&self) -> Result<Vec<K>> {
         let doing = format!("listing {}", K::plural(&()));
-        let params = ListParams::default();
-        let found = call(doing, self.api::<K>().list(&params)).await?;
+        let found = call(doing, self.api::<K>().list(&ListParams::default())).await?;
         Ok(found.items)
     }
 

@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use hyper_util::client::proxy::matcher::Matcher;
 use kube::Config;
 
-use crate::platform::{Result, bail};
+use crate::platform::{Result, ensure};
 
 /// Sets the proxy that the kubeconfig has `named`, or else that of the environment.
 pub(super) fn set_proxy(
@@ -28,12 +28,11 @@ pub(super) fn set_proxy(
     let scheme = scheme.replace("socks5h", "socks5");
     let url = format!("{scheme}://{address}").parse().ok();
     config.proxy_url = url.filter(|_| ["http", "https", "socks5"].contains(&&*scheme));
-    if config.proxy_url.is_none() {
-        // Its text may have a password.
-        bail!(
-            "the proxy is no http, https or socks5 URL: correct HTTPS_PROXY, or `proxy-url` in the kubeconfig"
-        );
-    }
+    // Its text may have a password.
+    ensure!(
+        config.proxy_url.is_some(),
+        "the proxy is no http, https or socks5 URL: correct HTTPS_PROXY, or `proxy-url` in the kubeconfig"
+    );
     Ok(())
 }
 

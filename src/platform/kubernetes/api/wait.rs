@@ -15,14 +15,11 @@ pub(crate) type Observed<T, S = String> = std::result::Result<T, S>;
 /// Observes until the value is there or `limit` is over. Returns the last observation.
 ///
 /// An error ends the wait at once.
-pub(crate) async fn wait_for<T, S, F>(
+pub(crate) async fn wait_for<T, S, F: Future<Output = Result<Observed<T, S>>>>(
     limit: Duration,
     pause: Duration,
     mut observe: impl FnMut() -> F,
-) -> Result<Observed<T, S>>
-where
-    F: Future<Output = Result<Observed<T, S>>>,
-{
+) -> Result<Observed<T, S>> {
     let end = Instant::now() + limit;
     loop {
         match Box::pin(observe()).await? {

@@ -103,21 +103,14 @@ impl Cluster {
         // Evicted pods stay, and Jobs may have the same labels.
         let counts = |pod: &Pod| {
             let phase = pod.status.as_ref().and_then(|it| it.phase.as_deref());
-            let mut owners = pod.owner_references().iter();
-            !matches!(phase, Some("Failed" | "Succeeded"))
-                && !is_ours(pod)
-                && owners.any(|it| {
-                    it.kind == "ReplicaSet"
-                        && it
-                            .name
-                            .rsplit_once('-')
-                            .is_some_and(|it| it.0 == deployment)
-                })
+            let is_owned = pod.owner_references().iter().any(|it| {
+                let made_by = it.name.rsplit_once('-').map(|(name, _)| name);
+                it.kind == "ReplicaSet" && made_by == Some(deployment)
+            });
+            !matches!(phase, Some("Failed" | "Succeeded")) && !is_ours(pod) && is_owned
         };
-        Ok(pods
-            .into_iter()
-            .filter(counts)
-            .min_by_key(ResourceExt::creation_timestamp))
+        let pods = pods.into_iter().filter(counts);
+        Ok(pods.min_by_key(ResourceExt::creation_timestamp))
     }
 
     /// Returns the name that the API has for a pod or a member.
