@@ -13,7 +13,7 @@ use super::journal_secrets::CAPACITY;
 use super::version;
 use crate::platform::kubernetes::api::client::Cluster;
 use crate::platform::kubernetes::api::labels::labels;
-use crate::platform::{Error, Result, refused};
+use crate::platform::{Error, Result, bail};
 
 /// The largest journal that is unpacked.
 const MAX_BYTES: u64 = 64 << 20;
@@ -27,10 +27,8 @@ pub(crate) async fn read_earlier_copies(cluster: &Cluster, release: &str) -> Res
     let secret: Option<Secret> = cluster.find(&name_of(release)).await?;
     let unpack = |packed: ByteString| {
         let mut bytes = Vec::new();
-        let read = GzDecoder::new(&*packed.0)
-            .take(MAX_BYTES)
-            .read_to_end(&mut bytes);
-        read.ok().map(|_| bytes)
+        let mut unpacked = GzDecoder::new(&*packed.0).take(MAX_BYTES);
+        unpacked.read_to_end(&mut bytes).ok().map(|_| bytes)
     };
     let data = secret.and_then(|it| it.data).unwrap_or_default();
     Ok(data.into_values().filter_map(unpack).collect())
@@ -55,11 +53,10 @@ pub(crate) async fn save_earlier_copy(
     while data.values().map(|it| it.0.len()).sum::<usize>() > CAPACITY {
         data.pop_first();
     }
-    let changed = || refused!("Secret {name} has just changed: repeat the command");
-    version::write(cluster, &secret)
-        .await?
-        .map(drop)
-        .ok_or_else(changed)
+    if version::write(cluster, &secret).await?.is_none() {
+        bail!("Secret {name} has just changed: repeat the command");
+    }
+    Ok(())
 }
 
 /// Removes them all.

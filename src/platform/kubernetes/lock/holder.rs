@@ -108,9 +108,7 @@ pub(super) fn holder_of(lease: &Lease) -> Option<&str> {
 /// Returns how often the Lease was taken.
 pub(super) fn epoch_of(lease: &Lease) -> u64 {
     let transitions = lease.spec.as_ref().and_then(|spec| spec.lease_transitions);
-    transitions
-        .and_then(|count| u64::try_from(count).ok())
-        .unwrap_or_default()
+    u64::try_from(transitions.unwrap_or(0)).unwrap_or(0)
 }
 
 #[cfg(test)]

@@ -10,8 +10,11 @@ use k8s_openapi::api::core::v1::Secret;
 use tokio::sync::Mutex;
 use uuid::Uuid;
 
-use super::journal_secrets::{CAPACITY, JournalSecrets, bytes_of, content, newest_epoch, run_of};
+use super::journal_secrets::{
+    CAPACITY, build, bytes_of, content, name_of, newest_epoch, read_secrets, run_of,
+};
 use super::lease::{ReleaseLock, ReleaseLockError};
+use super::version;
 use crate::journal::{JournalCopy, JournalCopyError};
 use crate::platform::kubernetes::api::client::Cluster;
 use crate::platform::{Error, Result};
@@ -34,7 +37,7 @@ pub struct Copied {
 ///
 /// To resume from it, use [`ClusterJournalCopy::read_back`]: no other process adds to that.
 pub async fn read_copy(cluster: &Cluster, release: &str) -> Result<Option<Copied>> {
-    let secrets = JournalSecrets::new(cluster, release).read().await?;
+    let secrets = read_secrets(cluster, release).await?;
     Ok(secrets.first().map(|first| Copied {
         run: run_of(first).to_owned(),
         bytes: bytes_of(&secrets),
@@ -52,7 +55,8 @@ pub enum Earlier {
 
 /// The journal copy of a run, for the holder of the lock.
 pub struct ClusterJournalCopy {
-    secrets: JournalSecrets,
+    cluster: Cluster,
+    release: String,
     lock: Arc<ReleaseLock>,
     run: String,
     /// The Secrets as last read or written; `None` after an interrupted write. Locked while
@@ -67,10 +71,10 @@ impl ClusterJournalCopy {
         release: &str,
         lock: Arc<ReleaseLock>,
     ) -> CopyResult<Self> {
-        let secrets = JournalSecrets::new(cluster, release);
-        let found = secrets.read().await?;
+        let found = read_secrets(cluster, release).await?;
         Ok(Self {
-            secrets,
+            cluster: cluster.clone(),
+            release: release.to_owned(),
             lock,
             run: found.first().map_or("", run_of).to_owned(),
             known: Mutex::new(Some(found)),
@@ -96,7 +100,7 @@ impl ClusterJournalCopy {
     pub async fn remove(&self) -> CopyResult<()> {
         // The first one last: without it the others cannot be found.
         for secret in self.read_own().await?.iter().rev() {
-            self.secrets.delete(secret).await?;
+            version::delete(&self.cluster, secret).await?;
         }
         Ok(())
     }
@@ -115,11 +119,9 @@ impl ClusterJournalCopy {
     /// Reads the copy; an error if it is no longer this holder's.
     async fn read_own(&self) -> CopyResult<Vec<Secret>> {
         self.lock.check().await?;
-        let found = self.secrets.read().await?;
-        if let Some(first) = found.first()
-            && run_of(first) != self.run
-        {
-            return Err(other_run(run_of(first)));
+        let found = read_secrets(&self.cluster, &self.release).await?;
+        if let Some(other) = found.first().map(run_of).filter(|it| *it != self.run) {
+            return Err(other_run(other));
         }
         if newest_epoch(&found) > self.lock.epoch() {
             return Err(JournalCopyError::TakenOver {
@@ -138,7 +140,7 @@ impl ClusterJournalCopy {
         let first = self.write(1, Vec::new(), other.first()).await?;
         let first = first.ok_or_else(contention)?;
         for secret in other.iter().skip(1) {
-            self.secrets.delete(secret).await?;
+            version::delete(&self.cluster, secret).await?;
         }
         *self.known.lock().await = Some(vec![first]);
         Ok(())
@@ -154,7 +156,7 @@ impl ClusterJournalCopy {
             self.lock.check().await?;
             let mut found = match known.take() {
                 Some(found) => found,
-                None => self.secrets.read().await?,
+                None => read_secrets(&self.cluster, &self.release).await?,
             };
             let newest = newest_epoch(&found);
             if newest > self.lock.epoch() {
@@ -180,15 +182,16 @@ impl ClusterJournalCopy {
         Err(contention())
     }
 
+    /// Writes a Secret over the version that was read; `None` if another process wrote meanwhile.
     async fn write(
         &self,
         number: usize,
         bytes: Vec<u8>,
         over: Option<&Secret>,
     ) -> CopyResult<Option<Secret>> {
-        let epoch = self.lock.epoch();
-        let written = self.secrets.write(number, &self.run, epoch, bytes, over);
-        Ok(written.await?)
+        let mut secret = build(&self.release, number, &self.run, self.lock.epoch(), bytes);
+        secret.metadata.resource_version = over.and_then(|it| it.metadata.resource_version.clone());
+        Ok(version::write(&self.cluster, &secret).await?)
     }
 
     /// Creates the next Secret, over what another run left.
@@ -199,7 +202,7 @@ impl ClusterJournalCopy {
         // the API server says so.
         let existing = match number {
             1 => None,
-            _ => self.secrets.find(number).await?,
+            _ => self.cluster.find(&name_of(&self.release, number)).await?,
         };
         if existing.as_ref().is_some_and(|it| run_of(it) == self.run) {
             return Ok(None);
@@ -232,20 +235,17 @@ impl ClusterJournalCopy {
 fn missing_lines<'a>(copy: &[Secret], at: usize, lines: &'a [u8]) -> CopyResult<&'a [u8]> {
     let length: usize = copy.iter().map(|it| content(it).len()).sum();
     let Some(both) = length.checked_sub(at) else {
-        return Err(JournalCopyError::Truncated {
-            held: length as u64,
-        });
+        let held = length as u64;
+        return Err(JournalCopyError::Truncated { held });
     };
     if both > lines.len() {
-        return Err(JournalCopyError::Diverged {
-            why: format!("it is {} bytes longer", both - lines.len()),
-        });
+        let why = format!("it is {} bytes longer", both - lines.len());
+        return Err(JournalCopyError::Diverged { why });
     }
     let held = copy.iter().flat_map(content).skip(at);
     if !held.eq(&lines[..both]) {
-        return Err(JournalCopyError::Diverged {
-            why: format!("they differ from byte {at} on"),
-        });
+        let why = format!("they differ from byte {at} on");
+        return Err(JournalCopyError::Diverged { why });
     }
     Ok(&lines[both..])
 }
@@ -282,9 +282,8 @@ impl JournalCopy for ClusterJournalCopy {
 }
 
 fn other_run(run: &str) -> JournalCopyError {
-    JournalCopyError::Diverged {
-        why: format!("they belong to run {run}"),
-    }
+    let why = format!("they belong to run {run}");
+    JournalCopyError::Diverged { why }
 }
 
 fn contention() -> JournalCopyError {

@@ -3,14 +3,10 @@
 //! The journal's bytes are in `baoctl-<release>-journal-1`, `-2` and so on, 512 KiB in each but the
 //! last.
 
-use std::collections::BTreeMap;
-
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::ResourceExt;
 
-use super::version;
 use crate::platform::Result;
 use crate::platform::kubernetes::api::client::Cluster;
 use crate::platform::kubernetes::api::labels::own_metadata;
@@ -37,8 +33,7 @@ pub(super) fn bytes_of(secrets: &[Secret]) -> Vec<u8> {
 
 /// Returns the run that a Secret belongs to.
 pub(super) fn run_of(secret: &Secret) -> &str {
-    let run = secret.annotations().get(RUN);
-    run.map_or("", String::as_str)
+    secret.annotations().get(RUN).map_or("", String::as_str)
 }
 
 /// Returns the newest epoch in which a journal copy was written.
@@ -48,73 +43,34 @@ pub(super) fn newest_epoch(secrets: &[Secret]) -> u64 {
     epochs.max().unwrap_or_default()
 }
 
-/// Reads and writes the Secrets of a release's journal copy.
-pub(super) struct JournalSecrets {
-    cluster: Cluster,
-    release: String,
+/// Returns the name of the Secret with this number, which may be of any run.
+pub(super) fn name_of(release: &str, number: usize) -> String {
+    format!("baoctl-{release}-journal-{number}")
 }
 
-impl JournalSecrets {
-    pub(super) fn new(cluster: &Cluster, release: &str) -> Self {
-        Self {
-            cluster: cluster.clone(),
-            release: release.to_owned(),
+/// Reads all Secrets of the run in the first one.
+pub(super) async fn read_secrets(cluster: &Cluster, release: &str) -> Result<Vec<Secret>> {
+    let mut found: Vec<Secret> = Vec::new();
+    while let Some(next) = cluster.find(&name_of(release, found.len() + 1)).await? {
+        // An earlier run left it behind the end of this copy.
+        if found.first().is_some_and(|it| run_of(it) != run_of(&next)) {
+            break;
         }
+        found.push(next);
     }
+    Ok(found)
+}
 
-    fn name(&self, number: usize) -> String {
-        format!("baoctl-{}-journal-{number}", self.release)
-    }
-
-    /// Reads the Secret with this number, which may be of another run.
-    pub(super) async fn find(&self, number: usize) -> Result<Option<Secret>> {
-        self.cluster.find(&self.name(number)).await
-    }
-
-    /// Reads all Secrets of the run in the first one.
-    pub(super) async fn read(&self) -> Result<Vec<Secret>> {
-        let mut found: Vec<Secret> = Vec::new();
-        while let Some(next) = self.find(found.len() + 1).await? {
-            // An earlier run left it behind the end of this copy.
-            if found
-                .first()
-                .is_some_and(|first| run_of(first) != run_of(&next))
-            {
-                break;
-            }
-            found.push(next);
-        }
-        Ok(found)
-    }
-
-    /// Writes a Secret over the version that was read; `None` if another process wrote meanwhile.
-    pub(super) async fn write(
-        &self,
-        number: usize,
-        run: &str,
-        epoch: u64,
-        bytes: Vec<u8>,
-        over: Option<&Secret>,
-    ) -> Result<Option<Secret>> {
-        let annotations = [
-            (RUN.to_owned(), run.to_owned()),
-            (EPOCH.to_owned(), epoch.to_string()),
-        ];
-        let secret = Secret {
-            metadata: ObjectMeta {
-                resource_version: over.and_then(Secret::resource_version),
-                annotations: Some(annotations.into()),
-                ..own_metadata(&self.name(number), &self.release)
-            },
-            type_: Some("Opaque".to_owned()),
-            data: Some(BTreeMap::from([(KEY.to_owned(), ByteString(bytes))])),
-            ..Secret::default()
-        };
-        version::write(&self.cluster, &secret).await
-    }
-
-    /// Deletes a Secret that was read or written.
-    pub(super) async fn delete(&self, secret: &Secret) -> Result<()> {
-        version::delete(&self.cluster, secret).await
+/// Builds a Secret with a part of a run's journal.
+pub(super) fn build(release: &str, number: usize, run: &str, epoch: u64, bytes: Vec<u8>) -> Secret {
+    let mut metadata = own_metadata(&name_of(release, number), release);
+    let annotations = metadata.annotations.get_or_insert_default();
+    annotations.insert(RUN.to_owned(), run.to_owned());
+    annotations.insert(EPOCH.to_owned(), epoch.to_string());
+    Secret {
+        metadata,
+        type_: Some("Opaque".to_owned()),
+        data: Some([(KEY.to_owned(), ByteString(bytes))].into()),
+        ..Secret::default()
     }
 }

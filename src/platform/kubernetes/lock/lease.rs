@@ -21,7 +21,7 @@ use super::owner::{LockOwner, Process, start_of};
 use super::version;
 use crate::platform::kubernetes::api::client::Cluster;
 use crate::platform::kubernetes::api::labels::own_metadata;
-use crate::platform::{Error, Result};
+use crate::platform::{Error, Result, refused};
 
 /// Time between two renewals.
 const RENEW: Duration = Duration::from_secs(10);
@@ -185,24 +185,9 @@ impl LeaseClient {
         }
     }
 
-    /// Takes the Lease from its holder, and gives that process time to notice.
-    async fn take_over(&self) -> LockResult<Lease> {
-        for _ in 0..TRIES {
-            let read = self.read().await?;
-            if let Some(lease) = self.take(read.as_ref()).await? {
-                if read.as_ref().and_then(holder_of).is_some() {
-                    sleep(SETTLE).await;
-                }
-                return Ok(lease);
-            }
-        }
-        Err(self.contention())
-    }
-
     fn contention(&self) -> ReleaseLockError {
         let name = &self.name;
-        let why = format!("Lease {name} keeps changing; find out what writes to it");
-        Error::Refused(why).into()
+        refused!("Lease {name} keeps changing; find out what writes to it").into()
     }
 }
 
@@ -220,10 +205,18 @@ impl ReleaseLock {
     /// Takes the lock over from its holder, and gives that process 15 s to notice.
     pub async fn take_over(cluster: &Cluster, release: &str, owner: LockOwner) -> LockResult<Self> {
         let client = LeaseClient::new(cluster, release, owner);
-        let lease = client.take_over().await?;
-        let lock = Self::hold(client, &lease);
-        lock.check().await?;
-        Ok(lock)
+        for _ in 0..TRIES {
+            let read = client.read().await?;
+            if let Some(lease) = client.take(read.as_ref()).await? {
+                if read.as_ref().and_then(holder_of).is_some() {
+                    sleep(SETTLE).await;
+                }
+                let lock = Self::hold(client, &lease);
+                lock.check().await?;
+                return Ok(lock);
+            }
+        }
+        Err(client.contention())
     }
 
     /// Renews a Lease that was just taken.
@@ -243,10 +236,8 @@ impl ReleaseLock {
                 let _ = renewed.renew(0).await;
             }
         });
-        Self {
-            held,
-            renewing: AbortOnDropHandle::new(renewing),
-        }
+        let renewing = AbortOnDropHandle::new(renewing);
+        Self { held, renewing }
     }
 
     /// Returns the epoch, which grows each time the release is locked.
@@ -341,14 +332,10 @@ impl HeldLease {
             let name = &self.client.name;
             return Err(self.lose(format!("a process that deleted the Lease {name}")));
         };
+        // A renewal whose answer was lost may have raised the epoch.
+        let is_current = epoch_of(&lease) >= self.epoch.load(Ordering::SeqCst);
         match holder_of(&lease) {
-            // A renewal whose answer was lost may have raised the epoch.
-            Some(holder)
-                if holder == self.client.owner.identity
-                    && epoch_of(&lease) >= self.epoch.load(Ordering::SeqCst) =>
-            {
-                Ok(lease)
-            }
+            Some(holder) if holder == self.client.owner.identity && is_current => Ok(lease),
             Some(holder) => Err(self.lose(holder.to_owned())),
             None => Err(self.lose("a process that has released it since".to_owned())),
         }

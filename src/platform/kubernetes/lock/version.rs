@@ -6,7 +6,7 @@ use kube::ResourceExt;
 use kube::api::{DeleteParams, PostParams, Preconditions};
 
 use crate::platform::Result;
-use crate::platform::kubernetes::api::client::{Cluster, call, ignore_missing};
+use crate::platform::kubernetes::api::client::{Cluster, call, ignore_missing, ignore_status};
 use crate::platform::kubernetes::api::objects::Object;
 
 /// Replaces the version that the object names, or creates it if it names none.
@@ -22,10 +22,7 @@ pub(super) async fn write<K: Object>(cluster: &Cluster, object: &K) -> Result<Op
         let doing = format!("creating {kind} {name}");
         call(doing, objects.create(&params, object)).await
     };
-    match written {
-        Err(error) if matches!(error.status(), Some(404 | 409)) => Ok(None),
-        written => written.map(Some),
-    }
+    ignore_status(written, &[404, 409])
 }
 
 /// Deletes exactly this version of an object; succeeds if there is none.
@@ -36,6 +33,5 @@ pub(super) async fn delete<K: Object>(cluster: &Cluster, object: &K) -> Result<(
         resource_version: object.resource_version(),
     });
     let doing = format!("deleting {} {name}", K::kind(&()));
-    let deleted = call(doing, cluster.api::<K>().delete(&name, &params)).await;
-    ignore_missing(deleted).map(drop)
+    ignore_missing(call(doing, cluster.api::<K>().delete(&name, &params)).await).map(drop)
 }
