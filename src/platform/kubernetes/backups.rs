@@ -44,10 +44,8 @@ fn snapshot_state(status: &Value, age: SignedDuration) -> JobState {
 impl KubernetesPlatform {
     /// Returns the class of snapshots that the driver of the source's volume has.
     async fn snapshot_class(&self) -> Result<Option<String>> {
-        let classes = self
-            .cluster
-            .list_optional(SNAPSHOT_GROUP, "VolumeSnapshotClass")
-            .await?;
+        let kind = "VolumeSnapshotClass";
+        let classes = self.cluster.list_optional(SNAPSHOT_GROUP, kind).await?;
         if classes.is_empty() {
             return Ok(None);
         }
@@ -60,10 +58,8 @@ impl KubernetesPlatform {
         let found = call(format!("reading StorageClass {storage}"), all.get(&storage)).await;
         let found = unless_forbidden(ignore_missing(found))?.flatten();
         let driver = found.map(|it| it.provisioner);
-        let class = classes
-            .iter()
-            .find(|it| it.data["driver"].as_str() == driver.as_deref());
-        Ok(class.map(ResourceExt::name_any))
+        let has_driver = |it: &&DynamicObject| it.data["driver"].as_str() == driver.as_deref();
+        Ok(classes.iter().find(has_driver).map(ResourceExt::name_any))
     }
 
     /// Returns the active CronJobs that copy the server's data in this way.
@@ -104,16 +100,14 @@ impl KubernetesPlatform {
         api: &Api<DynamicObject>,
         run: Uuid,
     ) -> Result<(Option<DynamicObject>, String)> {
-        let mut last = None;
-        for number in 1.. {
+        let (mut last, mut number) = (None, 1);
+        loop {
             let name = format!("baoctl-{run}-{number}");
-            let found = call(format!("reading backup {name}"), api.get_opt(&name)).await?;
-            let Some(found) = found else {
-                return Ok((last, name));
-            };
-            last = Some(found);
+            match call(format!("reading backup {name}"), api.get_opt(&name)).await? {
+                None => return Ok((last, name)),
+                found => (last, number) = (found, number + 1),
+            }
         }
-        Ok((last, String::new()))
     }
 
     async fn state_of(&self, system: &BackupSystem, backup: &DynamicObject) -> Result<JobState> {
@@ -121,11 +115,8 @@ impl KubernetesPlatform {
             return self.velero_state(backup).await;
         }
         let now = Timestamp::now();
-        let created = backup.creation_timestamp().map_or(now, |it| it.0);
-        Ok(snapshot_state(
-            &backup.data["status"],
-            now.duration_since(created),
-        ))
+        let age = now.duration_since(backup.creation_timestamp().map_or(now, |it| it.0));
+        Ok(snapshot_state(&backup.data["status"], age))
     }
 }
 
@@ -137,9 +128,8 @@ impl Backups for KubernetesPlatform {
             let namespace = location.namespace().unwrap_or_default();
             found.push(BackupSystem::Velero(namespace));
         }
-        if let Some(class) = self.snapshot_class().await? {
-            found.push(BackupSystem::VolumeSnapshots(class));
-        }
+        let class = self.snapshot_class().await?;
+        found.extend(class.map(BackupSystem::VolumeSnapshots));
         let mut usable = Vec::new();
         for system in found {
             if self.backups_of(&system).await?.is_some() {
@@ -190,13 +180,10 @@ impl Backups for KubernetesPlatform {
             self.velero_spec(api.namespace().unwrap_or_default())
                 .await?
         };
-        let mut object = DynamicObject::new(&name, &resource);
+        let mut object = DynamicObject::new(&name, &resource).data(json!({"spec": spec}));
         object.metadata.labels = Some(labels(&self.options.release));
-        object.data = json!({"spec": spec});
-        let params = PostParams::default();
-        let created = api.create(&params, &object);
         let doing = format!("starting a backup by {system}");
-        ignore_existing(change(armed, doing, created).await.map(drop))
+        ignore_existing(change(armed, doing, api.create(&PostParams::default(), &object)).await)
     }
 
     async fn snapshot_jobs(&self) -> Result<Vec<String>> {
@@ -217,9 +204,9 @@ impl Backups for KubernetesPlatform {
             return Ok(None);
         };
         // Pods are large, and so is a future that holds some.
-        Box::pin(self.fetch_job_file(found, &pvc, JobFile::Within(age), to, meter, armed))
-            .await
-            .map(Some)
+        let fetched =
+            Box::pin(self.fetch_job_file(found, &pvc, JobFile::Within(age), to, meter, armed));
+        fetched.await.map(Some)
     }
 }
 

@@ -1,5 +1,6 @@
 //! CronJobs that look like backups of the server, and what they really copy.
 
+use itertools::Itertools;
 use k8s_openapi::api::batch::v1::CronJob;
 use k8s_openapi::api::core::v1::{ConfigMap, Container, PodSpec, PodTemplateSpec};
 use kube::ResourceExt;
@@ -64,12 +65,8 @@ const READS: [&str; 5] = ["kv", "read", "list", "export", "secret"];
 impl KubernetesPlatform {
     /// Returns the CronJobs of the namespace that look like backups of the server.
     pub(crate) async fn backup_jobs(&self) -> Result<Vec<BackupJob>> {
-        let directory = self.server_config().await?.path;
-        let members = self.members().into_iter();
-        let sources: Vec<String> = members
-            .map(|it| self.volumes.pvc(&it))
-            .chain([directory])
-            .collect();
+        let mut sources = vec![self.server_config().await?.path];
+        sources.extend(self.members().iter().map(|it| self.volumes.pvc(it)));
         let mut found = Vec::new();
         for job in self.cluster.list::<CronJob>().await? {
             let mut maps = Vec::new();
@@ -83,8 +80,7 @@ impl KubernetesPlatform {
 }
 
 fn template_of(job: &CronJob) -> Option<&PodTemplateSpec> {
-    let job = job.spec.as_ref()?.job_template.spec.as_ref()?;
-    Some(&job.template)
+    Some(&job.spec.as_ref()?.job_template.spec.as_ref()?.template)
 }
 
 /// Returns the names of the `ConfigMaps` that the pods mount, which may hold their scripts.
@@ -94,8 +90,7 @@ fn mounted_maps(template: &PodTemplateSpec) -> impl Iterator<Item = &str> {
 }
 
 fn containers(pod: &PodSpec) -> impl Iterator<Item = &Container> {
-    let first = pod.init_containers.iter().flatten();
-    first.chain(&pod.containers)
+    pod.init_containers.iter().flatten().chain(&pod.containers)
 }
 
 /// Judges a CronJob by its text; `None` if it does not look like a backup of the server.
@@ -108,8 +103,7 @@ fn recognize(job: &CronJob, maps: Vec<ConfigMap>, sources: &[String]) -> Option<
     let has_any = |phrases: &[&str]| phrases.iter().any(|it| text.contains(it));
     let has_word = |known: &[&str]| {
         let is_part = |it: char| it.is_alphanumeric() || "-_".contains(it);
-        let mut words = text.split(|it| !is_part(it));
-        words.any(|it| known.contains(&it))
+        text.split(|it| !is_part(it)).any(|it| known.contains(&it))
     };
     let name = job.name_any();
     let is_named = NAMES.iter().any(|it| name.contains(it));
@@ -122,9 +116,7 @@ fn recognize(job: &CronJob, maps: Vec<ConfigMap>, sources: &[String]) -> Option<
         Some((it.name.as_str(), source.claim_name.as_str()))
     });
     let claims: Vec<(&str, &str)> = claims.collect();
-    let reads_source = sources
-        .iter()
-        .any(|it| text.contains(it.as_str()) || claims.iter().any(|(_, claim)| claim == it));
+    let reads = |it: &String| text.contains(it) || claims.iter().any(|(_, claim)| claim == it);
     let method = if has_any(&SAVES) || is_agent {
         // A job that also restores must not run at another time than its own.
         if has_any(&RESTORES) {
@@ -132,7 +124,7 @@ fn recognize(job: &CronJob, maps: Vec<ConfigMap>, sources: &[String]) -> Option<
         } else {
             BackupMethod::Snapshot
         }
-    } else if reads_source && has_word(&COPIERS) {
+    } else if sources.iter().any(reads) && has_word(&COPIERS) {
         BackupMethod::Volume
     } else if !is_named || !is_of_server {
         return None;
@@ -188,17 +180,12 @@ fn text_of(pod: &PodSpec, maps: Vec<ConfigMap>) -> String {
         let paths = mount_paths(pod, &name);
         if files.len() == all && paths.iter().any(|it| text.contains(it)) {
             // They are run by their directory, or mounted under other names.
-            for (_, file) in files {
-                text = text + "\n" + &file;
-            }
+            text.extend(files.iter().flat_map(|(_, file)| ["\n", file]));
         }
     }
-    let lines = text.lines().map(code_of);
+    let words = text.lines().map(code_of).flat_map(str::split_whitespace);
     // Without the ends of continued lines.
-    let words = lines
-        .flat_map(str::split_whitespace)
-        .filter(|it| *it != "\\");
-    words.collect::<Vec<_>>().join(" ")
+    words.filter(|it| *it != "\\").join(" ")
 }
 
 #[cfg(test)]

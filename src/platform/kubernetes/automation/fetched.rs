@@ -21,9 +21,8 @@ impl KubernetesPlatform {
             return Ok(Vec::new());
         };
         let id = ObjectId::new("", "Secret", &metadata);
-        let mut owners = self
-            .find_owners(vec![(id.clone(), metadata.clone())])
-            .await?;
+        let objects = vec![(id.clone(), metadata.clone())];
+        let mut owners = self.find_owners(objects).await?;
         owners.retain(|it| match &*it.id.kind {
             KUSTOMIZATION => flux_owners(&metadata).any(|own| own == it.id),
             APPLICATION => find_resource(&it.object, &id).is_some(),

@@ -90,8 +90,7 @@ impl KubernetesPlatform {
         let params = ListParams::default().labels(&selector);
         let jobs = self.cluster.api::<Job>();
         let all = call("listing Jobs", jobs.list(&params)).await?;
-        let names = all.items.into_iter().filter_map(|job| job.metadata.name);
-        Ok(names.collect())
+        Ok(all.into_iter().filter_map(|it| it.metadata.name).collect())
     }
 
     /// Removes a copy with its pods and waits until they are gone.
@@ -125,11 +124,11 @@ impl Jobs for KubernetesPlatform {
                  others in a runbook of your own (`baoctl runbook show reseed`)"
             )));
         }
-        let missing = missing_permissions(self, &self.options.namespace, &RESEED).await?;
+        let missing = missing_permissions(self, namespace, &RESEED).await?;
+        let names = missing.join(", ");
         Ok((!missing.is_empty()).then(|| {
             format!(
-                "missing permissions to run Jobs again: {}; grant them, see `baoctl docs rbac`",
-                missing.join(", ")
+                "missing permissions to run Jobs again: {names}; grant them, see `baoctl docs rbac`"
             )
         }))
     }

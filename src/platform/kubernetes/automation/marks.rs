@@ -55,9 +55,7 @@ impl KubernetesPlatform {
             let annotations = owner.object.annotations_mut();
             annotations.entry(mark.to_owned()).or_insert(value);
         }
-        Ok(Some(format!(
-            "{} delete configmap {name}",
-            self.cluster.kubectl()
-        )))
+        let kubectl = self.cluster.kubectl();
+        Ok(Some(format!("{kubectl} delete configmap {name}")))
     }
 }

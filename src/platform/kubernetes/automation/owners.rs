@@ -1,6 +1,6 @@
 //! Finds the reconcilers that restore an object from its source: Flux and Argo CD.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::ResourceExt;
@@ -92,10 +92,14 @@ impl Owner {
     }
 }
 
+fn find_label<'a>(metadata: &'a ObjectMeta, name: &str) -> Option<&'a str> {
+    metadata.labels.as_ref()?.get(name).map(String::as_str)
+}
+
 /// Returns the Flux reconcilers in an object's labels.
 pub(super) fn flux_owners(metadata: &ObjectMeta) -> impl Iterator<Item = ObjectId> + use<'_> {
     RECONCILERS.into_iter().filter_map(move |(kind, group)| {
-        let label = |field: &str| metadata.labels.as_ref()?.get(&format!("{group}/{field}"));
+        let label = |field: &str| find_label(metadata, &format!("{group}/{field}"));
         let (namespace, name) = (label("namespace")?, label("name")?);
         Some(ObjectId::named(group, kind, namespace, name))
     })
@@ -123,12 +127,9 @@ pub(crate) fn is_reconciler(manager: &str) -> bool {
 fn is_from_argo_cd(metadata: &ObjectMeta) -> bool {
     let managers = metadata.managed_fields.iter().flatten();
     let mut managers = managers.filter_map(|it| it.manager.as_deref());
-    let has = |marks: &Option<BTreeMap<String, String>>, name| {
-        marks.as_ref().is_some_and(|it| it.contains_key(name))
-    };
     managers.any(|it| it.starts_with(ARGO_CD_MANAGER))
-        || has(&metadata.annotations, TRACKING_ID)
-        || has(&metadata.labels, TRACKING_LABEL)
+        || find_tracking_name(metadata).is_some()
+        || find_label(metadata, TRACKING_LABEL).is_some()
 }
 
 /// True if Flux or Argo CD applies the object itself, and not as a part of a Helm release.
@@ -171,10 +172,8 @@ fn select_applications<'a>(
     metadata: &ObjectMeta,
 ) -> Vec<&'a DynamicObject> {
     let tracked = find_tracking_name(metadata);
-    let label = |name: &str| metadata.labels.as_ref()?.get(name).map(String::as_str);
-    let mark = tracked
-        .or_else(|| label(TRACKING_LABEL))
-        .or_else(|| label(INSTANCE_LABEL));
+    let label = |name| find_label(metadata, name);
+    let mark = tracked.or(label(TRACKING_LABEL)).or(label(INSTANCE_LABEL));
     let listing = all.iter().filter(|it| find_resource(it, id).is_some());
     let (own, others): (Vec<_>, Vec<_>) = listing.partition(|it| {
         let destination = &it.data["spec"]["destination"];
@@ -293,12 +292,11 @@ impl KubernetesPlatform {
                     applications = Some(self.cluster.list_optional(ARGO_CD, APPLICATION).await?);
                 }
                 let all = applications.as_deref().unwrap_or_default();
-                let mut is_known = id.kind == APPLICATION;
-                for it in select_applications(all, &id, &metadata) {
-                    owners.push(self.describe_application(it.clone()).await?);
-                    is_known = true;
+                let selected = select_applications(all, &id, &metadata);
+                for it in &selected {
+                    owners.push(self.describe_application((*it).clone()).await?);
                 }
-                if !is_known {
+                if selected.is_empty() && id.kind != APPLICATION {
                     owners.push(trace_of_argo_cd(self.cluster.context(), &id, &metadata));
                 }
             }
@@ -316,19 +314,17 @@ impl KubernetesPlatform {
     /// Describes an Application, with the obstacle that its `ApplicationSet` is.
     async fn describe_application(&self, mut application: DynamicObject) -> Result<Owner> {
         let id = ObjectId::new(ARGO_CD, APPLICATION, &application.metadata);
-        let mut owners = application.owner_references().iter();
-        let Some(owner) = owners.find(|it| it.kind == APPLICATION_SET) else {
-            return Ok(Owner::new(id, application, None));
-        };
-        let set = ObjectId::named(ARGO_CD, APPLICATION_SET, &id.namespace, &owner.name);
-        let Some(set) = self.find_object(&set).await? else {
-            return Ok(Owner::new(id, application, None));
-        };
-        if has_rolling_sync(&set.data) {
-            // The set turns the automated sync off, and does the same itself.
-            application.data["spec"]["syncPolicy"]["automated"] = json!({});
+        let (mut owners, mut obstacle) = (application.owner_references().iter(), None);
+        if let Some(owner) = owners.find(|it| it.kind == APPLICATION_SET)
+            && let set = ObjectId::named(ARGO_CD, APPLICATION_SET, &id.namespace, &owner.name)
+            && let Some(set) = self.find_object(&set).await?
+        {
+            if has_rolling_sync(&set.data) {
+                // The set turns the automated sync off, and does the same itself.
+                application.data["spec"]["syncPolicy"]["automated"] = json!({});
+            }
+            obstacle = find_set_obstacle(self.cluster.context(), &set, &id.name);
         }
-        let obstacle = find_set_obstacle(self.cluster.context(), &set, &id.name);
         Ok(Owner::new(id, application, obstacle))
     }
 }
@@ -376,14 +372,12 @@ fn trace_of_argo_cd(context: &str, id: &ObjectId, metadata: &ObjectMeta) -> Owne
     let owner = ObjectId::named(ARGO_CD, APPLICATION, "", application);
     let is_off = annotation(SYNC_IS_OFF).as_deref() == Some("off");
     let automated = if is_off { Value::Null } else { json!({}) };
-    let object = DynamicObject {
+    let mut object = DynamicObject {
         types: None,
-        metadata: ObjectMeta {
-            name: Some(owner.name.clone()),
-            ..ObjectMeta::default()
-        },
+        metadata: ObjectMeta::default(),
         data: json!({"spec": {"syncPolicy": {"automated": automated}}}),
     };
+    object.metadata.name = Some(owner.name.clone());
     let obstacle = format!(
         "an Argo CD outside this cluster manages {kind} {name}. Turn off its automated sync there until Git has \
          the release on Raft: argocd app set APPLICATION --sync-policy none. Then confirm it here: {kubectl} annotate \
@@ -397,14 +391,10 @@ fn trace_of_argo_cd(context: &str, id: &ObjectId, metadata: &ObjectMeta) -> Owne
 
 /// Returns the command that applies a merge patch by hand.
 pub(super) fn patch_command(context: &str, id: &ObjectId, patch: &Value) -> String {
-    let kind = id.kind.to_lowercase();
-    format!(
-        "{} patch {kind}.{} {} --type=merge -p {}",
-        kubectl(context, &id.namespace),
-        id.group,
-        id.name,
-        quote(&patch.to_string())
-    )
+    let (kind, group, name) = (id.kind.to_lowercase(), &id.group, &id.name);
+    let (kubectl, patch) = (kubectl(context, &id.namespace), patch.to_string());
+    let patch = quote(&patch);
+    format!("{kubectl} patch {kind}.{group} {name} --type=merge -p {patch}")
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use itertools::Itertools;
 use k8s_openapi::api::batch::v1::{CronJob, Job};
 use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod, PodSpec, ServiceAccount};
 use kube::{Resource, ResourceExt};
@@ -24,7 +25,7 @@ use crate::platform::kubernetes::pods::status::check_start;
 use crate::platform::kubernetes::release::{helm::Values, layout::source_of};
 use crate::platform::kubernetes::volume::{helper_pod, job_files::JobFile};
 use crate::platform::schedule::{LOGIN, SCRIPT, Schedule, Scheduler};
-use crate::platform::{JobState, Jobs, Result, bail, refused};
+use crate::platform::{JobState, Jobs, Result, bail, ensure, refused};
 
 /// The label of a schedule's objects and pods; its value is the release.
 const LABEL: &str = "baoctl/backup";
@@ -61,7 +62,7 @@ impl KubernetesPlatform {
     async fn build_own_job(&self, schedule: &Schedule) -> Result<Vec<Value>> {
         // With the members that `scale` may add.
         let members = (0..self.options.members.max(5)).rev();
-        let addresses = members.map(|it| self.internal_url(&self.layout.member(it)));
+        let mut addresses = members.map(|it| self.internal_url(&self.layout.member(it)));
         let (mut pod, name) = (json!(self.build_backup_pod().await?), self.backup_name());
         let role = format!("role={LOGIN}");
         pod["containers"][0]["command"] = json!(["sh", "-c", SCRIPT, "sh", role, JWT]);
@@ -71,15 +72,12 @@ impl KubernetesPlatform {
             {"name": "DIRECTORY", "value": "/snapshots"},
             {"name": "PREFIX", "value": schedule.prefix},
             {"name": "KEEP", "value": schedule.keep.to_string()},
-            {"name": "ADDRESSES", "value": addresses.collect::<Vec<_>>().join(" ")},
+            {"name": "ADDRESSES", "value": addresses.join(" ")},
         ]);
+        let of_member = self.volumes.pvc(&schedule.member);
         let like: PersistentVolumeClaim = match self.cluster.find(&name).await? {
             Some(existing) => existing,
-            None => {
-                self.cluster
-                    .get(&self.volumes.pvc(&schedule.member))
-                    .await?
-            }
+            None => self.cluster.get(&of_member).await?,
         };
         let like = like.spec.unwrap_or_default();
         Ok(vec![
@@ -106,10 +104,9 @@ impl KubernetesPlatform {
         }
         for it in &mut objects {
             // Without these, helm refuses to render objects that exist.
-            it["metadata"]["annotations"]["meta.helm.sh/release-name"] =
-                json!(self.options.release);
-            it["metadata"]["annotations"]["meta.helm.sh/release-namespace"] =
-                json!(self.options.namespace);
+            let annotations = &mut it["metadata"]["annotations"];
+            annotations["meta.helm.sh/release-name"] = json!(self.options.release);
+            annotations["meta.helm.sh/release-namespace"] = json!(self.options.namespace);
         }
         Ok(objects)
     }
@@ -188,11 +185,10 @@ impl KubernetesPlatform {
     async fn apply_own<K: Object>(&self, object: &Value, mode: ApplyMode<'_>) -> Result<String> {
         let (kind, name) = (K::kind(&()), from_json::<K>(object.clone())?.name_any());
         let found = self.cluster.find::<K>(&name).await?;
-        if kind != PVC && found.is_some_and(|it| !it.labels().contains_key(LABEL)) {
-            bail!(
-                "{kind} {name} exists and was not created by baoctl: keep using it, or remove it"
-            );
-        }
+        ensure!(
+            kind == PVC || found.is_none_or(|it| it.labels().contains_key(LABEL)),
+            "{kind} {name} exists and was not created by baoctl: keep using it, or remove it"
+        );
         let (_, conflicts) = apply::<K>(&self.cluster, object, mode).await?;
         Ok(match conflicts.first().map(|it| &it.manager) {
             Some(other) => format!(

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use itertools::Itertools;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::ResourceExt;
 use kube::api::{DynamicObject, ListParams};
@@ -24,7 +25,7 @@ use crate::platform::kubernetes::api::wait::wait_for;
 use crate::platform::kubernetes::release::spec::ReleaseSpec;
 use crate::platform::{
     Automation, AutomationControl, ClusterRelease, Error, Instance, PreviousRelease,
-    ReleaseControl, ReleaseMaker, Result, Servers, SuspendedBy, bail, refused,
+    ReleaseControl, ReleaseMaker, Result, Servers, SuspendedBy, bail, ensure, refused,
 };
 
 /// Time for the source to be fetched. Flux does that each minute to each hour.
@@ -58,14 +59,10 @@ impl KubernetesPlatform {
         let makers = self.makers_of(&set, metadata).await?;
         let mut all = self.find_automation().await?;
         all.retain(|it| it.reconciles && it.suspended == Some(SuspendedBy::Run));
-        let (makers, others): (Vec<_>, Vec<_>) = all
-            .into_iter()
-            .partition(|it| makers.iter().any(|maker| is_same(maker, it)));
-        if makers.is_empty()
-            && let Some(first) = others
-                .iter()
-                .find(|it| is_applied && it.kind == KUSTOMIZATION)
-        {
+        let is_maker = |it: &Automation| makers.iter().any(|maker| is_same(maker, it));
+        let (makers, others): (Vec<_>, Vec<_>) = all.into_iter().partition(is_maker);
+        let kustomization = others.iter().find(|it| it.kind == KUSTOMIZATION);
+        if let Some(first) = kustomization.filter(|_| makers.is_empty() && is_applied) {
             bail!(
                 "{first} applies the release itself, so baoctl cannot see what it would change. Compare \
                  with `flux diff kustomization {}`, then resume it: {}",
@@ -87,7 +84,8 @@ impl KubernetesPlatform {
             self.annotate(it, request, armed).await?;
         }
         for it in first {
-            self.request_source(it, armed).await;
+            // Without the right to ask, Flux fetches it later.
+            let _ = self.request_source(it, armed).await;
             self.toggle(it, armed).await?;
         }
         for it in last.iter().filter(|it| it.kind == APPLICATION) {
@@ -113,23 +111,17 @@ impl KubernetesPlatform {
             .await?;
         // Git may have the rules of the run's own policy by now.
         self.remove_needless_policy(armed).await?;
-        let names: Vec<String> = all.iter().map(ToString::to_string).collect();
-        let now = self.servers().await?;
-        let restarted = now
-            .iter()
-            .filter(|(member, it)| before.servers.get(*member) != Some(*it));
-        let restarted: Vec<&str> = restarted.map(|it| it.0.as_str()).collect();
+        let mut restarted = self.servers().await?;
+        restarted.retain(|member, it| before.servers.get(member) != Some(it));
         let servers = if meter.is_interrupted() {
             "a signal has ended the watch for changes".to_owned()
         } else if restarted.is_empty() {
             "no server restarted".to_owned()
         } else {
-            format!("restarted: {}", restarted.join(", "))
+            format!("restarted: {}", restarted.keys().join(", "))
         };
-        Ok(format!(
-            "{} manage the release again; {servers}",
-            names.join(", ")
-        ))
+        let names = all.iter().join(", ");
+        Ok(format!("{names} manage the release again; {servers}"))
     }
 
     pub(super) async fn set_id(&self) -> Result<(ObjectId, ObjectMeta)> {
@@ -166,11 +158,11 @@ impl KubernetesPlatform {
             "lastAppliedRevision",
             "revision",
         ];
-        let mut revisions = revisions.iter().filter_map(|it| status[it].as_str());
+        let commit = revisions
+            .iter()
+            .find_map(|it| find_commit(status[it].as_str()?));
         Ok(Some(ReleaseMaker {
-            commit: revisions
-                .find_map(find_commit)
-                .or_else(|| find_commit_of_values(&maker.object.data)),
+            commit: commit.or_else(|| find_commit_of_values(&maker.object.data)),
             kind: maker.id.kind,
             name: maker.id.name,
             spec: maker.object.data["spec"].clone(),
@@ -203,22 +195,19 @@ impl KubernetesPlatform {
         merge_patch(&api, &it.name, &patch, format!("annotating {it}"), armed).await
     }
 
-    /// Asks Flux to fetch the source of a Kustomization. Without the right to, it does so later.
-    async fn request_source(&self, it: &Automation, armed: &Armed) {
-        let request = async {
-            let Some(api) = self.api_of(it).await? else {
-                return Ok(());
-            };
-            let object = call(format!("reading {it}"), api.get(&it.name)).await?;
-            let source = ObjectId::source_of(&object, &it.namespace);
-            let Some(resource) = self.cluster.resource(&source.group, &source.kind).await? else {
-                return Ok(());
-            };
-            let patch = json!({"metadata": {"annotations": {REQUEST: now()}}});
-            let api = self.cluster.dynamic(&source.namespace, &resource);
-            merge_patch(&api, &source.name, &patch, "asking for the source", armed).await
+    /// Asks Flux to fetch the source of a Kustomization.
+    async fn request_source(&self, it: &Automation, armed: &Armed) -> Result<()> {
+        let Some(api) = self.api_of(it).await? else {
+            return Ok(());
         };
-        let _: Result<()> = request.await;
+        let object = call(format!("reading {it}"), api.get(&it.name)).await?;
+        let source = ObjectId::source_of(&object, &it.namespace);
+        let Some(resource) = self.cluster.resource(&source.group, &source.kind).await? else {
+            return Ok(());
+        };
+        let patch = json!({"metadata": {"annotations": {REQUEST: now()}}});
+        let api = self.cluster.dynamic(&source.namespace, &resource);
+        merge_patch(&api, &source.name, &patch, "asking for the source", armed).await
     }
 
     /// Waits until what makes the release would change nothing. `above` brings it from Git.
@@ -229,11 +218,10 @@ impl KubernetesPlatform {
         meter: &dyn Meter,
     ) -> Result<()> {
         let observe = || async {
-            if meter.is_interrupted() {
-                bail!(
-                    "stopped before Git had what runs: Flux or Argo CD stays suspended. Repeat the command"
-                );
-            }
+            ensure!(
+                !meter.is_interrupted(),
+                "stopped before Git had what runs: Flux or Argo CD stays suspended. Repeat the command"
+            );
             let found = match self.find_changes(now).await {
                 Ok(found) if found.is_empty() => return Ok(Ok(())),
                 Ok(mut found) => {
@@ -255,49 +243,37 @@ impl KubernetesPlatform {
         })
     }
 
+    /// Lists what would change in the release if its makers acted on it, in words.
     async fn find_changes(&self, now: &ReleaseSpec) -> Result<Vec<String>> {
         let (set, metadata) = self.set_id().await?;
         let mut found = Vec::new();
         for maker in self.makers_of(&set, metadata).await? {
-            found.extend(self.changes_by(&maker, &set, now).await?);
-        }
-        Ok(found)
-    }
-
-    /// Lists what would change in the release if this acted on it, in words.
-    async fn changes_by(
-        &self,
-        maker: &Owner,
-        set: &ObjectId,
-        now: &ReleaseSpec,
-    ) -> Result<Vec<String>> {
-        let name = format!("{} {}", maker.id.kind, maker.id.name);
-        if maker.id.kind == APPLICATION {
-            let map = &self.config_source.object;
-            let config = ObjectId::named("", "ConfigMap", &set.namespace, map);
-            let listed = [set, &config].map(|it| find_resource(&maker.object, it));
-            let is_synced = !maker.object.annotations().contains_key(REFRESH)
-                && listed.iter().flatten().all(|it| it["status"] == "Synced");
-            // Only Argo CD renders its source. Git has more than the run applied, such as the hook.
-            let change = format!(
-                "{name} is out of sync. After the merge, run `argocd app diff {0}`. If it shows no change to storage, \
-                 replicas, image or seal, run `argocd app sync {0}`. If its values are in the Application itself, do \
-                 both with what applies that",
-                maker.id.name
-            );
-            return Ok(if is_synced { Vec::new() } else { vec![change] });
-        }
-        if maker.object.data["spec"]["suspend"] != true {
-            bail!(
+            let name = format!("{} {}", maker.id.kind, maker.id.name);
+            if maker.id.kind == APPLICATION {
+                let map = &self.config_source.object;
+                let config = ObjectId::named("", "ConfigMap", &set.namespace, map);
+                let listed = [&set, &config].map(|it| find_resource(&maker.object, it));
+                let is_synced = !maker.object.annotations().contains_key(REFRESH)
+                    && listed.iter().flatten().all(|it| it["status"] == "Synced");
+                // Only Argo CD renders its source. Git has more than the run applied, such as the hook.
+                let change = format!(
+                    "{name} is out of sync. After the merge, run `argocd app diff {0}`. If it shows no change to storage, \
+                     replicas, image or seal, run `argocd app sync {0}`. If its values are in the Application itself, do \
+                     both with what applies that",
+                    maker.id.name
+                );
+                found.extend((!is_synced).then_some(change));
+                continue;
+            }
+            ensure!(
+                maker.object.data["spec"]["suspend"] == true,
                 "{name} runs already, before its values were compared: its source in Git has `suspend: false`. \
                  Remove that line, then repeat the command"
             );
+            let changes = self.changes_by_flux(&maker.object, now).await?;
+            found.extend(changes.iter().map(|it| format!("{name}: {it}")));
         }
-        let found = self.changes_by_flux(&maker.object, now).await?;
-        Ok(found
-            .into_iter()
-            .map(|it| format!("{name}: {it}"))
-            .collect())
+        Ok(found)
     }
 
     /// Watches the release while the reconcilers take over. If it changes, it is changed back.
@@ -329,11 +305,10 @@ impl KubernetesPlatform {
             if ready.is_none()
                 && let Some(failure) = self.find_failure(resumed).await.or_else(patient)?
             {
-                if began.elapsed() >= READY_LIMIT {
-                    bail!(
-                        "Flux or Argo CD manages the release again, but has not applied all of Git: {failure}. See `flux get all -A` or `argocd app list`"
-                    );
-                }
+                ensure!(
+                    began.elapsed() < READY_LIMIT,
+                    "Flux or Argo CD manages the release again, but has not applied all of Git: {failure}. See `flux get all -A` or `argocd app list`"
+                );
                 meter.waiting(&format!("Git to be applied: {failure}"));
             } else if ready.get_or_insert_with(Instant::now).elapsed() >= watch {
                 return Ok(());
@@ -428,10 +403,7 @@ pub(super) fn find_commit_of_values(application: &Value) -> Option<String> {
     if let Some(index) = indices.last() {
         return commit(index);
     }
-    let mut commits = (0..sources.len()).filter_map(commit);
-    commits
-        .next()
-        .filter(|first| commits.all(|it| it == *first))
+    (0..sources.len()).filter_map(commit).all_equal_value().ok()
 }
 
 /// Accepts an error that a later attempt may not have, and returns its text.

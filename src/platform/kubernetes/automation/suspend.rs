@@ -16,8 +16,9 @@ use crate::model::Meter;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::apply::merge_patch;
 use crate::platform::kubernetes::api::client::{call, ignore_missing};
+use crate::platform::kubernetes::api::fields::list;
 use crate::platform::{
-    Automation, AutomationControl, Error, ReleaseMaker, Result, SuspendedBy, refused,
+    Automation, AutomationControl, ReleaseMaker, Result, SuspendedBy, bail, refused,
 };
 
 /// The annotation on what a run suspended; its value is the release.
@@ -34,24 +35,19 @@ fn batch_resource(kind: &str) -> ApiResource {
 
 /// True for a Job that has completed or failed.
 fn has_ended(object: &Value) -> bool {
-    let conditions = object["status"]["conditions"].as_array();
-    conditions.into_iter().flatten().any(|it| {
+    list(&object["status"]["conditions"]).any(|it| {
         matches!(it["type"].as_str(), Some("Complete" | "Failed")) && it["status"] == "True"
     })
 }
 
 /// Returns the merge patch that reverses `patch` on `object`.
 fn reverse(patch: &Value, object: &Value) -> Value {
-    match patch {
-        Value::Object(fields) => {
-            let fields = fields.iter();
-            fields
-                .map(|(name, patch)| (name.clone(), reverse(patch, &object[name])))
-                .collect()
-        }
+    let Value::Object(fields) = patch else {
         // Null, which removes the field, if the object does not have it.
-        _ => object.clone(),
-    }
+        return object.clone();
+    };
+    let reversed = |(name, patch)| (name, reverse(patch, &object[name]));
+    fields.iter().map(reversed).collect()
 }
 
 /// Returns true if an object with this specification is suspended, and the patch that does it.
@@ -76,12 +72,10 @@ fn describe_automation(
     let annotation = |name: &str| object.metadata.annotations.as_ref()?.get(name).cloned();
     let recorded = annotation(RESUME).and_then(|it| serde_json::from_str::<Value>(&it).ok());
     let (by, patch) = if is_suspended {
+        let unsuspend = json!({"spec": {"suspend": false}});
         match recorded.filter(|_| annotation(SUSPENDED).as_deref() == Some(release)) {
             Some(before) => (Some(SuspendedBy::Run), before),
-            None => (
-                Some(SuspendedBy::Others),
-                json!({"spec": {"suspend": false}}),
-            ),
+            None => (Some(SuspendedBy::Others), unsuspend),
         }
     } else {
         let mut patch = json!({"metadata": {"annotations": {
@@ -184,10 +178,8 @@ impl AutomationControl for KubernetesPlatform {
 
     async fn toggle(&self, automation: &Automation, armed: &Armed) -> Result<()> {
         let command = &automation.command;
-        if let Some(obstacle) = &automation.obstacle
-            && automation.suspended.is_none()
-        {
-            return Err(Error::Refused(obstacle.clone()));
+        if let (Some(obstacle), None) = (&automation.obstacle, automation.suspended) {
+            bail!("{obstacle}");
         }
         let Some(api) = self.api_of(automation).await? else {
             return Ok(());

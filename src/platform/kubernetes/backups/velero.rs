@@ -1,5 +1,6 @@
 //! Asks Velero for a backup as its Schedules do, and finds the source's volume in the result.
 
+use itertools::Itertools;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::ResourceExt;
 use kube::api::DynamicObject;
@@ -7,6 +8,7 @@ use serde_json::{Value, json};
 
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::client::unless_forbidden;
+use crate::platform::kubernetes::api::fields::list;
 use crate::platform::{JobState, Result};
 
 pub(super) const GROUP: &str = "velero.io";
@@ -25,34 +27,26 @@ const WHY_SKIPPED: &str = "without snapshots Velero copies a volume only if its 
 
 /// Returns the specification of a backup of `namespace`.
 fn build_spec(namespace: &str, locations: &[DynamicObject], schedules: &[DynamicObject]) -> Value {
-    let names = |list: &Value| {
-        let patterns = list.as_array().into_iter().flatten();
-        patterns
-            .filter_map(Value::as_str)
-            .any(|it| match it.split_once('*') {
-                Some((start, end)) => namespace.starts_with(start) && namespace.ends_with(end),
-                None => it == namespace,
-            })
+    let names = |patterns: &Value| {
+        let mut patterns = list(patterns).filter_map(Value::as_str);
+        patterns.any(|it| match it.split_once('*') {
+            Some((start, end)) => namespace.starts_with(start) && namespace.ends_with(end),
+            None => it == namespace,
+        })
     };
+    let is_set = |field: &Value| *field == true || field.is_object();
     let specs = schedules.iter().map(|it| &it.data["spec"]);
     let template = specs
         .filter(|it| it["paused"] != true)
         .map(|it| &it["template"])
         .filter(|it| it["includedNamespaces"][0].is_null() || names(&it["includedNamespaces"]))
         .filter(|it| !names(&it["excludedNamespaces"]))
-        .max_by_key(|it| {
-            METHOD
-                .iter()
-                .any(|field| it[field] == true || it[field].is_object())
-        })
+        .max_by_key(|it| METHOD.iter().any(|field| is_set(&it[field])))
         .unwrap_or(&Value::Null);
     let location = locations.iter().max_by_key(|it| {
         let is_scheduled = template["storageLocation"] == it.name_any();
-        (
-            is_scheduled,
-            it.data["spec"]["default"] == true,
-            it.name_any() == "default",
-        )
+        let is_default = it.data["spec"]["default"] == true;
+        (is_scheduled, is_default, it.name_any() == "default")
     });
     let mut spec = json!({
         "includedNamespaces": [namespace],
@@ -74,25 +68,19 @@ fn build_spec(namespace: &str, locations: &[DynamicObject], schedules: &[Dynamic
 }
 
 fn count_snapshots(status: &Value, state: &str) -> u64 {
-    let fields = ["volumeSnapshots", "csiVolumeSnapshots"].iter();
-    fields
-        .filter_map(|it| status[format!("{it}{state}")].as_u64())
-        .sum()
+    let count = |kind: &str| status[format!("{kind}{state}")].as_u64().unwrap_or(0);
+    count("volumeSnapshots") + count("csiVolumeSnapshots")
 }
 
 /// Judges a backup by its status alone.
 fn judge_status(status: &Value) -> JobState {
+    let lacks_one = count_snapshots(status, "Completed") < count_snapshots(status, "Attempted");
     match status["phase"].as_str().unwrap_or("New") {
-        "Completed"
-            if count_snapshots(status, "Completed") < count_snapshots(status, "Attempted") =>
-        {
-            JobState::Failed("a snapshot of a volume failed".to_owned())
-        }
+        "Completed" if lacks_one => JobState::Failed("a snapshot of a volume failed".to_owned()),
         "Completed" => JobState::Complete,
         // It has no log, and its count of errors is 0.
         phase @ "FailedValidation" => {
-            let errors = status["validationErrors"].as_array().into_iter().flatten();
-            let errors: Vec<&str> = errors.filter_map(Value::as_str).collect();
+            let mut errors = list(&status["validationErrors"]).filter_map(Value::as_str);
             JobState::Failed(format!("{phase}: {}", errors.join("; ").replace('\n', " ")))
         }
         phase @ ("Failed" | "PartiallyFailed" | "Deleting") => {
@@ -133,10 +121,9 @@ fn has_volume(
     let is_by_driver =
         has_snapshot_class && status["csiVolumeSnapshotsCompleted"].as_u64() > Some(0);
     let has_policy = backup.data["spec"]["resourcePolicy"].is_object();
-    let others = pvcs
-        .iter()
-        .filter(|it| *it != source && may_have_snapshot(it));
-    let others = others.filter(|it| has_policy || !is_by_driver && class(it) != class(source));
+    let may_differ = |it| has_policy || !is_by_driver && class(it) != class(source);
+    let others = pvcs.iter().filter(|it| *it != source);
+    let others = others.filter(|it| may_have_snapshot(it) && may_differ(*it));
     is_copied(source)
         || may_have_snapshot(source) && count_snapshots(status, "Completed") > others.count() as u64
 }
@@ -144,10 +131,8 @@ fn has_volume(
 impl KubernetesPlatform {
     /// Returns the locations that Velero can write to.
     pub(super) async fn velero_locations(&self) -> Result<Vec<DynamicObject>> {
-        let mut all = self
-            .cluster
-            .list_optional(GROUP, "BackupStorageLocation")
-            .await?;
+        let kind = "BackupStorageLocation";
+        let mut all = self.cluster.list_optional(GROUP, kind).await?;
         all.retain(|it| {
             it.data["status"]["phase"] == "Available" && it.data["spec"]["accessMode"] != "ReadOnly"
         });

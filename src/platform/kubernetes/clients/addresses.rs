@@ -7,7 +7,7 @@ use kube::api::DynamicObject;
 use regex::Regex;
 use serde_json::Value;
 
-use crate::platform::{Error, Result};
+use crate::platform::{Result, refused};
 
 /// Fields that refer to another object, and its kind where they do not say it.
 const REFERENCES: [(&str, &str); 8] = [
@@ -40,9 +40,8 @@ impl Addresses {
         let url = format!(
             r"://(?<service>(?:{set}-\d+\.)?{set}(?:-(?:active|standby|ui|internal))?)(?:\.(?<namespace>[a-z0-9-]+))?(?:[^a-z0-9-]|$)"
         );
-        let url = Regex::new(&url).map_err(|error| Error::Refused(error.to_string()))?;
         Ok(Self {
-            url,
+            url: Regex::new(&url).map_err(|error| refused!("{error}"))?,
             namespace: namespace.to_owned(),
             sources: BTreeMap::new(),
         })

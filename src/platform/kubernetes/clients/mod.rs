@@ -60,10 +60,8 @@ impl KubernetesPlatform {
         for kind in SYNCED {
             let visit = |object| {
                 if let Some(service) = addresses.find(&object) {
-                    clients.push(Client {
-                        service,
-                        ..synced_client(kind, &object)
-                    });
+                    let client = synced_client(kind, &object);
+                    clients.push(Client { service, ..client });
                 }
             };
             self.search(EXTERNAL_SECRETS, kind, &mut found, visit)
@@ -110,11 +108,10 @@ impl KubernetesPlatform {
 
     /// True for the servers themselves, and for pods of a run.
     fn is_own_pod(&self, pod: &DynamicObject) -> bool {
-        let is_set = |kind: &str, name: &str| kind == "StatefulSet" && name == self.layout.set;
         let mut owners = pod.owner_references().iter();
         is_ours(pod)
             || pod.namespace().as_ref() == Some(&self.options.namespace)
-                && owners.any(|it| is_set(&it.kind, &it.name))
+                && owners.any(|it| it.kind == "StatefulSet" && it.name == self.layout.set)
     }
 
     /// Counts the failures that External Secrets recorded, by namespace and name.
@@ -134,8 +131,7 @@ impl KubernetesPlatform {
             let object = (object.0.unwrap_or_default(), object.1.unwrap_or_default());
             *failures.entry(object).or_default() += count;
         };
-        let listed = visit_pages(&events, params, "listing events", visit).await;
-        unless_forbidden(listed)?;
+        unless_forbidden(visit_pages(&events, params, "listing events", visit).await)?;
         Ok(failures)
     }
 }
@@ -163,10 +159,8 @@ impl Clients for KubernetesPlatform {
             let visit = |object| {
                 let client = synced_client(kind, &object);
                 let name = (client.namespace.clone(), client.name.clone());
-                states.push(Client {
-                    failures: failures.remove(&name).unwrap_or_default(),
-                    ..client
-                });
+                let failures = failures.remove(&name).unwrap_or_default();
+                states.push(Client { failures, ..client });
             };
             let all = self.cluster.visit_everywhere(EXTERNAL_SECRETS, kind, visit);
             all.await?;
@@ -196,7 +190,6 @@ impl Clients for KubernetesPlatform {
         let patch = json!({"metadata": {"annotations": {FORCE_SYNC: now}}});
         let api = self.cluster.dynamic(&client.namespace, &resource);
         let doing = format!("syncing {client}");
-        let patched = merge_patch(&api, &client.name, &patch, doing, armed).await;
-        ignore_missing(patched).map(drop)
+        ignore_missing(merge_patch(&api, &client.name, &patch, doing, armed).await).map(drop)
     }
 }

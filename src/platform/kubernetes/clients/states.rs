@@ -51,13 +51,11 @@ pub(super) fn synced_client(kind: &str, object: &DynamicObject) -> Client {
 fn syncs_again(spec: &Value) -> bool {
     let interval = spec["refreshInterval"].as_str().unwrap_or("1h");
     let policy = spec["refreshPolicy"].as_str().unwrap_or("Periodic");
-    let sources = list(&spec["data"]).chain(list(&spec["dataFrom"]));
-    let mut sources = sources
-        .map(|it| &it["sourceRef"])
-        .chain([&spec["selector"]]);
+    let mut sources = list(&spec["data"]).chain(list(&spec["dataFrom"]));
     let is_fixed = spec["target"]["immutable"] == true
         || spec["syncWindows"].is_object()
-        || sources.any(|it| it["generatorRef"].is_object());
+        || spec["selector"]["generatorRef"].is_object()
+        || sources.any(|it| it["sourceRef"]["generatorRef"].is_object());
     interval.contains(|it| matches!(it, '1'..='9')) && policy == "Periodic" && !is_fixed
 }
 
@@ -136,8 +134,8 @@ impl Workloads {
 /// Returns kind, namespace and name of what a person has created for a pod.
 fn workload_of(pod: &DynamicObject) -> (String, String, String) {
     let namespace = pod.namespace().unwrap_or_default();
-    let owners = pod.owner_references().iter();
-    let Some(owner) = owners.into_iter().find(|it| it.controller == Some(true)) else {
+    let mut owners = pod.owner_references().iter();
+    let Some(owner) = owners.find(|it| it.controller == Some(true)) else {
         return ("Pod".to_owned(), namespace, pod.name_any());
     };
     let template = pod.labels().get("pod-template-hash").map(String::as_str);
@@ -160,34 +158,27 @@ fn describe_pod(pod: &DynamicObject, since: Option<Timestamp>) -> PodState {
     let has_failed = |ended: &&Value| ended["exitCode"].as_i64().is_some_and(|it| it != 0);
     let mut reasons = containers().filter_map(|it| {
         let ended = Some(&it["state"]["terminated"]).filter(has_failed);
-        let reason = &ended.unwrap_or(&it["state"]["waiting"])["reason"];
-        reason.as_str()
+        ended.unwrap_or(&it["state"]["waiting"])["reason"].as_str()
     });
     let phase = status["phase"].as_str().unwrap_or("Pending");
     let is_ready =
         list(&status["conditions"]).any(|it| it["type"] == "Ready" && it["status"] == "True");
     let problem = (!is_ready && phase != "Succeeded").then(|| {
         let reason = reasons.next().or_else(|| status["reason"].as_str());
-        let not_ready = if phase == "Running" {
-            "not ready"
-        } else {
-            phase
-        };
-        reason.unwrap_or(not_ready).to_owned()
+        let not_ready = (phase == "Running").then_some("not ready");
+        reason.or(not_ready).unwrap_or(phase).to_owned()
     });
     let ends = containers().flat_map(|it| [&it["state"], &it["lastState"]]);
     let failures = ends.map(|it| &it["terminated"]).filter(has_failed);
     let is_since = |ended: &&Value| {
-        let at = ended["finishedAt"].as_str().and_then(|it| it.parse().ok());
-        at.zip(since)
-            .is_some_and(|(at, since): (Timestamp, _)| at >= since)
+        let at: Option<Timestamp> = ended["finishedAt"].as_str().and_then(|it| it.parse().ok());
+        at.zip(since).is_some_and(|(at, since)| at >= since)
     };
+    let restarts = containers().filter_map(|it| it["restartCount"].as_u64());
     PodState {
         created: pod.creation_timestamp(),
         problem,
-        restarts: containers()
-            .filter_map(|it| it["restartCount"].as_u64())
-            .sum(),
+        restarts: restarts.sum(),
         failures: failures.filter(is_since).count() as u64,
     }
 }

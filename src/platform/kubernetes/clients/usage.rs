@@ -30,11 +30,7 @@ impl Use {
         let has = |words: &[&str]| {
             let has_word = |text: &str| words.iter().any(|it| text.contains(it));
             let mut lines = text.lines().map(code_of).filter(|it| has_word(it));
-            lines.any(|line| {
-                NO_EFFECT
-                    .as_ref()
-                    .is_some_and(|it| it.split(line).any(has_word))
-            })
+            lines.any(|line| NO_EFFECT.iter().any(|it| it.split(line).any(has_word)))
         };
         // The second is the unsealer of Bank-Vaults.
         if has(&INITIALISES) || has(&["bank-vaults"]) && has(&["--init"]) {
@@ -59,9 +55,6 @@ pub(crate) fn join_texts(part: &Value) -> String {
 /// Returns a line without its comment.
 pub(crate) fn code_of(line: &str) -> &str {
     let code = line.split(" #").next().unwrap_or_default();
-    if code.trim_start().starts_with('#') {
-        ""
-    } else {
-        code
-    }
+    let is_comment = code.trim_start().starts_with('#');
+    if is_comment { "" } else { code }
 }

@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use itertools::Itertools;
 use k8s_openapi::api::core::v1::{Pod, Service};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use kube::ResourceExt;
-use kube::api::ListParams;
+use kube::api::{DynamicObject, ListParams};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -15,6 +16,7 @@ use crate::model::Finding;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::client::call;
 use crate::platform::kubernetes::api::exec::Shell;
+use crate::platform::kubernetes::api::fields::selector_of;
 use crate::platform::kubernetes::network::policy::{Members, selects};
 use crate::platform::kubernetes::network::ports::may_select;
 use crate::platform::{Result, Servers};
@@ -33,9 +35,8 @@ const REQUEST_LIMIT: Duration = Duration::from_secs(5);
 
 /// Checks each Service of the members. One that a route needs and that selects no pod is a failure.
 pub(super) async fn check_addresses(platform: &KubernetesPlatform) -> Result<Vec<Finding>> {
-    let members = platform
-        .policy_members(&platform.stateful_set().await?)
-        .await?;
+    let set = platform.stateful_set().await?;
+    let members = platform.policy_members(&set).await?;
     let (mut routes, mut findings) = (Vec::new(), Vec::new());
     for (group, kind) in ROUTES {
         match list_routes(platform, group, kind).await {
@@ -46,12 +47,11 @@ pub(super) async fn check_addresses(platform: &KubernetesPlatform) -> Result<Vec
     let services: Vec<Service> = platform.cluster.list().await?;
     let checks = services.iter().filter_map(|service| {
         let port = client_port(service, &members, platform.port)?;
-        let users = routes
-            .iter()
-            .filter(|(_, spec)| has_backend(spec, &service.name_any()));
-        let users: Vec<&str> = users.map(|(name, _)| name.as_str()).collect();
+        let name = service.name_any();
+        let users = routes.iter().filter(|(_, spec)| has_backend(spec, &name));
+        let users = users.map(|(route, _)| route).join(", ");
         let is_needless = is_for_standbys(service) && platform.members().len() == 1;
-        (!is_needless).then(|| check_service(platform, service, port, users.join(", ")))
+        (!is_needless).then(|| check_service(platform, service, port, users))
     });
     for checked in join_all(checks).await {
         findings.push(checked.unwrap_or_else(|it| failed_check(&it)));
@@ -71,10 +71,8 @@ async fn list_routes(
     let (namespace, params) = (&platform.options.namespace, ListParams::default());
     let api = platform.cluster.dynamic(namespace, &resource);
     let found = call(format!("listing each {kind}"), api.list(&params)).await?;
-    let named = found
-        .iter()
-        .map(|it| (format!("{kind} {}", it.name_any()), it.data["spec"].clone()));
-    Ok(named.collect())
+    let named = |it: DynamicObject| (format!("{kind} {}", it.name_any()), it.data["spec"].clone());
+    Ok(found.into_iter().map(named).collect())
 }
 
 /// True if the `spec` of a route names this Service.
@@ -117,12 +115,9 @@ async fn check_service(
     port: i32,
     routes: String,
 ) -> Result<Finding> {
-    let name = service.name_any();
+    let (name, namespace) = (service.name_any(), &platform.options.namespace);
     let scheme = if platform.tls { "https" } else { "http" };
-    let address = format!(
-        "-address={scheme}://{name}.{}.svc:{port}",
-        platform.options.namespace
-    );
+    let address = format!("-address={scheme}://{name}.{namespace}.svc:{port}");
     let what = match &*routes {
         "" => format!("Service {name}"),
         routes => format!("Service {name}, the backend of {routes},"),
@@ -146,26 +141,18 @@ async fn check_service(
         }
         sleep(Duration::from_secs(1)).await;
     }
-    let selector = json!({"matchLabels": service.spec.as_ref().map(|it| &it.selector)});
-    let pods: Vec<Pod> = platform.cluster.list().await?;
-    if pods
-        .iter()
-        .any(|pod| selects(&selector, |it| pod.labels().get(it)))
-    {
+    let selector = json!({"matchLabels": selector_of(service)});
+    let is_selected = |pod: &Pod| selects(&selector, |it| pod.labels().get(it));
+    if platform.cluster.list().await?.iter().any(is_selected) {
+        let message = format!("{what} does not answer the members: {last}");
         let hint = "try it from a client: a network policy may stop only the members";
-        return Ok(warn(
-            format!("{what} does not answer the members: {last}"),
-            hint,
-        ));
+        return Ok(warn(message, hint));
     }
     let message = format!("{what} selects no pod, so its clients are not served");
     let hint =
         "compare its selector with the members' labels; `service_registration` sets the leader's";
-    Ok(if routes.is_empty() {
-        warn(message, hint)
-    } else {
-        fail(message, hint)
-    })
+    let report = if routes.is_empty() { warn } else { fail };
+    Ok(report(message, hint))
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ use crate::model::Finding;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::client::call;
 use crate::platform::kubernetes::api::exec::Shell;
+use crate::platform::kubernetes::api::fields::list;
 use crate::platform::{Result, Servers};
 
 /// Prints the size and the free blocks of the volume with a file.
@@ -71,10 +72,9 @@ pub(super) async fn check_audit_logs(
         }
     }
     if problems.is_empty() {
-        let message = format!(
+        problems.push(pass(format!(
             "each member writes its audit log, and at least {least} % of each volume is free"
-        );
-        problems.push(pass(message));
+        )));
     }
     Ok(problems)
 }
@@ -82,9 +82,8 @@ pub(super) async fn check_audit_logs(
 async fn audit_files(platform: &KubernetesPlatform) -> Result<Vec<String>> {
     let devices = platform.server_config().await?.audit.into_values();
     let files = devices.filter_map(|mut it| it.options.remove("file_path"));
-    Ok(files
-        .filter(|it| it.starts_with('/') && !it.starts_with("/dev/"))
-        .collect())
+    let on_volumes = files.filter(|it| it.starts_with('/') && !it.starts_with("/dev/"));
+    Ok(on_volumes.collect())
 }
 
 /// Returns how many percent of the volume with a member's file are free, if that can be found out.
@@ -117,12 +116,9 @@ async fn ask_kubelet(platform: &KubernetesPlatform, member: &str, file: &str) ->
 
 /// Finds a pod's volume in the statistics of a kubelet.
 fn free_percent(stats: &Value, namespace: &str, pod: &str, volume: &str) -> Option<u64> {
-    let pods = stats["pods"].as_array()?;
-    let found = pods
-        .iter()
+    let found = list(&stats["pods"])
         .find(|it| it["podRef"]["namespace"] == namespace && it["podRef"]["name"] == pod)?;
-    let volumes = found["volume"].as_array()?;
-    let found = volumes.iter().find(|it| it["name"] == volume)?;
+    let found = list(&found["volume"]).find(|it| it["name"] == volume)?;
     (found["availableBytes"].as_u64()? * 100).checked_div(found["capacityBytes"].as_u64()?)
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use itertools::Itertools;
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;
 
@@ -10,7 +11,7 @@ use super::{fail, pass, warn};
 use crate::model::{Finding, StorageKind};
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::automation::backup_jobs::{BackupJob, BackupMethod};
-use crate::platform::{Automation, AutomationControl, Result, SecretName};
+use crate::platform::{AutomationControl, Result, SecretName};
 
 /// Field managers of tools that write Secrets, and a label and an annotation of one.
 const SECRET_MANAGERS: [&str; 2] = ["external-secrets", "sealed-secrets"];
@@ -65,10 +66,7 @@ pub(crate) async fn check_unseal_secret(platform: &KubernetesPlatform) -> Result
         pass(format!("no other tool manages Secret {name}"))
     } else {
         fail(
-            format!(
-                "Secret {name} is managed by {}",
-                Vec::from_iter(all).join(", ")
-            ),
+            format!("Secret {name} is managed by {}", all.iter().join(", ")),
             "suspend that tool: it would write the key back while it is stashed",
         )
     })
@@ -84,13 +82,12 @@ pub(crate) async fn check_automation(platform: &KubernetesPlatform) -> Result<Fi
             why,
         ));
     }
-    let acting = found.iter().filter(|it| it.acts());
-    let acting: Vec<String> = acting.map(Automation::to_string).collect();
+    let acting = found.iter().filter(|it| it.acts()).join(", ");
     Ok(if acting.is_empty() {
         pass("no active CronJob, Job, Flux reconciler or Argo CD application of the release")
     } else {
         warn(
-            format!("active automation: {}", acting.join(", ")),
+            format!("active automation: {acting}"),
             "nothing to do: the run suspends it before the outage, and resumes CronJobs and Jobs at the end",
         )
     })

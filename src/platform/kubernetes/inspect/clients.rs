@@ -20,11 +20,9 @@ pub(crate) async fn check_clients(platform: &KubernetesPlatform) -> (Finding, Fi
 fn check_unsealers(unsealers: &[Client], is_forbidden: bool) -> Finding {
     let names: Vec<String> = unsealers.iter().map(Client::to_string).collect();
     if !names.is_empty() {
+        let names = name_some(&names);
         return fail(
-            format!(
-                "{} would unseal the source during the outage",
-                name_some(&names)
-            ),
+            format!("{names} would unseal the source during the outage"),
             format!(
                 "stop it until the run has ended, for example with `kubectl scale --replicas=0`. \
                  Afterwards it has to unseal each member. If it does not unseal this server, \

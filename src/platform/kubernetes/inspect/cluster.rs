@@ -1,5 +1,6 @@
 //! Checks of images, credentials, volumes, networks, Services, budgets and nodes.
 
+use itertools::Itertools;
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{
@@ -13,7 +14,7 @@ use serde_json::{Value, json};
 use super::{fail, pass, warn};
 use crate::model::Finding;
 use crate::platform::kubernetes::KubernetesPlatform;
-use crate::platform::kubernetes::api::client::{Cluster, call};
+use crate::platform::kubernetes::api::client::{Cluster, call, unless_forbidden};
 use crate::platform::kubernetes::api::fields::{list, pod_labels, pod_of};
 use crate::platform::kubernetes::network::policy::selects;
 use crate::platform::kubernetes::pods::probe::{spec_image, template_image};
@@ -70,10 +71,8 @@ pub(crate) fn check_credentials(cluster: &Cluster) -> Option<Finding> {
 }
 
 fn check_lifetime(left: SignedDuration) -> Finding {
-    let found = format!(
-        "the kubeconfig's token expires in {} minutes",
-        left.as_mins().max(0)
-    );
+    let minutes = left.as_mins().max(0);
+    let found = format!("the kubeconfig's token expires in {minutes} minutes");
     if left < SignedDuration::from_mins(10) {
         fail(found, "log in again first")
     } else if left < SignedDuration::from_mins(50) {
@@ -114,8 +113,7 @@ fn reclaim_finding(volume: &str, policy: Option<&str>) -> Finding {
 /// Checks that network policies let the members reach each other.
 pub(crate) async fn check_network(platform: &KubernetesPlatform) -> Result<Finding> {
     let (closed, is_complete) = platform.find_closed_ports().await?;
-    let lines: Vec<String> = closed.iter().map(ToString::to_string).collect();
-    let found = format!("between the members, {}", lines.join("; "));
+    let found = format!("between the members, {}", closed.iter().join("; "));
     Ok(if closed.is_empty() && !is_complete {
         warn(
             "no permission to list Cilium's network policies",
@@ -145,18 +143,15 @@ pub(crate) async fn check_services(platform: &KubernetesPlatform) -> Result<Find
         ));
     };
     let headless = spec.cluster_ip.as_deref() == Some("None");
-    Ok(
-        if headless && spec.publish_not_ready_addresses == Some(true) {
-            pass(format!(
-                "Service {name} is headless and publishes members before they are ready"
-            ))
-        } else {
-            fail(
-                format!("Service {name} is not headless with publishNotReadyAddresses: true"),
-                "sealed members cannot find each other; repair the release first",
-            )
-        },
-    )
+    if headless && spec.publish_not_ready_addresses == Some(true) {
+        return Ok(pass(format!(
+            "Service {name} is headless and publishes members before they are ready"
+        )));
+    }
+    Ok(fail(
+        format!("Service {name} is not headless with publishNotReadyAddresses: true"),
+        "sealed members cannot find each other; repair the release first",
+    ))
 }
 
 /// Checks that at most one `PodDisruptionBudget` covers the members.
@@ -165,8 +160,7 @@ pub(crate) async fn check_budgets(
     set: &StatefulSet,
 ) -> Result<Finding> {
     let found = find_budgets(platform, set).await?;
-    let names: Vec<String> = found.iter().map(ResourceExt::name_any).collect();
-    let names = names.join(", ");
+    let names = found.iter().map(ResourceExt::name_any).join(", ");
     Ok(match found.len() {
         0 => pass("no PodDisruptionBudget covers the members yet"),
         1 => pass(format!("PodDisruptionBudget {names} covers the members")),
@@ -221,28 +215,22 @@ pub(crate) async fn check_nodes(
     let members = platform.options.members as usize;
     let pod = pod_of(set);
     let anti = pod.and_then(|it| it.affinity.as_ref()?.pod_anti_affinity.as_ref());
-    let required = anti.and_then(|it| {
-        it.required_during_scheduling_ignored_during_execution
-            .as_ref()
-    });
-    if required.is_none_or(Vec::is_empty) {
+    let required = anti.map(|it| &it.required_during_scheduling_ignored_during_execution);
+    if required.and_then(Option::as_ref).is_none_or(Vec::is_empty) {
         return Ok(pass("members may share a node"));
     }
     let nodes = platform.cluster.all::<Node>();
     let listed = call("listing nodes", nodes.list(&ListParams::default())).await;
-    if listed.as_ref().is_err_and(|it| it.status() == Some(403)) {
+    let Some(nodes) = unless_forbidden(listed)? else {
         return Ok(warn(
             "members need a node each, and there is no permission to list the nodes",
             format!("make sure that {members} nodes can run a member"),
         ));
-    }
+    };
     let tolerations = pod.and_then(|it| it.tolerations.as_deref());
     let tolerations = tolerations.unwrap_or_default();
-    let nodes = listed?;
-    let free = nodes
-        .iter()
-        .filter(|it| is_schedulable(it, tolerations) && is_selected(it, &json!(pod)))
-        .count();
+    let fits = |it: &&Node| is_schedulable(it, tolerations) && is_selected(it, &json!(pod));
+    let free = nodes.iter().filter(fits).count();
     Ok(if free >= members {
         pass(format!(
             "{free} schedulable nodes for {members} members, which need one each"
@@ -258,11 +246,9 @@ pub(crate) async fn check_nodes(
 
 /// True if a pod with these tolerations can start on the node.
 fn is_schedulable(node: &Node, tolerations: &[Toleration]) -> bool {
-    let spec = node.spec.iter();
-    let mut taints = spec.flat_map(|it| it.taints.iter().flatten());
+    let mut taints = node.spec.iter().flat_map(|it| &it.taints).flatten();
     let cordoned = node.spec.as_ref().and_then(|spec| spec.unschedulable) == Some(true);
-    let status = node.status.iter();
-    let mut conditions = status.flat_map(|it| it.conditions.iter().flatten());
+    let mut conditions = node.status.iter().flat_map(|it| &it.conditions).flatten();
     !cordoned
         && conditions.any(|it| it.type_ == "Ready" && it.status == "True")
         && taints.all(|taint| {
@@ -278,10 +264,8 @@ fn is_selected(node: &Node, pod: &Value) -> bool {
         let mut labels: Vec<_> = list(&term["matchExpressions"]).collect();
         // The test pods before the outage decide about these.
         labels.retain(|it| it["operator"] != "Gt" && it["operator"] != "Lt");
-        selects(&json!({"matchExpressions": labels}), label)
-            && selects(&json!({"matchExpressions": term["matchFields"]}), |_| {
-                Some(&name)
-            })
+        let fields = json!({"matchExpressions": term["matchFields"]});
+        selects(&json!({"matchExpressions": labels}), label) && selects(&fields, |_| Some(&name))
     };
     let required =
         &pod["affinity"]["nodeAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"];

@@ -1,7 +1,7 @@
 //! What keeps the new cluster available and audited, checked after a migration.
 
 use k8s_openapi::api::apps::v1::StatefulSet;
-use k8s_openapi::api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetSpec};
+use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use kube::ResourceExt;
 use kube::api::{Patch, PatchParams};
@@ -64,8 +64,7 @@ fn judge_budgets(budgets: &[PodDisruptionBudget], replicas: i32) -> Finding {
         return warn(message, hint);
     };
     let name = budget.name_any();
-    let spec = budget.spec.as_ref();
-    let effect = match spec.and_then(|spec| find_allowed(spec, replicas)) {
+    let effect = match find_allowed(budget, replicas) {
         Some(allowed) if allowed >= 1 && allowed <= (replicas - 1) / 2 => {
             return pass(format!(
                 "PodDisruptionBudget {name} lets {allowed} of {replicas} members be unavailable"
@@ -79,10 +78,7 @@ fn judge_budgets(budgets: &[PodDisruptionBudget], replicas: i32) -> Finding {
 
 /// Checks that a single member can be moved to another node.
 fn judge_single_member(budgets: &[PodDisruptionBudget]) -> Finding {
-    let blocks = |it: &&PodDisruptionBudget| {
-        let allowed = it.spec.as_ref().map(|spec| find_allowed(spec, 1));
-        allowed.flatten().is_some_and(|allowed| allowed < 1)
-    };
+    let blocks = |it: &&PodDisruptionBudget| matches!(find_allowed(it, 1), Some(..1));
     match budgets.iter().find(blocks) {
         None => pass("the only member can be moved to another node; clients wait meanwhile"),
         Some(budget) => warn(
@@ -96,7 +92,8 @@ fn judge_single_member(budgets: &[PodDisruptionBudget]) -> Finding {
 }
 
 /// Returns how many members may be unavailable; `None` without a limit.
-fn find_allowed(spec: &PodDisruptionBudgetSpec, replicas: i32) -> Option<i32> {
+fn find_allowed(budget: &PodDisruptionBudget, replicas: i32) -> Option<i32> {
+    let spec = budget.spec.as_ref()?;
     // Kubernetes rounds both up.
     let count = |limit: &IntOrString| match limit {
         IntOrString::Int(number) => Some(*number),
@@ -105,10 +102,9 @@ fn find_allowed(spec: &PodDisruptionBudgetSpec, replicas: i32) -> Option<i32> {
             Some((replicas * percent + 99) / 100)
         }
     };
-    match (&spec.max_unavailable, &spec.min_available) {
-        (Some(most), _) => count(most),
-        (None, Some(least)) => Some(replicas - count(least)?),
-        (None, None) => None,
+    match &spec.max_unavailable {
+        Some(most) => count(most),
+        None => Some(replicas - count(spec.min_available.as_ref()?)?),
     }
 }
 

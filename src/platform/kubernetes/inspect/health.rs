@@ -30,18 +30,12 @@ impl KubernetesPlatform {
     pub(crate) async fn find_unsealer(&self) -> Result<Option<String>> {
         let set = self.stateful_set().await?;
         let pod = serde_json::json!(set.spec.as_ref().map(|it| &it.template.spec)).to_string();
-        let has_call = ["operator unseal", "sys/unseal"]
-            .iter()
-            .any(|it| pod.contains(it));
+        let has_call = pod.contains("operator unseal") || pod.contains("sys/unseal");
         if has_call || has_hook(&set) && pod.contains("unseal") {
             return Ok(Some("a script in its pod".to_owned()));
         }
-        Ok(self
-            .search_clients()
-            .await?
-            .1
-            .first()
-            .map(ToString::to_string))
+        let (_, unsealers) = self.search_clients().await?;
+        Ok(unsealers.first().map(ToString::to_string))
     }
 
     async fn check_spread(&self) -> Result<Finding> {
@@ -57,10 +51,8 @@ impl KubernetesPlatform {
         let mut jobs = Vec::new();
         for name in self.snapshot_jobs().await? {
             let job = self.cluster.find::<CronJob>(&name).await?;
-            jobs.push((
-                job.and_then(|it| Some(it.status?.last_successful_time?.0)),
-                name,
-            ));
+            let succeeded = job.and_then(|it| Some(it.status?.last_successful_time?.0));
+            jobs.push((succeeded, name));
         }
         let Some((time, name)) = jobs.into_iter().max() else {
             let why = "no active CronJob of the namespace saves snapshots";
@@ -73,10 +65,9 @@ impl KubernetesPlatform {
 
     async fn check_suspended(&self, land: &str) -> Result<Finding> {
         let mut all = self.find_automation().await?;
-        all.retain(|it| {
-            it.suspended
-                .is_some_and(|by| by == SuspendedBy::Run || it.reconciles)
-        });
+        all.retain(
+            |it| matches!(it.suspended, Some(by) if by == SuspendedBy::Run || it.reconciles),
+        );
         let Some(first) = all.iter().max_by_key(|it| it.reconciles) else {
             return Ok(pass("no reconciler of the release is suspended"));
         };

@@ -93,20 +93,18 @@ pub(crate) async fn missing_permissions(
     namespace: &str,
     permissions: impl IntoIterator<Item = &'static Permission>,
 ) -> Result<Vec<String>> {
-    let reviews = permissions
-        .into_iter()
-        .flat_map(|permission @ (_, resource, verbs)| {
-            verbs.iter().map(move |verb| async move {
-                let review = review(permission, verb, namespace);
-                let reviews = platform.cluster.all::<SelfSubjectAccessReview>();
-                let right = format!("{verb} {resource}");
-                let doing = format!("checking the permission to {right}");
-                let params = PostParams::default();
-                let answer = call(doing, reviews.create(&params, &review)).await?;
-                let allowed = answer.status.is_some_and(|status| status.allowed);
-                Ok((!allowed).then_some(right))
-            })
-        });
+    let reviews = permissions.into_iter().flat_map(|permission| {
+        let (_, resource, verbs) = permission;
+        verbs.iter().map(move |verb| async move {
+            let review = review(permission, verb, namespace);
+            let reviews = platform.cluster.all::<SelfSubjectAccessReview>();
+            let right = format!("{verb} {resource}");
+            let doing = format!("checking the permission to {right}");
+            let answer = call(doing, reviews.create(&PostParams::default(), &review)).await?;
+            let allowed = answer.status.is_some_and(|status| status.allowed);
+            Ok((!allowed).then_some(right))
+        })
+    });
     let answers: Vec<Result<Option<String>>> = join_all(reviews).await;
     answers.into_iter().filter_map(Result::transpose).collect()
 }
