@@ -7,17 +7,19 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
+use itertools::Itertools;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{ConfigMap, Pod};
 use serde_json::json;
 use tokio::time::Instant;
 
 use super::policy::Members;
-use super::ports::{RAFT_PORT, uncovered};
+use super::ports::{RAFT_PORT, test_labels, uncovered};
 use crate::journal::Armed;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::client::ignore_existing;
 use crate::platform::kubernetes::api::exec::Shell;
+use crate::platform::kubernetes::api::fields::pod_of;
 use crate::platform::kubernetes::api::labels::labels;
 use crate::platform::kubernetes::api::objects::from_json;
 use crate::platform::kubernetes::pods::admission::is_over_quota;
@@ -55,8 +57,7 @@ impl KubernetesPlatform {
         armed: &Armed,
     ) -> Result<Vec<String>> {
         let set = self.stateful_set().await?;
-        let pod = set.spec.as_ref().and_then(|it| it.template.spec.as_ref());
-        if pod.is_some_and(|it| it.host_network == Some(true)) {
+        if pod_of(&set).is_some_and(|it| it.host_network == Some(true)) {
             // The source has the ports of its node.
             return Ok(Vec::new());
         }
@@ -69,11 +70,8 @@ impl KubernetesPlatform {
                 // A quota for the members has room for two pods beside the source.
                 Err(error) if is_over_quota(&error) && names.len() > 2 => {
                     for (index, one) in names.iter().enumerate() {
-                        rounds.extend(
-                            names[..index]
-                                .iter()
-                                .map(|it| vec![it.clone(), one.clone()]),
-                        );
+                        let pair = |other: &String| vec![other.clone(), one.clone()];
+                        rounds.extend(names[..index].iter().map(pair));
                     }
                 }
                 tested => nodes.extend(tested?),
@@ -90,8 +88,8 @@ impl KubernetesPlatform {
         armed: &Armed,
     ) -> Result<Vec<String>> {
         let members = self.policy_members(set).await?;
-        let policies = self.policies().await?.all;
-        let test = self.test_labels(&members, &policies).await?;
+        let (policies, _) = self.policies().await?;
+        let test = test_labels(&members, &self.cluster.list().await?, &policies);
         let config: ConfigMap = from_json(json!({
             "metadata": {"name": NAME, "labels": labels(&self.options.release)},
             "data": {"config.hcl": config(self.port)}
@@ -102,7 +100,7 @@ impl KubernetesPlatform {
             .map(|it| self.start_test_pod(set, it, placed.get(it), &test));
         let pods = try_join_all(pods).await?;
         let faults = try_join_all(pods.iter().map(|from| self.dial_others(from, &pods))).await?;
-        let faults: Vec<Fault> = faults.into_iter().flatten().collect();
+        let faults: Vec<Fault> = faults.concat();
         if faults.is_empty() {
             return Ok(pods.into_iter().map(|it| it.node).collect());
         }
@@ -124,11 +122,9 @@ impl KubernetesPlatform {
         ignore_existing(self.cluster.create_pod(&pod, &self.layout.set, false).await)?;
         let api = self.plain_node(&name, self.port)?;
         let started = match self.await_container(&name, CONTAINER, Some(&api)).await {
-            Err(Error::DidNotStart { why, .. }) => {
-                bail!(
-                    "{member} would not start during the outage: its test pod {name} did not start: {why}"
-                );
-            }
+            Err(Error::DidNotStart { why, .. }) => bail!(
+                "{member} would not start during the outage: its test pod {name} did not start: {why}"
+            ),
             answers => answers?,
         };
         let node = started.spec.and_then(|it| it.node_name);
@@ -147,9 +143,8 @@ impl KubernetesPlatform {
     async fn dial_others(&self, from: &TestPod, all: &[TestPod]) -> Result<Vec<Fault>> {
         let end = Instant::now() + LIMIT;
         let others = all.iter().filter(|it| it.name != from.name);
-        let mut left: Vec<(&TestPod, u16)> = others
-            .flat_map(|to| [self.port, RAFT_PORT].map(|port| (to, port)))
-            .collect();
+        let ports = [self.port, RAFT_PORT];
+        let mut left = others.cartesian_product(ports).collect_vec();
         loop {
             let mut faults = Vec::new();
             for (to, port) in std::mem::take(&mut left) {
@@ -169,13 +164,11 @@ impl KubernetesPlatform {
         let address = format!("-address=http://{}", SocketAddr::new(to.address, port));
         let shell = Shell::new(&self.cluster, &from.name, CONTAINER);
         let exit = shell.run_program(&["bao", "status", &address]).await?;
-        Ok((exit.code != SEALED).then(|| {
-            if exit.stderr.contains("refused") {
-                "is refused"
-            } else {
-                "gets no answer"
-            }
-        }))
+        Ok(match exit.code {
+            SEALED => None,
+            _ if exit.stderr.contains("refused") => Some("is refused"),
+            _ => Some("gets no answer"),
+        })
     }
 
     /// Returns the names of the test pods.
@@ -230,10 +223,8 @@ fn test_pod(
     let settings = [("BAO_CLIENT_TIMEOUT", "2s"), ("BAO_MAX_RETRIES", "0")];
     for container in &mut spec.containers {
         container.resources.clone_from(&resources);
-        container
-            .env
-            .get_or_insert_default()
-            .extend(settings.map(|(name, value)| variable(name, value)));
+        let variables = container.env.get_or_insert_default();
+        variables.extend(settings.map(|(name, value)| variable(name, value)));
     }
     Ok(pod)
 }
@@ -241,10 +232,7 @@ fn test_pod(
 /// Names the nodes and ports, the likely cause, and what to do.
 fn explain(faults: &[Fault], uncovered: &[String]) -> String {
     let describe = |(port, what): &Fault| format!("port {port} from {what}");
-    let failed: Vec<String> = faults.iter().map(describe).collect();
-    let mut ports: Vec<String> = faults.iter().map(|it| it.0.to_string()).collect();
-    ports.sort();
-    ports.dedup();
+    let ports = faults.iter().map(|(port, _)| port.to_string());
     let cause = if uncovered.is_empty() {
         "The network policies allow it, so a node firewall, a security group or a policy of another kind \
          closes it"
@@ -259,8 +247,8 @@ fn explain(faults: &[Fault], uncovered: &[String]) -> String {
     format!(
         "the members could not reach each other: {}. {cause}. Allow TCP {} between the nodes, then `baoctl \
          resume`. For the firewall of Talos, `baoctl land --network-only` writes the rule to Git",
-        failed.join("; "),
-        ports.join(" and ")
+        faults.iter().map(describe).join("; "),
+        ports.sorted().dedup().join(" and ")
     )
 }
 

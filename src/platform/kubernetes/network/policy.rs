@@ -105,19 +105,10 @@ impl Members {
         if !restricts || !selects(&spec["podSelector"], |it| self.labels.get(it)) {
             return Effect::None;
         }
-        let is_peer = |it: &Value| {
-            let (pods, namespaces) = (&it["podSelector"], &it["namespaceSelector"]);
-            let is_selector = pods.is_object() || namespaces.is_object();
-            // Whether a block of addresses holds for pods depends on the network plugin.
-            is_selector
-                && selects(pods, |it| self.labels.get(it))
-                && selects(namespaces, |it| self.namespace_labels.get(it))
-        };
         let allows = |rule: &Value| {
-            let peers = rule[direction.peers].as_array().filter(|it| !it.is_empty());
-            let ports = rule["ports"].as_array().filter(|it| !it.is_empty());
-            peers.is_none_or(|it| it.iter().any(is_peer))
-                && ports.is_none_or(|it| it.iter().any(|it| self.has_port(it, port)))
+            let (peers, ports) = (&rule[direction.peers], &rule["ports"]);
+            (peers.get(0).is_none() || list(peers).any(|it| self.are_peers_of(it)))
+                && (ports.get(0).is_none() || list(ports).any(|it| self.has_port(it, port)))
         };
         if list(&spec[direction.field]).any(allows) {
             Effect::Allows
@@ -126,34 +117,36 @@ impl Members {
         }
     }
 
+    /// True if a peer in a rule of a `NetworkPolicy` selects the members.
+    pub(crate) fn are_peers_of(&self, peer: &Value) -> bool {
+        let (pods, namespaces) = (&peer["podSelector"], &peer["namespaceSelector"]);
+        // Whether a block of addresses holds for pods depends on the network plugin.
+        (pods.is_object() || namespaces.is_object())
+            && selects(pods, |it| self.labels.get(it))
+            && selects(namespaces, |it| self.namespace_labels.get(it))
+    }
+
     fn judge_cilium(&self, spec: &Value, direction: &Direction, port: u16) -> Effect {
         if !self.are_endpoints_of(&spec["endpointSelector"]) {
             return Effect::None;
         }
         let field = |end: &str| format!("{}{end}", direction.peers);
         let names_members = |rule: &Value| {
-            let mut selectors = list(&rule[field("Endpoints")]);
-            let mut entities = list(&rule[field("Entities")]);
-            selectors.any(|it| self.are_endpoints_of(it))
-                || entities.any(|it| it == "all" || it == "cluster")
+            list(&rule[field("Endpoints")]).any(|it| self.are_endpoints_of(it))
+                || list(&rule[field("Entities")]).any(|it| it == "all" || it == "cluster")
         };
         // A rule without peers is for all of them, if it has ports.
         let names_peers = |rule: &Value| {
-            let fields = rule.as_object().into_iter().flatten();
-            fields
-                .filter(|(name, _)| *name != "toPorts")
-                .any(|(name, _)| name.starts_with(direction.peers))
+            let mut fields = rule.as_object().into_iter().flatten();
+            fields.any(|(name, _)| name != "toPorts" && name.starts_with(direction.peers))
         };
         let matches = |rule: &Value, fits: &dyn Fn(&Value) -> bool| {
-            let ports = rule["toPorts"].as_array().filter(|it| !it.is_empty());
-            match ports {
-                None => names_members(rule),
-                Some(ports) => {
-                    let mut ports = ports.iter().filter(|it| fits(it));
-                    (names_members(rule) || !names_peers(rule))
-                        && ports.any(|it| list(&it["ports"]).any(|it| self.has_port(it, port)))
-                }
+            if rule["toPorts"].get(0).is_none() {
+                return names_members(rule);
             }
+            let mut ports = list(&rule["toPorts"]).filter(|it| fits(it));
+            (names_members(rule) || !names_peers(rule))
+                && ports.any(|it| list(&it["ports"]).any(|it| self.has_port(it, port)))
         };
         let (allowed, denied) = (direction.field, format!("{}Deny", direction.field));
         // Rules on requests may refuse those of members.

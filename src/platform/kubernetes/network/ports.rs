@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use async_trait::async_trait;
+use itertools::Itertools;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{Namespace, Service};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
@@ -16,7 +17,7 @@ use crate::journal::Armed;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::client::{call, ignore_existing, unless_forbidden};
 use crate::platform::kubernetes::api::fields::{Labels, pod_labels, pod_of, selector_of, text};
-use crate::platform::kubernetes::api::labels::{MANAGED_BY, OURS, labels};
+use crate::platform::kubernetes::api::labels::{MANAGED_BY, OURS, own_metadata};
 use crate::platform::kubernetes::api::objects::from_json;
 use crate::platform::{Network, Result, bail};
 
@@ -26,12 +27,6 @@ pub(super) const RAFT_PORT: u16 = 8201;
 const RUN: &str = "baoctl/run";
 /// The value of the label that keeps test pods out of every Service.
 const TEST: &str = "baoctl-network-test";
-
-/// Live policies that may apply to the members.
-pub(crate) struct Policies {
-    pub all: Vec<Value>,
-    pub is_complete: bool,
-}
 
 /// A port that policies close between the members in one direction.
 #[derive(Debug)]
@@ -55,21 +50,15 @@ impl fmt::Display for ClosedPort {
 
 /// Lists the ports that these policies close between the members.
 fn find_closed(members: &Members, policies: &[Value], ports: [u16; 2]) -> Vec<ClosedPort> {
-    let both = ports
-        .into_iter()
-        .flat_map(|port| DIRECTIONS.iter().map(move |it| (port, it)));
+    let both = ports.into_iter().cartesian_product(&DIRECTIONS);
     let judge = |(port, direction): (u16, &'static Direction)| {
-        let effects = policies
-            .iter()
-            .map(|it| (members.judge(it, direction, port), it));
-        let effects: Vec<(Effect, &Value)> = effects.collect();
-        let strongest = effects.iter().map(|it| it.0).max()?;
-        let is_closed = [Effect::Closes, Effect::Denies].contains(&strongest);
-        let closing = effects.iter().filter(|it| it.0 == strongest);
-        is_closed.then(|| ClosedPort {
+        let effect = |policy: &Value| members.judge(policy, direction, port);
+        let strongest = policies.iter().map(effect).max()?;
+        let closing = policies.iter().filter(|it| effect(it) == strongest);
+        matches!(strongest, Effect::Closes | Effect::Denies).then(|| ClosedPort {
             port,
             direction,
-            policies: closing.map(|it| name_of(it.1)).collect(),
+            policies: closing.map(name_of).collect(),
             is_denied: strongest == Effect::Denies,
         })
     };
@@ -87,13 +76,8 @@ fn is_own(policy: &Value) -> bool {
 
 /// True for a label that `service_registration` sets.
 fn is_set_by_server(label: &str) -> bool {
-    matches!(
-        label.split_once('-'),
-        Some((
-            "openbao" | "vault",
-            "active" | "sealed" | "initialized" | "perf-standby" | "version"
-        ))
-    )
+    let states = ["active", "sealed", "initialized", "perf-standby", "version"];
+    matches!(label.split_once('-'), Some(("openbao" | "vault", it)) if states.contains(&it))
 }
 
 /// True if a Service selects a pod with these labels, in any state of its server.
@@ -107,7 +91,7 @@ pub(crate) fn may_select(service: &Service, labels: &Labels) -> bool {
 /// Returns the labels of test pods: the members', but for those by which a Service finds them.
 ///
 /// Of the labels that a Service needs, it changes the one that the fewest policies need.
-fn test_labels(members: &Members, services: &[Service], policies: &[Value]) -> Members {
+pub(crate) fn test_labels(members: &Members, services: &[Service], policies: &[Value]) -> Members {
     let mut test = members.clone();
     for service in services {
         if !may_select(service, &test.labels) {
@@ -146,20 +130,16 @@ fn build_policy(
     test: &Members,
     closed: &[ClosedPort],
 ) -> Value {
-    let is_same = |name: &String, value: &String| test.labels.get(name) == Some(value);
-    let (equal, changed): (BTreeMap<_, _>, BTreeMap<_, _>) = selector
-        .iter()
-        .partition(|(name, value)| is_same(name, value));
-    let changed = changed.into_iter();
-    let changed =
-        changed.map(|(key, it)| json!({"key": key, "operator": "In", "values": [it, TEST]}));
-    let pods = json!({"matchLabels": equal, "matchExpressions": changed.collect::<Vec<_>>()});
+    let is_same = |(name, value): &(&String, &String)| test.labels.get(*name) == Some(*value);
+    let (equal, changed): (BTreeMap<_, _>, BTreeMap<_, _>) = selector.iter().partition(is_same);
+    let either = |(key, it)| json!({"key": key, "operator": "In", "values": [it, TEST]});
+    let changed = changed.into_iter().map(either).collect_vec();
+    let pods = json!({"matchLabels": equal, "matchExpressions": changed});
     let mut spec = json!({"podSelector": pods, "policyTypes": []});
     for direction in &DIRECTIONS {
-        let ports = closed
+        let ports: Vec<Value> = closed
             .iter()
-            .filter(|it| it.direction.field == direction.field);
-        let ports: Vec<Value> = ports
+            .filter(|it| it.direction.field == direction.field)
             .map(|it| json!({"port": it.port, "protocol": "TCP"}))
             .collect();
         // A policy for a direction that no other restricts would forbid everything else.
@@ -185,14 +165,11 @@ impl KubernetesPlatform {
         let read = call(doing, namespaces.get(namespace)).await;
         let own = unless_forbidden(read)?.and_then(|it| it.metadata.labels);
         let name = ("kubernetes.io/metadata.name".to_owned(), namespace.clone());
-        let pod = pod_of(set);
-        let ports = pod
-            .iter()
-            .flat_map(|it| &it.containers)
-            .flat_map(|it| it.ports.iter().flatten());
+        let containers = pod_of(set).into_iter().flat_map(|it| &it.containers);
+        let ports = containers.flat_map(|it| &it.ports).flatten();
         let ports =
             ports.filter_map(|it| Some((it.name.clone()?, it.container_port.try_into().ok()?)));
-        let account = pod.and_then(|it| it.service_account_name.as_deref());
+        let account = pod_of(set).and_then(|it| it.service_account_name.as_deref());
         Ok(Members {
             service_account: Some(account.unwrap_or("default").to_owned()),
             labels: pod_labels(set),
@@ -204,70 +181,60 @@ impl KubernetesPlatform {
 
     /// Returns the policies of the release's namespace, and Cilium's for the whole cluster.
     ///
-    /// Without the right to read some, `is_complete` is false.
-    pub(crate) async fn policies(&self) -> Result<Policies> {
+    /// Without the right to read some, the second value is false.
+    pub(crate) async fn policies(&self) -> Result<(Vec<Value>, bool)> {
         let plain: Vec<NetworkPolicy> = self.cluster.list().await?;
-        let mut found = Policies {
-            all: plain.iter().map(|it| json!(it)).collect(),
-            is_complete: true,
-        };
+        let mut all = plain.iter().map(|it| json!(it)).collect_vec();
+        let mut is_complete = true;
         for kind in [CILIUM, CLUSTERWIDE] {
             let listed = self.cluster.list_everywhere(CILIUM_GROUP, kind).await;
-            let Some(listed) = unless_forbidden(listed)? else {
-                found.is_complete = false;
-                continue;
-            };
-            for it in listed.into_iter().flatten() {
+            let listed = unless_forbidden(listed)?;
+            is_complete &= listed.is_some();
+            for it in listed.flatten().unwrap_or_default() {
                 if kind == CLUSTERWIDE || it.namespace().as_ref() == Some(&self.options.namespace) {
                     // Objects in a list may lack their kind.
                     let mut policy = json!(it);
                     policy["kind"] = kind.into();
-                    found.all.push(policy);
+                    all.push(policy);
                 }
             }
         }
-        Ok(found)
+        Ok((all, is_complete))
     }
 
     /// Lists the ports that live policies close between the members. The second value is false if
     /// there may be others.
     pub(crate) async fn find_closed_ports(&self) -> Result<(Vec<ClosedPort>, bool)> {
         let members = self.policy_members(&self.stateful_set().await?).await?;
-        let found = self.policies().await?;
-        let closed = find_closed(&members, &found.all, [self.port, RAFT_PORT]);
-        Ok((closed, found.is_complete))
-    }
-
-    /// Returns the labels of test pods.
-    pub(crate) async fn test_labels(
-        &self,
-        members: &Members,
-        policies: &[Value],
-    ) -> Result<Members> {
-        let services: Vec<Service> = self.cluster.list().await?;
-        Ok(test_labels(members, &services, policies))
+        let (policies, is_complete) = self.policies().await?;
+        let closed = find_closed(&members, &policies, [self.port, RAFT_PORT]);
+        Ok((closed, is_complete))
     }
 
     /// Returns the name of a run's policy that the members no longer need.
     pub(crate) async fn find_needless_policy(&self) -> Result<Option<String>> {
         let name = self.policy_name();
-        let found: Option<NetworkPolicy> = self.cluster.find(&name).await?;
-        if found.is_none() {
+        if self.cluster.find::<NetworkPolicy>(&name).await?.is_none() {
             return Ok(None);
         }
-        let mut policies = self.policies().await?;
-        policies.all.retain(|it| !is_own(it));
+        let (mut policies, is_complete) = self.policies().await?;
+        policies.retain(|it| !is_own(it));
         let members = self.policy_members(&self.stateful_set().await?).await?;
-        let closed = find_closed(&members, &policies.all, [self.port, RAFT_PORT]);
-        Ok((policies.is_complete && closed.is_empty()).then_some(name))
+        let closed = find_closed(&members, &policies, [self.port, RAFT_PORT]);
+        Ok((is_complete && closed.is_empty()).then_some(name))
     }
 
     /// Removes a run's policy once the policies of others allow what it allows.
     pub(crate) async fn remove_needless_policy(&self, armed: &Armed) -> Result<()> {
         match self.find_needless_policy().await? {
-            Some(name) => self.cluster.discard::<NetworkPolicy>(&name, 0, armed).await,
+            Some(_) => self.remove_policy(armed).await,
             None => Ok(()),
         }
+    }
+
+    async fn remove_policy(&self, armed: &Armed) -> Result<()> {
+        let name = self.policy_name();
+        self.cluster.discard::<NetworkPolicy>(&name, 0, armed).await
     }
 }
 
@@ -287,7 +254,7 @@ impl Network for KubernetesPlatform {
         let set = self.stateful_set().await?;
         let members = self.policy_members(&set).await?;
         // What those do that cannot be read, the connections show.
-        let mut policies = self.policies().await?.all;
+        let (mut policies, _) = self.policies().await?;
         let ports = [self.port, RAFT_PORT];
         if find_closed(&members, &policies, ports).is_empty() {
             return Ok(None);
@@ -300,20 +267,15 @@ impl Network for KubernetesPlatform {
                 "between the members, {denied}. No other policy can allow it: remove that deny rule, then `baoctl resume`"
             );
         }
-        let test = self.test_labels(&members, &policies).await?;
+        let test = test_labels(&members, &self.cluster.list().await?, &policies);
         let selector = set.spec.and_then(|it| it.selector.match_labels);
         let name = self.policy_name();
         // Labels of others would make Flux or Argo CD take it for theirs.
-        let metadata = json!({
-            "name": name,
-            "labels": labels(&self.options.release),
-            "annotations": {RUN: run.to_string()}
-        });
+        let mut metadata = json!(own_metadata(&name, &self.options.release));
+        metadata["annotations"] = json!({RUN: run.to_string()});
         let selector = selector.unwrap_or(members.labels);
         let policy = build_policy(&metadata, &selector, &test, &closed);
-        self.cluster
-            .discard::<NetworkPolicy>(&name, 0, armed)
-            .await?;
+        self.remove_policy(armed).await?;
         let policy: NetworkPolicy = from_json(policy)?;
         ignore_existing(self.cluster.create(&policy, armed).await)?;
         Ok(Some(name))
@@ -323,12 +285,9 @@ impl Network for KubernetesPlatform {
     async fn close_ports(&self, run: Uuid, armed: &Armed) -> Result<()> {
         self.remove_test_pods(armed).await?;
         self.remove_trial(armed).await?;
-        let name = self.policy_name();
-        let found: Option<NetworkPolicy> = self.cluster.find(&name).await?;
+        let found: Option<NetworkPolicy> = self.cluster.find(&self.policy_name()).await?;
         if found.is_some_and(|it| it.annotations().get(RUN) == Some(&run.to_string())) {
-            self.cluster
-                .discard::<NetworkPolicy>(&name, 0, armed)
-                .await?;
+            self.remove_policy(armed).await?;
         }
         Ok(())
     }

@@ -69,22 +69,18 @@ impl Cluster {
         let mut real = set.template.spec.unwrap_or_default();
         for container in containers_of(spec) {
             let model = containers_of(&mut real).find(|it| it.name == container.name);
-            container.resources = model
-                .as_deref()
-                .or(server.as_ref())
-                .and_then(|it| it.resources.clone());
+            let model = model.as_deref().or(server.as_ref());
+            container.resources = model.and_then(|it| it.resources.clone());
         }
         spec.service_account_name = real.service_account_name;
         spec.priority_class_name = real.priority_class_name;
         spec.runtime_class_name = real.runtime_class_name;
         let selector = set.selector.match_labels.unwrap_or_default();
-        for (name, value) in of_members {
+        for (name, mut value) in of_members {
             // Nothing may take the pod for a member.
-            let value = if selector.contains_key(&name) {
-                OURS.to_owned()
-            } else {
-                value
-            };
+            if selector.contains_key(&name) {
+                OURS.clone_into(&mut value);
+            }
             let mut labels = pod.labels().clone();
             labels.entry(name).or_insert(value);
             if !services.iter().any(|it| may_select(it, &labels)) {

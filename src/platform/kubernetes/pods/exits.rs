@@ -21,15 +21,11 @@ impl Exits {
         platform: &KubernetesPlatform,
         pod: &Pod,
     ) -> Option<String> {
-        let init = pod.status.as_ref()?.init_container_statuses.as_deref();
+        let init = pod.status.as_ref()?.init_container_statuses.iter();
         let server = container_status(pod, &platform.layout.container);
-        let (status, code) = find_failed(init.unwrap_or_default()).or_else(|| failed(server?))?;
-        let container = &status.name;
-        let run = (
-            pod.metadata.uid.clone(),
-            container.clone(),
-            status.restart_count,
-        );
+        let (status, code) = init.flatten().chain(server).find_map(failed)?;
+        let (uid, container) = (pod.metadata.uid.clone(), &status.name);
+        let run = (uid, container.clone(), status.restart_count);
         if self.0.contains_key(&run) {
             return None;
         }
@@ -43,10 +39,6 @@ impl Exits {
         self.0.insert(run, error);
         is_repeated.then(|| format!("container {container} exited twice with code {code}: {line}"))
     }
-}
-
-fn find_failed(containers: &[ContainerStatus]) -> Option<(&ContainerStatus, i32)> {
-    containers.iter().find_map(failed)
 }
 
 /// Returns the container with its exit code, if it has failed and does not run again yet.

@@ -2,11 +2,10 @@
 //!
 //! A helper pod does this, which the scheduler treats like the follower's own pod.
 
-use std::collections::BTreeMap;
-
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{
-    Affinity, Container, PersistentVolumeClaim, Pod, PodAffinityTerm, WeightedPodAffinityTerm,
+    Container, PersistentVolumeClaim, Pod, PodAffinityTerm, PodAntiAffinity,
+    WeightedPodAffinityTerm,
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta};
 use kube::ResourceExt;
@@ -16,7 +15,7 @@ use crate::journal::Armed;
 use crate::platform::Result;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::client::ignore_existing;
-use crate::platform::kubernetes::api::fields::{pod_of, pvc_templates};
+use crate::platform::kubernetes::api::fields::{Labels, pod_of, pvc_templates};
 use crate::platform::kubernetes::volume::access::VolumeAccess;
 use crate::platform::kubernetes::volume::helper_pod;
 
@@ -61,9 +60,8 @@ impl KubernetesPlatform {
     async fn placeholder(&self, set: &StatefulSet, member: &str) -> Result<Pod> {
         let path = self.server_config().await?.path;
         let (template, _) = self.layout.pvc_template_of(&path)?;
-        let data = (template, self.volumes.pvc(member));
         let image = self.options.helper_image.as_deref();
-        placeholder(set, member, (data.0, &data.1), image)
+        placeholder(set, member, (template, &self.volumes.pvc(member)), image)
     }
 }
 
@@ -76,9 +74,8 @@ pub(super) fn attach_seconds(placeholder: &Pod) -> Option<f64> {
     const SANDBOX_SECONDS: f64 = 3.0;
     let conditions = placeholder.status.as_ref()?.conditions.as_ref()?;
     let time_of = |kind: &str| {
-        let found = conditions
-            .iter()
-            .find(|it| it.type_ == kind && it.status == "True")?;
+        let mut holding = conditions.iter().filter(|it| it.status == "True");
+        let found = holding.find(|it| it.type_ == kind)?;
         Some(found.last_transition_time.as_ref()?.0)
     };
     let mounted = time_of("PodReadyToStartContainers").or(time_of("Initialized"))?;
@@ -97,13 +94,11 @@ fn has_topology_spread(set: &StatefulSet) -> bool {
 
 /// Returns a member's PVCs as the StatefulSet's controller creates them.
 fn pvcs_of(set: &StatefulSet, member: &str) -> Vec<PersistentVolumeClaim> {
-    let Some(spec) = &set.spec else {
-        return Vec::new();
-    };
+    let selector = set.spec.as_ref().map(|it| &it.selector.match_labels);
     let pvc = |template: &PersistentVolumeClaim| {
         let of = &template.metadata;
         let mut labels = of.labels.clone().unwrap_or_default();
-        labels.extend(spec.selector.match_labels.clone().unwrap_or_default());
+        labels.extend(selector.cloned().flatten().unwrap_or_default());
         PersistentVolumeClaim {
             metadata: ObjectMeta {
                 name: Some(pvc_name(template, member)),
@@ -158,63 +153,47 @@ fn placeholder(
 /// Lets the scheduler treat a pod like one of the set.
 pub(crate) fn schedule_like_member(pod: &mut Pod, set: &StatefulSet) {
     let spec = set.spec.clone().unwrap_or_default();
-    let own = BTreeMap::from([(PLACEHOLDER_OF.to_owned(), set.name_any())]);
+    let own = Labels::from([(PLACEHOLDER_OF.to_owned(), set.name_any())]);
     pod.labels_mut().extend(own.clone());
     let own_spec = pod.spec.get_or_insert_default();
     let server_pod = spec.template.spec.unwrap_or_default();
-    let affinity = server_pod.affinity.unwrap_or_default();
-    let affinity = with_zone_preference(affinity, spec.selector);
-    own_spec.affinity = Some(with_placeholders(affinity, &own));
+    let mut affinity = server_pod.affinity.unwrap_or_default();
+    let anti = affinity.pod_anti_affinity.get_or_insert_default();
+    separate_placeholders(anti, &spec.selector, own);
+    own_spec.affinity = Some(affinity);
     own_spec.node_selector = server_pod.node_selector;
     own_spec.scheduler_name = server_pod.scheduler_name;
     own_spec.priority_class_name = server_pod.priority_class_name;
     own_spec.runtime_class_name = server_pod.runtime_class_name;
 }
 
-/// Prefers other zones than those of the set's pods.
-///
-/// The scheduler does that by default for pods of the set.
-fn with_zone_preference(mut affinity: Affinity, set: LabelSelector) -> Affinity {
-    let anti = affinity.pod_anti_affinity.get_or_insert_default();
-    let preferred = &mut anti.preferred_during_scheduling_ignored_during_execution;
-    preferred
-        .get_or_insert_default()
-        .push(WeightedPodAffinityTerm {
-            weight: 1,
-            pod_affinity_term: PodAffinityTerm {
-                label_selector: Some(set),
-                topology_key: ZONE.to_owned(),
-                ..PodAffinityTerm::default()
-            },
-        });
-    affinity
-}
-
-/// Extends the rules that separate the set's pods to placeholders.
-fn with_placeholders(mut affinity: Affinity, own: &BTreeMap<String, String>) -> Affinity {
-    let selector = LabelSelector {
-        match_labels: Some(own.clone()),
+/// Extends the rules that separate the set's pods to placeholders, which have the labels `own`.
+fn separate_placeholders(anti: &mut PodAntiAffinity, set: &LabelSelector, own: Labels) {
+    let own = LabelSelector {
+        match_labels: Some(own),
         match_expressions: None,
     };
-    let of_own = |term: &PodAffinityTerm| PodAffinityTerm {
-        label_selector: Some(selector.clone()),
-        topology_key: term.topology_key.clone(),
+    let term = |pods: &LabelSelector, topology: &str| PodAffinityTerm {
+        label_selector: Some(pods.clone()),
+        topology_key: topology.to_owned(),
         ..PodAffinityTerm::default()
     };
-    if let Some(anti) = &mut affinity.pod_anti_affinity {
-        if let Some(terms) = &mut anti.required_during_scheduling_ignored_during_execution {
-            let more: Vec<_> = terms.iter().map(of_own).collect();
-            terms.extend(more);
-        }
-        if let Some(terms) = &mut anti.preferred_during_scheduling_ignored_during_execution {
-            let mut more = terms.clone();
-            for it in &mut more {
-                it.pod_affinity_term = of_own(&it.pod_affinity_term);
-            }
-            terms.extend(more);
+    if let Some(required) = &mut anti.required_during_scheduling_ignored_during_execution {
+        for it in required.clone() {
+            required.push(term(&own, &it.topology_key));
         }
     }
-    affinity
+    let preferred = &mut anti.preferred_during_scheduling_ignored_during_execution;
+    let preferred = preferred.get_or_insert_default();
+    // For pods of the set, the scheduler prefers other zones by default.
+    preferred.push(WeightedPodAffinityTerm {
+        weight: 1,
+        pod_affinity_term: term(set, ZONE),
+    });
+    for mut it in preferred.clone() {
+        it.pod_affinity_term = term(&own, &it.pod_affinity_term.topology_key);
+        preferred.push(it);
+    }
 }
 
 #[cfg(test)]

@@ -1,10 +1,11 @@
 //! The server's container: the effect of its probes, its version and its log.
 
+use itertools::Itertools;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{Container, Pod};
 use kube::api::LogParams;
 
-use super::status::container_status;
+use super::status::{container_status, has_started};
 use crate::bao::Node;
 use crate::platform::Result;
 use crate::platform::kubernetes::KubernetesPlatform;
@@ -55,16 +56,14 @@ pub(crate) fn accept_standbys(set: &StatefulSet) -> Option<String> {
     let (base, query) = path.split_once('?').unwrap_or((path, ""));
     // The server reads it with Go's `ParseBool`.
     let is_true = |value: &str| matches!(&*value.to_ascii_lowercase(), "1" | "t" | "true");
-    let mut values = query
-        .split('&')
-        .filter_map(|it| it.strip_prefix("standbyok="));
+    let words = query.split('&');
+    let mut values = words.clone().filter_map(|it| it.strip_prefix("standbyok="));
     if !base.contains("sys/health") || values.any(is_true) || passes(path, "standbycode=") {
         return None;
     }
-    let others = query.split('&');
-    let others = others.filter(|it| !it.is_empty() && !it.starts_with("standbyok"));
-    let words: Vec<&str> = others.chain(["standbyok=true"]).collect();
-    Some(format!("{base}?{}", words.join("&")))
+    let others = words.filter(|it| !it.is_empty() && !it.starts_with("standbyok"));
+    let query = others.chain(["standbyok=true"]).join("&");
+    Some(format!("{base}?{query}"))
 }
 
 /// True if the kubelet restarts a server that it cannot reach from outside the pod.
@@ -101,14 +100,12 @@ pub(crate) fn accept_every_state(path: &str) -> Option<String> {
         |word: &&str| !word.is_empty() && !STATES.iter().any(|(name, _)| word.starts_with(name));
     let others = query.split('&').filter(is_other).map(str::to_owned);
     let states = STATES.iter().map(|(name, value)| format!("{name}{value}"));
-    let words: Vec<String> = others.chain(states).collect();
-    Some(format!("{path}?{}", words.join("&")))
+    Some(format!("{path}?{}", others.chain(states).join("&")))
 }
 
 fn passes(path: &str, name: &str) -> bool {
-    let code = path
-        .split(['?', '&'])
-        .find_map(|word| word.strip_prefix(name));
+    let mut words = path.split(['?', '&']);
+    let code = words.find_map(|word| word.strip_prefix(name));
     code.is_some_and(|code| code.starts_with(['2', '3']))
 }
 
@@ -117,10 +114,8 @@ fn version_of_image(image: &str) -> Option<String> {
     let name = image.split('@').next()?;
     let tag = name.rsplit('/').next()?.split_once(':')?.1;
     let tag = tag.strip_prefix('v').unwrap_or(tag);
-    let tag = FLAVOURS
-        .iter()
-        .find_map(|flavour| Some(tag.split_once(flavour)?.0))
-        .unwrap_or(tag);
+    let flavoured = FLAVOURS.iter().find_map(|it| tag.split_once(it));
+    let tag = flavoured.map_or(tag, |(version, _)| version);
     let dots = tag.matches('.').count();
     (tag.starts_with(|it: char| it.is_ascii_digit()) && dots >= 2).then(|| tag.to_owned())
 }
@@ -155,20 +150,12 @@ impl KubernetesPlatform {
         lines: usize,
     ) -> Result<Vec<String>> {
         let pods = self.cluster.api::<Pod>();
-        let found = self.pod(pod).await?;
-        let pod = found
-            .as_ref()
-            .and_then(|it| it.metadata.name.as_deref())
-            .unwrap_or(pod);
-        let started = found
-            .as_ref()
-            .and_then(|it| container_status(it, container))
-            .and_then(|it| it.state.as_ref())
-            .is_some_and(|it| it.running.is_some() || it.terminated.is_some());
+        let found = self.pod(pod).await?.unwrap_or_default();
+        let pod = found.metadata.name.as_deref().unwrap_or(pod);
         let mut params = LogParams {
             container: Some(container.to_owned()),
             tail_lines: i64::try_from(lines).ok(),
-            previous: !started,
+            previous: !container_status(&found, container).is_some_and(has_started),
             ..LogParams::default()
         };
         let doing = format!("reading the log of pod {pod}");

@@ -92,11 +92,8 @@ impl ScratchServer for KubernetesPlatform {
             new_image = change_image(&image, change.version.as_deref());
         }
         let (mut data, mut container) = (DATA.to_owned(), CONTAINER);
-        let skipped = describe_skip(
-            &release.set,
-            "the trial runs only the program of its members",
-        );
-        let skipped = skipped.filter(|_| !options.needs_seal);
+        let effect = "the trial runs only the program of its members";
+        let skipped = describe_skip(&release.set, effect).filter(|_| !options.needs_seal);
         let is_like_member = options.needs_seal || options.change.is_some() && skipped.is_none();
         let mut warnings = Vec::from_iter(skipped);
         let (mut pod, files) = if is_like_member {
@@ -112,7 +109,7 @@ impl ScratchServer for KubernetesPlatform {
             (scratch_pod(&release.set, &self.options.release)?, files)
         };
         if options.snapshot.is_some() {
-            pod = self.add_receiver(pod, &data);
+            self.add_receiver(&mut pod, &data);
         }
         let all = containers_of(pod.spec.get_or_insert_default());
         for same in all.filter(|it| it.image.as_ref() == Some(&image)) {
@@ -125,13 +122,12 @@ impl ScratchServer for KubernetesPlatform {
         };
         let node = Arc::new(self.plain_node(NAME, PORT)?);
         self.await_container(NAME, container, Some(&node)).await?;
-        // An init container may write the file.
         let seal = options.change.and_then(|it| it.seal.as_ref());
-        let may_make_key = seal.is_some_and(|it| it.0.stanza.contains("file://"));
         Ok(Some(StartedScratch {
             node,
             store_seconds,
-            may_make_key,
+            // An init container may write the file.
+            may_make_key: seal.is_some_and(|it| it.0.stanza.contains("file://")),
             former_image: Some(image),
             warnings,
         }))
@@ -155,9 +151,8 @@ impl ScratchServer for KubernetesPlatform {
         meter: &dyn Meter,
         armed: &Armed,
     ) -> Result<Option<TriedTarget>> {
-        Box::pin(self.run_trial(switch, nodes, meter, armed))
-            .await
-            .map(Some)
+        let tried = Box::pin(self.run_trial(switch, nodes, meter, armed)).await?;
+        Ok(Some(tried))
     }
 
     async fn measure_attach(&self, member: &str) -> Result<Option<f64>> {
@@ -174,16 +169,13 @@ impl ScratchServer for KubernetesPlatform {
 
 impl KubernetesPlatform {
     /// Lets the server of a pod start only after a store has arrived in its data directory.
-    fn add_receiver(&self, mut pod: Pod, data: &str) -> Pod {
+    fn add_receiver(&self, pod: &mut Pod, data: &str) {
+        let command = ["sh", "-c", AWAIT_STORE, "sh", data];
         let spec = pod.spec.get_or_insert_default();
         let receivers = spec.containers.iter().map(|server| Container {
             name: RECEIVER.to_owned(),
             image: self.options.helper_image.clone().or(server.image.clone()),
-            command: Some(
-                ["sh", "-c", AWAIT_STORE, "sh", data]
-                    .map(str::to_owned)
-                    .into(),
-            ),
+            command: Some(command.map(str::to_owned).into()),
             security_context: server.security_context.clone(),
             image_pull_policy: server.image_pull_policy.clone(),
             resources: server.resources.clone(),
@@ -191,10 +183,8 @@ impl KubernetesPlatform {
             env: server.env.clone(),
             ..Container::default()
         });
-        spec.init_containers
-            .get_or_insert_default()
-            .extend(receivers);
-        pod
+        let before = spec.init_containers.get_or_insert_default();
+        before.extend(receivers);
     }
 
     /// Writes the store of a snapshot and sends it to the pod. Returns the seconds that it took.

@@ -9,19 +9,20 @@ use std::time::Duration;
 use async_trait::async_trait;
 use futures_util::future::try_join_all;
 use k8s_openapi::api::core::v1::Pod;
+use kube::ResourceExt;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 
 use super::exits::Exits;
 use super::probe;
-use super::status::{self, container_status, instance_of, unreported_instance};
+use super::status::{self, container_status, has_started, instance_of, unreported_instance};
 use crate::bao::Node;
 use crate::journal::Armed;
 use crate::platform::kubernetes::KubernetesPlatform;
-use crate::platform::kubernetes::api::client::change;
+use crate::platform::kubernetes::api::client::{change, ignore_status};
 use crate::platform::kubernetes::api::exec::Shell;
 use crate::platform::kubernetes::api::objects::with_uid;
-use crate::platform::kubernetes::api::wait::{Observed, tolerate_transient, wait_for, wait_until};
+use crate::platform::kubernetes::api::wait::{tolerate_transient, wait_for, wait_until};
 use crate::platform::kubernetes::volume;
 use crate::platform::{Error, Instance, Result, Servers, ensure};
 
@@ -138,7 +139,6 @@ impl Servers for KubernetesPlatform {
         if let Some(uid) = &old {
             // It still has the moved files open, and must not write to them.
             self.delete_pod(member, uid, armed).await?;
-            self.await_deleted(member, uid).await?;
         }
         self.volumes.remove_helper(member).await?;
         self.scale_back(ordinal, armed).await?;
@@ -177,7 +177,6 @@ impl KubernetesPlatform {
                 self.await_deleted(member, uid).await?;
             } else if !(new && self.is_current(&pod).await?) {
                 self.delete_pod(member, uid, armed).await?;
-                self.await_deleted(member, uid).await?;
             }
         }
         self.await_answer(member, None).await
@@ -187,7 +186,6 @@ impl KubernetesPlatform {
     pub(super) async fn stop_pod(&self, member: &str, armed: &Armed) -> Result<()> {
         if let Some(uid) = self.pod(member).await?.and_then(|pod| pod.metadata.uid) {
             self.delete_pod(member, &uid, armed).await?;
-            self.await_deleted(member, &uid).await?;
         }
         self.mark_renewed(member);
         Ok(())
@@ -206,24 +204,21 @@ impl KubernetesPlatform {
         let _ = timeout(KILL_TIMEOUT, shell.run(END_SERVER, &[])).await;
     }
 
-    /// Deletes a pod if it still has this uid, and ends its server.
+    /// Deletes a pod if it still has this uid, ends its server, and waits until it is gone.
     async fn delete_pod(&self, name: &str, uid: &str, armed: &Armed) -> Result<()> {
         let params = with_uid(Some(uid.to_owned())).grace_period(GRACE);
         let pods = self.cluster.api::<Pod>();
         let own = self.cluster.pod_name(name).await?;
         let deleted = pods.delete(&own, &params);
-        match change(armed, format!("deleting pod {name}"), deleted).await {
-            // A new pod has the name: the old one is gone.
-            Err(error) if matches!(error.status(), Some(404 | 409)) => return Ok(()),
-            other => other?,
-        };
-        // Otherwise it runs for another 3 s: the chart's `preStop` hook sleeps, and the shell that
-        // is process 1 passes no signal on.
-        let pod = self.pod(name).await?;
-        if pod.is_some_and(|pod| pod.metadata.uid.as_deref() == Some(uid)) {
+        let deleted = change(armed, format!("deleting pod {name}"), deleted).await;
+        // After a conflict a new pod has the name: the old one is gone.
+        let is_deleted = ignore_status(deleted, &[404, 409])?.is_some();
+        if is_deleted && self.pod(name).await?.and_then(|it| it.uid()).as_deref() == Some(uid) {
+            // Otherwise it runs for another 3 s: the chart's `preStop` hook sleeps, and the shell
+            // that is process 1 passes no signal on.
             self.end_server(name).await;
         }
-        Ok(())
+        self.await_deleted(name, uid).await
     }
 
     async fn await_deleted(&self, name: &str, uid: &str) -> Result<()> {
@@ -249,8 +244,7 @@ impl KubernetesPlatform {
     async fn is_current(&self, pod: &Pod) -> Result<bool> {
         let set = self.stateful_set().await?;
         let wanted = set.status.and_then(|status| status.update_revision);
-        let labels = pod.metadata.labels.as_ref();
-        let label = labels.and_then(|labels| labels.get("controller-revision-hash"));
+        let label = pod.labels().get("controller-revision-hash");
         // A run does not change the template of a Deployment.
         Ok(self.cluster.has_deployment() || wanted.is_some() && wanted.as_ref() == label)
     }
@@ -280,45 +274,34 @@ impl KubernetesPlatform {
         let node = self.http_node(member)?;
         let exits = Mutex::new(Exits::default());
         let observe = || async {
-            let mut exits = exits.lock().await;
-            tolerate_transient(self.check_answer(member, &node, old, &mut exits).await)
+            let Some(pod) = self.pod(member).await? else {
+                return Ok(Err("the pod does not exist yet".to_owned()));
+            };
+            if pod.metadata.deletion_timestamp.is_some()
+                || (old.is_some() && pod.metadata.uid.as_deref() == old)
+            {
+                return Ok(Err("the old pod is not gone yet".to_owned()));
+            }
+            let container = &self.layout.container;
+            Ok(match node.seal_status().await {
+                Ok(_) => Ok(()),
+                Err(error) if error.is_other_seal() => Ok(()),
+                Err(_) if instance_of(&pod, container).is_none() => {
+                    if let Some(why) = exits.lock().await.find_repeated(self, &pod).await {
+                        return Err(self.start_error(member, why).await);
+                    }
+                    Err(status::container_state(&pod, container))
+                }
+                Err(error) => Err(error.to_string()),
+            })
         };
+        let observe = || async { tolerate_transient(observe().await) };
         let Err(last) = wait_for(START_TIMEOUT, POLL_INTERVAL, observe).await? else {
             return Ok(());
         };
         let timeout = START_TIMEOUT.as_secs();
         let why = format!("its server did not answer within {timeout} s: {last}");
         Err(self.start_error(member, why).await)
-    }
-
-    /// Observes whether the member's server answers.
-    async fn check_answer(
-        &self,
-        member: &str,
-        node: &dyn Node,
-        old: Option<&str>,
-        exits: &mut Exits,
-    ) -> Result<Observed<()>> {
-        let Some(pod) = self.pod(member).await? else {
-            return Ok(Err("the pod does not exist yet".to_owned()));
-        };
-        if pod.metadata.deletion_timestamp.is_some()
-            || (old.is_some() && pod.metadata.uid.as_deref() == old)
-        {
-            return Ok(Err("the old pod is not gone yet".to_owned()));
-        }
-        let container = &self.layout.container;
-        Ok(match node.seal_status().await {
-            Ok(_) => Ok(()),
-            Err(error) if error.is_other_seal() => Ok(()),
-            Err(_) if instance_of(&pod, container).is_none() => {
-                if let Some(why) = exits.find_repeated(self, &pod).await {
-                    return Err(self.start_error(member, why).await);
-                }
-                Err(status::container_state(&pod, container))
-            }
-            Err(error) => Err(error.to_string()),
-        })
     }
 
     async fn start_error(&self, member: &str, why: String) -> Error {
@@ -330,21 +313,12 @@ impl KubernetesPlatform {
     pub(super) async fn explain_start(&self, pod: &str, container: &str, why: String) -> Error {
         let mut log = status::explain_pod(&self.cluster, pod, container).await;
         log.extend(self.log_of(pod, container, 5).await.unwrap_or_default());
-        Error::DidNotStart {
-            member: pod.to_owned(),
-            why,
-            log,
-        }
+        let member = pod.to_owned();
+        Error::DidNotStart { member, why, log }
     }
 }
 
 /// True if the pod's server has not run yet. A new pod would gain nothing.
 fn never_ran(pod: &Pod, container: &str) -> bool {
-    container_status(pod, container).is_none_or(|status| {
-        let waits = status
-            .state
-            .as_ref()
-            .is_none_or(|state| state.running.is_none() && state.terminated.is_none());
-        waits && status.restart_count == 0
-    })
+    container_status(pod, container).is_none_or(|it| !has_started(it) && it.restart_count == 0)
 }

@@ -24,8 +24,7 @@ const PERMANENT_REASONS: [&str; 5] = [
 
 /// Returns the status of each container, in the order in which they start.
 fn container_statuses(pod: &Pod) -> impl Iterator<Item = &ContainerStatus> {
-    let status = pod.status.iter();
-    status.flat_map(|it| {
+    pod.status.iter().flat_map(|it| {
         let before = it.init_container_statuses.iter().flatten();
         before.chain(it.container_statuses.iter().flatten())
     })
@@ -37,6 +36,11 @@ pub(crate) fn container_status<'pod>(
     container: &str,
 ) -> Option<&'pod ContainerStatus> {
     container_statuses(pod).find(|it| it.name == container)
+}
+
+/// True if a container runs or has ended, and so does not wait for a start.
+pub(super) fn has_started(status: &ContainerStatus) -> bool {
+    matches!(&status.state, Some(it) if it.running.is_some() || it.terminated.is_some())
 }
 
 /// Returns the container that runs in a pod, even in one that is being deleted.
@@ -149,10 +153,7 @@ pub(crate) fn container_state(pod: &Pod, container: &str) -> String {
 
 fn explain(reason: Option<String>, message: Option<String>) -> String {
     let reason = reason.unwrap_or_else(|| "no reason given".to_owned());
-    match message {
-        Some(message) => format!("{reason}: {message}"),
-        None => reason,
-    }
+    reason + &message.map_or_else(String::new, |it| format!(": {it}"))
 }
 
 /// Describes a pod's state and last events, one line each.

@@ -148,11 +148,10 @@ impl SecretStore {
 
     /// Creates a Secret, or replaces the version that was read.
     async fn send(&self, name: &str, secret: &Secret, armed: &Armed) -> Result<()> {
-        if secret.immutable == Some(true) {
-            bail!(
-                "Secret {name} is immutable, so baoctl cannot write to it; replace it by a mutable one, then resume"
-            );
-        }
+        ensure!(
+            secret.immutable != Some(true),
+            "Secret {name} is immutable, so baoctl cannot write to it; replace it by a mutable one, then resume"
+        );
         let (secrets, params) = (self.cluster.api::<Secret>(), PostParams::default());
         let sent = async {
             if secret.metadata.resource_version.is_none() {
@@ -252,9 +251,7 @@ pub(crate) fn wipe(secret: &mut Secret) {
 /// True if every wanted field has its value.
 fn has_fields(written: &SecretData, wanted: &SecretData) -> bool {
     wanted.iter().all(|(name, value)| {
-        written
-            .get(name)
-            .is_some_and(|now| now.expose_secret() == value.expose_secret())
+        written.get(name).map(ExposeSecret::expose_secret) == Some(value.expose_secret())
     })
 }
 

@@ -10,7 +10,7 @@ use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::exec::Shell;
 use crate::platform::kubernetes::api::fields::pod_of;
 use crate::platform::kubernetes::api::wait::wait_until;
-use crate::platform::kubernetes::release::layout::server_in;
+use crate::platform::kubernetes::pods::probe::server_of;
 use crate::platform::{Result, Servers, ensure};
 
 /// Time for a kubelet to update mounted files. It does so about once a minute, and at once if the
@@ -31,34 +31,24 @@ impl KubernetesPlatform {
                 continue;
             }
             for (container, files) in &mounts {
-                self.await_empty_files(&member, container, files).await?;
+                let shell = Shell::new(&self.cluster, &member, container);
+                if !shell.exists().await? {
+                    continue;
+                }
+                let files: Vec<&str> = files.iter().map(String::as_str).collect();
+                // Prints a word for each file that is not empty.
+                let script = r#"for file; do [ ! -s "$file" ] || echo key; done"#;
+                let are_empty = || async { Ok(shell.run(script, &files).await?.is_empty()) };
+                ensure!(
+                    wait_until(MOUNT_TIMEOUT, POLL_INTERVAL, are_empty).await?,
+                    "{member}, container {container}: the unseal key is still in {}, {} s after Secret {} was emptied. A restart would \
+                     unseal the server. Check that the kubelet on the node of {member} runs, then resume",
+                    files.join(", "),
+                    MOUNT_TIMEOUT.as_secs(),
+                    self.secrets.unseal
+                );
             }
         }
-        Ok(())
-    }
-
-    async fn await_empty_files(
-        &self,
-        member: &str,
-        container: &str,
-        files: &[String],
-    ) -> Result<()> {
-        let shell = Shell::new(&self.cluster, member, container);
-        if !shell.exists().await? {
-            return Ok(());
-        }
-        let files: Vec<&str> = files.iter().map(String::as_str).collect();
-        // Prints a word for each file that is not empty.
-        let script = r#"for file; do [ ! -s "$file" ] || echo key; done"#;
-        let are_empty = || async { Ok(shell.run(script, &files).await?.is_empty()) };
-        ensure!(
-            wait_until(MOUNT_TIMEOUT, POLL_INTERVAL, are_empty).await?,
-            "{member}, container {container}: the unseal key is still in {}, {} s after Secret {} was emptied. A restart would \
-             unseal the server. Check that the kubelet on the node of {member} runs, then resume",
-            files.join(", "),
-            MOUNT_TIMEOUT.as_secs(),
-            self.secrets.unseal
-        );
         Ok(())
     }
 }
@@ -112,7 +102,6 @@ pub(crate) fn containers_with_fixed_key(
     field: &str,
 ) -> Vec<String> {
     let pod = pod_of(set);
-    let server = set.spec.as_ref().and_then(|it| server_in(&it.template));
     let volumes = pod.into_iter().flat_map(|it| it.volumes.iter().flatten());
     let with_key = volumes.filter(|it| path_of(it, secret, field).is_some());
     let with_key: Vec<&str> = with_key.map(|it| it.name.as_str()).collect();
@@ -126,7 +115,7 @@ pub(crate) fn containers_with_fixed_key(
             || sources.any(|it| it.secret_ref.as_ref().is_some_and(|it| it.name == secret))
     };
     let containers = pod.into_iter().flat_map(running_containers);
-    let beside = containers.filter(|it| server.is_none_or(|server| server.name != it.name));
+    let beside = containers.filter(|it| server_of(set).is_none_or(|server| server.name != it.name));
     beside.filter(keeps).map(|it| it.name.clone()).collect()
 }
 

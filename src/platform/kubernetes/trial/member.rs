@@ -108,11 +108,9 @@ impl TrialMember<'_> {
 
     /// Waits until the readiness probe passes: a StatefulSet starts the next member only then.
     pub(super) async fn await_ready(&self) -> Result<()> {
-        let observe = async |pod: Pod| {
-            container_status(&pod, self.container())?
-                .ready
-                .then_some(())
-        };
+        let is_ready =
+            |pod: &Pod| container_status(pod, self.container()).is_some_and(|it| it.ready);
+        let observe = async |pod: Pod| is_ready(&pod).then_some(());
         let what = "fails its readiness probe, so the next member would never start";
         self.await_state(what, LIMIT, observe).await
     }
@@ -163,15 +161,12 @@ impl TrialMember<'_> {
     }
 
     /// Observes until there is a result. A container that has ended ends the wait at once.
-    async fn await_state<T, F>(
+    async fn await_state<T, F: Future<Output = Option<T>>>(
         &self,
         otherwise: &str,
         limit: Duration,
         observe: impl Fn(Pod) -> F,
-    ) -> Result<T>
-    where
-        F: Future<Output = Option<T>>,
-    {
+    ) -> Result<T> {
         let observe = &observe;
         // A member needs each of its containers.
         let observe = |pod: Pod| async move {

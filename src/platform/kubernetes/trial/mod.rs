@@ -23,7 +23,7 @@ use super::api::fields::{list, pod_of};
 use super::api::labels::{labels, own_metadata};
 use super::api::objects::from_json;
 use super::network::policy::PLAIN;
-use super::network::ports::{may_select, uncovered};
+use super::network::ports::{may_select, test_labels, uncovered};
 use super::pods::probe::accept_standbys;
 use super::release::layout::NODE_ID;
 use super::release::target::ReleaseState;
@@ -32,7 +32,7 @@ use crate::model::{Meter, kubectl};
 use crate::platform::config::ServerConfig;
 use crate::platform::config::hcl::Object;
 use crate::platform::{
-    Error, RaftSwitch, Result, Servers, TriedTarget, bail, find_auto_seal, refused,
+    Error, RaftSwitch, Result, Servers, TriedTarget, bail, ensure, find_auto_seal, refused,
 };
 
 /// The beginning of the names of the trial's pods, `ConfigMap`s and `NetworkPolicy`.
@@ -49,7 +49,7 @@ impl KubernetesPlatform {
         meter: &dyn Meter,
         armed: &Armed,
     ) -> Result<TriedTarget> {
-        let (set, namespace) = (&self.layout.set, &self.options.namespace);
+        let set = &self.layout.set;
         let mut tried = TriedTarget {
             summary: "no trial member was started".to_owned(),
             warnings: Vec::new(),
@@ -65,9 +65,8 @@ impl KubernetesPlatform {
         meter.waiting("trial members, made as the switch will make them");
         let release = self.render_switched(switch).await?;
         let formed = async {
-            let mut pods = self
-                .prepare_trial(&release, &mut tried.warnings, armed)
-                .await?;
+            let warnings = &mut tried.warnings;
+            let mut pods = self.prepare_trial(&release, warnings, armed).await?;
             if find_auto_seal(self).await.is_some() {
                 pods.unseal_secret = "";
             }
@@ -90,7 +89,7 @@ impl KubernetesPlatform {
              not (sidecars, files on its data volume), skip the trial: {} annotate \
              statefulset {set} {SKIP}=true",
             tried.warnings.join("\n"),
-            kubectl(self.cluster.context(), namespace),
+            kubectl(self.cluster.context(), &self.options.namespace),
         ))
     }
 
@@ -127,8 +126,8 @@ impl KubernetesPlatform {
         armed: &Armed,
     ) -> Result<TrialPods<'a>> {
         let members = self.policy_members(&release.set).await?;
-        let mut policies = self.policies().await?.all;
-        let mut trial = self.test_labels(&members, &policies).await?;
+        let (mut policies, _) = self.policies().await?;
+        let mut trial = test_labels(&members, &self.cluster.list().await?, &policies);
         trial.labels.extend(labels(&self.options.release));
         let mut services: Vec<Service> = self.cluster.list().await?;
         if let Some(service) = services.iter().find(|it| may_select(it, &trial.labels)) {
@@ -147,9 +146,8 @@ impl KubernetesPlatform {
             format!("{it} was not tried: it selects the members by a label that trial members cannot have")
         }));
         services.retain(|it| may_select(it, &members.labels));
-        let mut families = services
-            .iter()
-            .filter_map(|it| it.spec.as_ref()?.ip_families.as_ref()?.first());
+        let specs = services.iter().filter_map(|it| it.spec.as_ref());
+        let mut families = specs.filter_map(|it| it.ip_families.as_ref()?.first());
         Ok(TrialPods {
             release,
             config: ServerConfig::parse(&release.config)?,
@@ -165,15 +163,12 @@ impl KubernetesPlatform {
     /// Returns the names of the members and their Services, but for [`Self::resolved_host`].
     fn real_hosts(&self, services: &[Service]) -> BTreeSet<String> {
         let (service, namespace) = (&self.layout.service, &self.options.namespace);
-        let members = self
-            .members()
-            .into_iter()
-            .map(|it| format!("{it}.{service}"));
+        let members = self.members();
+        let members = members.iter().map(|it| format!("{it}.{service}"));
         let mut hosts = BTreeSet::from_iter(self.layout.common_host());
         for name in members.chain(services.iter().map(ResourceExt::name_any)) {
-            hosts.extend(
-                ["", ".svc", ".svc.cluster.local"].map(|end| format!("{name}.{namespace}{end}")),
-            );
+            let ends = ["", ".svc", ".svc.cluster.local"];
+            hosts.extend(ends.map(|end| format!("{name}.{namespace}{end}")));
             hosts.insert(name);
         }
         hosts.remove(&self.resolved_host());
@@ -198,21 +193,18 @@ impl KubernetesPlatform {
         let source = self.pod(&self.layout.member(0)).await?.unwrap_or_default();
         let node = source.spec.and_then(|it| it.node_name);
         let node = node.as_ref().or(nodes.first());
-        let leader = self
-            .start_trial_member(pods, 0, node, LOOPBACK, armed)
-            .await?;
+        let start =
+            |ordinal, node, leader| self.start_trial_member(pods, ordinal, node, leader, armed);
+        let leader = start(0, node, LOOPBACK).await?;
         let address = leader.await_address().await?;
         let other = nodes.iter().find(|it| Some(*it) != node);
         let follower = match voters {
             1 => None,
-            _ => Some(
-                self.start_trial_member(pods, 1, other, &address, armed)
-                    .await?,
-            ),
+            _ => Some(start(1, other, &address).await?),
         };
         leader.await_answer().await?;
-        self.check_registration(&leader, pods.release, tried)
-            .await?;
+        let warning = self.check_registration(&leader, pods.release).await?;
+        tried.warnings.extend(warning);
         let keys = leader.lead(armed).await?;
         "a trial member of the new release leads".clone_into(&mut tried.summary);
         let Some(follower) = follower else {
@@ -220,10 +212,8 @@ impl KubernetesPlatform {
         };
         follower.await_address().await?;
         follower.await_answer().await?;
-        let host = source
-            .status
-            .and_then(|it| it.pod_ip)
-            .map(|_| self.resolved_host());
+        let source_address = source.status.and_then(|it| it.pod_ip);
+        let host = source_address.map(|_| self.resolved_host());
         follower.check_dns(host.as_deref()).await?;
         follower.join(&keys, armed).await?;
         let set = pods.release.set.spec.as_ref();
@@ -298,40 +288,30 @@ impl KubernetesPlatform {
         self.cluster.create_pod(pod, &self.layout.set, false).await
     }
 
-    /// Checks that the leader gets the label by which its Service finds it.
+    /// Checks that the leader gets the label by which its Service finds it. Returns a warning.
     async fn check_registration(
         &self,
         leader: &TrialMember<'_>,
         release: &ReleaseState,
-        tried: &mut TriedTarget,
-    ) -> Result<()> {
+    ) -> Result<Option<String>> {
         let body = Object::parse(&release.config)?;
-        let registers = body
-            .blocks(&["service_registration"])
-            .any(|it| it.kind() == "kubernetes");
-        let why = if registers {
+        let mut blocks = body.blocks(&["service_registration"]);
+        let why = if blocks.any(|it| it.kind() == "kubernetes") {
             match leader.find_denied_registration().await? {
                 Some(line) if !grants_labels(release) => format!(
                     "may not label its pod\n  {line}\nLet its ServiceAccount get and patch pods (with the chart, \
                      server.serviceAccount.serviceDiscovery.enabled)"
                 ),
-                _ => return Ok(()),
+                _ => return Ok(None),
             }
         } else {
             "does not label its pod: add `service_registration \"kubernetes\" {}`".to_owned()
         };
-        let why = format!(
-            "{} {why}. Otherwise the leader's Service leads nowhere.",
-            leader.name
-        );
+        let name = &leader.name;
+        let why = format!("{name} {why}. Otherwise the leader's Service leads nowhere.");
         // With that Service, the chart moves its Ingress and routes there.
-        if self.has_leader_service_in(&release.objects) {
-            return Err(Error::Refused(why));
-        }
-        tried
-            .warnings
-            .extend(self.has_leader_service().await?.then_some(why));
-        Ok(())
+        ensure!(!self.has_leader_service_in(&release.objects), "{why}");
+        Ok(self.has_leader_service().await?.then_some(why))
     }
 
     fn trial_name(&self, ordinal: u32) -> String {

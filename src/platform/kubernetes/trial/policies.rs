@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use crate::platform::kubernetes::network::policy::{DIRECTIONS, Members, PLAIN, selects};
+use crate::platform::kubernetes::api::fields::list;
+use crate::platform::kubernetes::network::policy::{DIRECTIONS, Members, PLAIN};
 
 /// Returns the `spec` of a policy that allows the trial pods what these policies allow the members.
 ///
@@ -18,10 +19,9 @@ pub(super) fn copy_policies(
     let (mut spec, mut kinds) = (json!({"podSelector": pods}), Vec::new());
     for direction in &DIRECTIONS {
         let restricts = |it: &&Value| {
-            let mut kinds = it["spec"]["policyTypes"].as_array().into_iter().flatten();
             it["kind"] == PLAIN
                 && members.are_selected_by(it)
-                && kinds.any(|it| it == direction.kind)
+                && list(&it["spec"]["policyTypes"]).any(|it| it == direction.kind)
         };
         let restricting: Vec<&Value> = policies.iter().filter(restricts).collect();
         if restricting.is_empty() {
@@ -30,13 +30,7 @@ pub(super) fn copy_policies(
         let rules = restricting.iter();
         let rules = rules.filter_map(|it| it["spec"][direction.field].as_array());
         let mut rules: Vec<Value> = rules.flatten().cloned().collect();
-        let is_member = |peer: &Value| {
-            peer["podSelector"].is_object()
-                && selects(&peer["podSelector"], |it| members.labels.get(it))
-                && selects(&peer["namespaceSelector"], |it| {
-                    members.namespace_labels.get(it)
-                })
-        };
+        let is_member = |it: &Value| it["podSelector"].is_object() && members.are_peers_of(it);
         for rule in &mut rules {
             let peers = rule.get_mut(direction.peers).and_then(Value::as_array_mut);
             if let Some(peers) = peers.filter(|it| it.iter().any(is_member)) {
