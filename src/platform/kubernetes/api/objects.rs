@@ -15,34 +15,25 @@ use super::client::{Cluster, call, change, ignore_missing};
 use super::labels::is_ours;
 use super::wait::{POLL_INTERVAL, wait_until};
 use crate::journal::Armed;
-use crate::platform::{Error, Result};
+use crate::platform::{Result, bail, ensure, refused};
 
 /// Time for an object to go after it was deleted.
 pub(crate) const DELETE_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// An object in a namespace.
-pub trait Object:
-    Resource<Scope = NamespaceResourceScope, DynamicType = ()>
-    + Clone
-    + Debug
-    + Serialize
-    + DeserializeOwned
-{
-}
+/// A value that the client can send and receive.
+pub trait Payload: Clone + Debug + Serialize + DeserializeOwned {}
 
-impl<K> Object for K where
-    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>
-        + Clone
-        + Debug
-        + Serialize
-        + DeserializeOwned
-{
-}
+impl<K: Clone + Debug + Serialize + DeserializeOwned> Payload for K {}
+
+/// An object in a namespace.
+pub trait Object: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Payload {}
+
+impl<K: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Payload> Object for K {}
 
 /// Converts JSON to an object of the API.
 pub(crate) fn from_json<K: DeserializeOwned>(object: Value) -> Result<K> {
     serde_json::from_value(object)
-        .map_err(|error| Error::Refused(format!("cannot build an object for the cluster: {error}")))
+        .map_err(|error| refused!("cannot build an object for the cluster: {error}"))
 }
 
 /// Returns the parameters that delete an object only if it still has this uid.
@@ -68,8 +59,7 @@ impl Cluster {
     /// Lists the objects of a kind.
     pub(crate) async fn list<K: Object>(&self) -> Result<Vec<K>> {
         let doing = format!("listing {}", K::plural(&()));
-        let params = ListParams::default();
-        let found = call(doing, self.api::<K>().list(&params)).await?;
+        let found = call(doing, self.api::<K>().list(&ListParams::default())).await?;
         Ok(found.items)
     }
 
@@ -103,19 +93,16 @@ impl Cluster {
             return Ok(());
         };
         if !is_ours(&found) {
-            return Err(Error::Refused(format!(
-                "{what} exists and was not created by baoctl; rename or remove it, then resume"
-            )));
+            bail!("{what} exists and was not created by baoctl; rename or remove it, then resume");
         }
         let params = DeleteParams::default().grace_period(grace);
         self.delete::<K>(name, &params, armed).await?;
-        if self.await_gone::<K>(name, DELETE_TIMEOUT).await? {
-            return Ok(());
-        }
-        Err(Error::Refused(format!(
+        ensure!(
+            self.await_gone::<K>(name, DELETE_TIMEOUT).await?,
             "{what} still exists {} s after it was deleted",
             DELETE_TIMEOUT.as_secs()
-        )))
+        );
+        Ok(())
     }
 
     /// Discards several objects at the same time, without a grace period.

@@ -14,7 +14,7 @@ use crate::platform::kubernetes::pods::status::{
     PodFault, START_TIMEOUT, await_pod, check_start, container_state, container_status,
     explain_pod, failed_container, instance_of,
 };
-use crate::platform::{Error, Result};
+use crate::platform::{Error, Result, refused};
 
 /// Time for each state after that.
 const LIMIT: Duration = Duration::from_secs(45);
@@ -108,11 +108,9 @@ impl TrialMember<'_> {
 
     /// Waits until the readiness probe passes: a StatefulSet starts the next member only then.
     pub(super) async fn await_ready(&self) -> Result<()> {
-        let observe = async |pod: Pod| {
-            container_status(&pod, self.container())?
-                .ready
-                .then_some(())
-        };
+        let is_ready =
+            |pod: &Pod| container_status(pod, self.container()).is_some_and(|it| it.ready);
+        let observe = async |pod: Pod| is_ready(&pod).then_some(());
         let what = "fails its readiness probe, so the next member would never start";
         self.await_state(what, LIMIT, observe).await
     }
@@ -153,25 +151,22 @@ impl TrialMember<'_> {
             },
         };
         problem.map_or(Ok(()), |text| {
-            Err(Error::Refused(format!(
+            Err(refused!(
                 "{} cannot resolve the names of the members (see its `dnsPolicy`, and allow port 53 in the \
                  network policies): {}",
                 self.name,
                 text.trim()
-            )))
+            ))
         })
     }
 
     /// Observes until there is a result. A container that has ended ends the wait at once.
-    async fn await_state<T, F>(
+    async fn await_state<T, F: Future<Output = Option<T>>>(
         &self,
         otherwise: &str,
         limit: Duration,
         observe: impl Fn(Pod) -> F,
-    ) -> Result<T>
-    where
-        F: Future<Output = Option<T>>,
-    {
+    ) -> Result<T> {
         let observe = &observe;
         // A member needs each of its containers.
         let observe = |pod: Pod| async move {
@@ -220,6 +215,6 @@ impl TrialMember<'_> {
         if lines.is_empty() {
             lines = explain_pod(&self.platform.cluster, &self.name, self.container()).await;
         }
-        Error::Refused(format!("{} {what}\n  {}", self.name, lines.join("\n  ")))
+        refused!("{} {what}\n  {}", self.name, lines.join("\n  "))
     }
 }
