@@ -103,10 +103,8 @@ impl Action for AddMembers {
     fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {
         let (new, before) = (new_members(ctx)?, ctx.fact::<PreviousRelease>()?);
         let revision = before.revision;
-        let mut calls: Vec<String> = new
-            .iter()
-            .map(|member| format!("leader: PUT sys/storage/raft/remove-peer, {member}"))
-            .collect();
+        let remove = |member| format!("leader: PUT sys/storage/raft/remove-peer, {member}");
+        let mut calls: Vec<String> = new.iter().map(remove).collect();
         calls.extend(call_each(&new, "stop"));
         calls.push(format!("change the release back to revision {revision}"));
         calls.extend(call_each(&new, "move its Raft files aside"));

@@ -51,23 +51,15 @@ async fn find_seal_of_data(ctx: &Context, armed: &Armed) -> Result<String> {
     for (name, change) in stages.into_iter().chain([back]) {
         if has_change(ctx, &change).await? {
             // A member that does not start with the new seal may be the reason of the rollback.
-            let opened = Pass::open(ctx, &name, &change)
-                .await?
-                .open_for_leader(armed)
-                .await;
-            if let Err(error) = opened {
-                let backup = ctx.file(BACKUP_SNAPSHOT);
-                let hint = format!(
-                    "If the seal is lost, the earlier keys open {}",
-                    backup.display()
-                );
+            let pass = Pass::open(ctx, &name, &change).await?;
+            if let Err(error) = pass.open_for_leader(armed).await {
+                let backup = ctx.file(BACKUP_SNAPSHOT).display().to_string();
+                let hint = format!("If the seal is lost, the earlier keys open {backup}");
                 ctx.note(Level::Warn, format!("no member leads: {error}. {hint}"));
-                let has_migrated = ctx.find_action("settle-seal").is_some();
-                return Ok(if has_migrated {
-                    new_seal(ctx)?.kind.clone()
-                } else {
-                    ctx.fact::<CheckedCluster>()?.seal
-                });
+                if ctx.find_action("settle-seal").is_some() {
+                    return Ok(new_seal(ctx)?.kind.clone());
+                }
+                break;
             }
             return read_seal_of_data(ctx).await;
         }
@@ -77,12 +69,8 @@ async fn find_seal_of_data(ctx: &Context, armed: &Armed) -> Result<String> {
 
 /// Writes today's key into `core/shamir-kek`, after a migration to shares that has left another there.
 ///
-/// The members have `sys/raw` only with this `change`, whose pass has this `name`.
-async fn repair_shamir_key(
-    ctx: &Context,
-    (name, change): (&str, &ServerChange),
-    armed: &Armed,
-) -> Result<()> {
+/// The members have `sys/raw` only at this stage.
+async fn repair_shamir_key(ctx: &Context, stage: SealStage, armed: &Armed) -> Result<()> {
     let keys = Keys::find_old(ctx).await?;
     let snapshot = read_member(ctx, &await_spokesman(ctx).await?, &keys).await;
     let opened = match snapshot {
@@ -93,7 +81,8 @@ async fn repair_shamir_key(
     let Some(opened) = opened.filter(|it| it.has_retired_key) else {
         return Ok(());
     };
-    let pass = Pass::open(ctx, name, change).await?;
+    let change = ctx.request()?.change_at(stage);
+    let pass = Pass::open(ctx, &format!("{stage:?}"), &change).await?;
     pass.run(RollTo::All, armed).await?;
     let node = ctx.node(&await_spokesman(ctx).await?)?;
     let written = node.write_raw(&keys.token, SHAMIR_KEY, &opened.key, armed);
@@ -146,10 +135,8 @@ impl Action for ChangeSeal {
         if self.stage == SealStage::Done {
             check_data_has(ctx, &new_seal(ctx)?.kind).await?;
         }
-        let has_intent = ctx
-            .state
-            .action(&ctx.step, ctx.action_index)
-            .is_some_and(|it| it.intents > 0);
+        let action = ctx.state.action(&ctx.step, ctx.action_index);
+        let has_intent = action.is_some_and(|it| it.intents > 0);
         let is_done = has_intent && has_change(ctx, &ctx.request()?.change_at(self.stage)).await?;
         Ok(Observation::done_if(is_done, CHANGED))
     }
@@ -160,17 +147,15 @@ impl Action for ChangeSeal {
             && new_seal(ctx)?.kind == SHAMIR
             && has_change(ctx, &forward).await?
         {
-            repair_shamir_key(ctx, ("Forward", &forward), &armed).await?;
+            repair_shamir_key(ctx, SealStage::Forward, &armed).await?;
         }
         apply_change(ctx, &ctx.request()?.change_at(self.stage), &armed).await?;
         Ok(Evidence::new(CHANGED).into())
     }
 
     async fn check_undo(&self, ctx: &Context) -> Result<Option<String>> {
-        let (old, needed) = (
-            ctx.fact::<CheckedCluster>()?.seal,
-            ctx.fact::<Source>()?.threshold,
-        );
+        let old = ctx.fact::<CheckedCluster>()?.seal;
+        let needed = ctx.fact::<Source>()?.threshold;
         ensure!(
             Keys::find_old(ctx).await?.count_distinct_shares() >= needed as usize,
             "the rollback needs {needed} of the shares: give them with --keys-file or --ask-keys"
@@ -205,7 +190,7 @@ impl Action for ChangeSeal {
             pass.run(RollTo::NewLeader, &armed).await?;
             check_data_has(ctx, &old).await?;
             if old == SHAMIR {
-                repair_shamir_key(ctx, ("Backward", &change), &armed).await?;
+                repair_shamir_key(ctx, SealStage::Backward, &armed).await?;
             }
         }
         let change = ServerChange::default();

@@ -71,10 +71,8 @@ impl Action for DeleteTemporaryKeys {
             let why = "the unseal Secret lacks the old key: baoctl keeps the stashed copy";
             return Ok(Observation::Conflict(why.to_owned()));
         }
-        Ok(Observation::done_if(
-            !temporary && (!stashed || is_kept),
-            DELETED,
-        ))
+        let is_done = !temporary && (!stashed || is_kept);
+        Ok(Observation::done_if(is_done, DELETED))
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
@@ -133,13 +131,11 @@ async fn explain_missing_key(ctx: &Context) -> Result<String> {
     } else if live == unseal_key_of(stashed.as_ref()) {
         "has the old key again"
     } else {
-        return Ok(
-            "the unseal Secret has an unknown key, neither the new cluster's nor the old one. \
+        let why = "the unseal Secret has an unknown key, neither the new cluster's nor the old one. \
              baoctl keeps its copy of the new key. If you rotated the shares, run the same \
              command with --keys-file FILE (the new shares and a token). If not, write the new \
-             key into the Secret"
-                .to_owned(),
-        );
+             key into the Secret";
+        return Ok(why.to_owned());
     };
     Ok(format!(
         "the unseal Secret {found} and lacks the new key. baoctl keeps its copy. Write the new \

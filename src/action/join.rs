@@ -28,9 +28,8 @@ async fn observe_followers(ctx: &Context, followers: &[String]) -> Result<Readin
             return Ok(Readiness::NotYet(format!("{member} is down")));
         }
         if !ctx.node(member)?.seal_status().await?.initialized {
-            return Ok(Readiness::NotYet(format!(
-                "{member} has not found its leader"
-            )));
+            let seen = format!("{member} has not found its leader");
+            return Ok(Readiness::NotYet(seen));
         }
     }
     let summary = format!("{} found their leader", followers.join(", "));
@@ -73,12 +72,9 @@ async fn await_followers(ctx: &Context, followers: &[String]) -> Result<Evidence
         }
         Ok(observed)
     };
-    let awaited = ctx.wait_for(what, limit, pause, observe).await;
-    let Err(Error::Stuck {
-        mut last, after, ..
-    }) = awaited
-    else {
-        return awaited;
+    let (mut last, after) = match ctx.wait_for(what, limit, pause, observe).await {
+        Err(Error::Stuck { last, after, .. }) => (last, after),
+        awaited => return awaited,
     };
     for member in followers {
         for line in ctx.platform.log_tail(member, 3).await? {

@@ -42,11 +42,10 @@ async fn observe_member(ctx: &Context) -> Result<Readiness<Evidence>> {
         Some(it) if !health.get(&it.node_id).is_some_and(|it| it.healthy) => {
             not_yet("it is not healthy yet")
         }
-        Some(it) => Ok(Readiness::Ready(Evidence::new(format!(
-            "{} votes, one of {} members",
-            it.node_id,
-            health.len()
-        )))),
+        Some(it) => {
+            let summary = format!("{} votes, one of {} members", it.node_id, health.len());
+            Ok(Readiness::Ready(Evidence::new(summary)))
+        }
     }
 }
 
@@ -70,8 +69,7 @@ async fn remove_member(ctx: &Context, armed: &Armed) -> Result<()> {
         let what = "another member to lead";
         ctx.wait_for(what, limit, pause, observe).await?;
     }
-    let removed = cluster.remove_peer(&token, &member.node_id, armed);
-    Ok(removed.await?)
+    Ok(cluster.remove_peer(&token, &member.node_id, armed).await?)
 }
 
 /// Starts the server on Raft, and brings it into the cluster unless it is there.
@@ -157,11 +155,9 @@ impl Action for JoinCluster {
         );
         let keys = Keys::find_old(ctx).await?;
         apply_switch(ctx, &raft_switch(ctx), &armed).await?;
-        let is_member = match observe_member(ctx).await {
-            Ok(Readiness::Ready(_)) => true,
-            // It may have the entries and not vote yet.
-            _ => ctx.earlier_intents() > 0 && is_unsealed_member(ctx).await?,
-        };
+        // After an earlier attempt it may have the entries and not vote yet.
+        let is_member = matches!(observe_member(ctx).await, Ok(Readiness::Ready(_)))
+            || ctx.earlier_intents() > 0 && is_unsealed_member(ctx).await?;
         if !is_member {
             start_member(ctx, &keys, &armed).await?;
         }
@@ -182,9 +178,7 @@ impl Action for JoinCluster {
             "{first}: stop, move its Raft files aside",
             "write the old configuration back",
         ];
-        if own.was_running {
-            calls.extend(calls!["{first}: start"]);
-        }
+        calls.extend(calls![if own.was_running => "{first}: start"]);
         Ok(calls)
     }
 

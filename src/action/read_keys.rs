@@ -21,10 +21,9 @@ impl Action for ReadKeys {
         if !self.applies(ctx) {
             return Ok(Vec::new());
         }
-        let mut calls = if let Some(file) = &ctx.keys_file {
-            vec![format!("read {}", file.display())]
-        } else {
-            calls!["read the unseal Secret of the release"]
+        let mut calls = match &ctx.keys_file {
+            Some(file) => vec![format!("read {}", file.display())],
+            None => calls!["read the unseal Secret of the release"],
         };
         if ctx.origin().is_served() {
             let first = ctx.of_source().first()?;

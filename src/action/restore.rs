@@ -5,6 +5,7 @@
 //! rewinds to the init.
 
 use std::collections::BTreeSet;
+use std::iter::chain;
 use std::sync::OnceLock;
 
 use tokio::time::Instant;
@@ -16,11 +17,10 @@ use super::support::cluster::{
 use super::support::majority::ask_all;
 use super::support::parity::exact::check_converted_snapshot;
 use super::support::release::check_automation_is_suspended;
-use super::support::run_files::SealedCopyFiles;
+use super::support::run_files::{SealedCopyFiles, hash_run_file};
 use super::support::sealed_copy::ensure_sealed_copy;
 use super::support::source::check_copy_is_newest;
 use crate::bao::SealStatus;
-use crate::files::hash_file;
 
 /// See [`super::ActionSpec::Restore`].
 pub struct Restore {
@@ -66,11 +66,7 @@ async fn observe_cluster(ctx: &Context) -> Result<ClusterState> {
     let mut silent = Vec::new();
     let ask = async |member: &String| Ok::<_, Error>(ctx.node(member)?.seal_status().await?);
     // A voter whose pod was gone when the processes were recorded has restarted, too.
-    let members: BTreeSet<&String> = before
-        .instances
-        .keys()
-        .chain(now.instances.keys())
-        .collect();
+    let members: BTreeSet<&String> = chain(before.instances.keys(), now.instances.keys()).collect();
     let answers = ask_all(members.iter().copied().map(ask).collect()).await;
     for (&member, answer) in members.iter().zip(answers) {
         let Some(found) = now.instances.get(member) else {
@@ -140,13 +136,13 @@ async fn observe_cluster(ctx: &Context) -> Result<ClusterState> {
             ClusterState::Majority(restored)
         });
     }
-    Ok(
-        match (sealed.is_empty(), unsealed.is_empty(), absent.is_empty()) {
-            (true, false, true) => ClusterState::Temporary,
-            (false, false, true) => ClusterState::Sealing(describe()),
-            _ => ClusterState::Broken(describe()),
-        },
-    )
+    Ok(if unsealed.is_empty() || !absent.is_empty() {
+        ClusterState::Broken(describe())
+    } else if sealed.is_empty() {
+        ClusterState::Temporary
+    } else {
+        ClusterState::Sealing(describe())
+    })
 }
 
 /// Prolongs a limit for data that took long in the trial restore.
@@ -181,10 +177,9 @@ async fn await_effect(ctx: &Context) -> Result<ClusterState> {
 }
 
 fn join_or_none(members: &[String]) -> String {
-    if members.is_empty() {
-        "none".to_owned()
-    } else {
-        members.join(", ")
+    match members {
+        [] => "none".to_owned(),
+        _ => members.join(", "),
     }
 }
 
@@ -283,10 +278,8 @@ impl Action for Restore {
         check_copy_is_newest(ctx).await?;
         let copied = ensure_sealed_copy(ctx).await?;
         let exact = check_converted_snapshot(ctx).await?;
-        Ok(send_snapshot(ctx, &copied, &armed)
-            .await?
-            .with(&exact)
-            .into())
+        let evidence = send_snapshot(ctx, &copied, &armed).await?;
+        Ok(evidence.with(&exact).into())
     }
 }
 
@@ -316,10 +309,8 @@ async fn send_snapshot(ctx: &Context, copied: &SealedCopy, armed: &Armed) -> Res
         if !error.is_outcome_unknown() {
             return Err(error.into());
         }
-        ctx.note(
-            Level::Warn,
-            format!("{error}. Checking if the restore took effect"),
-        );
+        let message = format!("{error}. Checking if the restore took effect");
+        ctx.note(Level::Warn, message);
     }
     if is_single {
         // The server answers nothing while it sleeps, and its log tells more.
@@ -357,12 +348,9 @@ async fn await_sealed_voters(ctx: &Context, leader: &str) -> Result<RestoredVote
             ClusterState::Majority(restored) => {
                 let needed = *majority_at.get_or_init(|| started.elapsed());
                 let is_late = started.elapsed() > needed + prolong(ctx, LAST_VOTER);
-                return Ok(if is_late && has_leader(&restored) {
-                    Readiness::Ready(restored)
-                } else {
-                    let missing = join_or_none(&restored.absent);
-                    Readiness::NotYet(format!("not sealed yet: {missing}"))
-                });
+                let is_done = is_late && has_leader(&restored);
+                let seen = format!("not sealed yet: {}", join_or_none(&restored.absent));
+                return Ok(Readiness::ready_if(is_done, restored, seen));
             }
             ClusterState::Temporary => return Ok(Readiness::NotYet("none has yet".to_owned())),
             ClusterState::Sealing(seen) => return Ok(Readiness::NotYet(seen)),
@@ -393,9 +381,7 @@ async fn await_restored_line(ctx: &Context, member: &str, lines: usize) {
 async fn count_restored_lines(ctx: &Context, member: &str) -> usize {
     // Without a log, the run waits until the server seals itself.
     let log = ctx.read_log(member, LOG_LINES).await;
-    log.iter()
-        .filter(|line| line.contains(RESTORED_LINE))
-        .count()
+    log.iter().filter(|it| it.contains(RESTORED_LINE)).count()
 }
 
 /// Waits for a single voter that was restarted with the data.
@@ -435,12 +421,10 @@ async fn check_restore_target(
 ) -> Result<(String, SecretString)> {
     let source: Source = ctx.fact()?;
     let temporary = ctx.fact::<TemporaryCluster>()?.cluster_id;
-    let Some(keys) = Keys::find_temporary(ctx).await? else {
-        bail!(
-            "the temporary keys are gone, and baoctl restores only with the temporary cluster's \
-             token"
-        );
-    };
+    let why = "the temporary keys are gone, and baoctl restores only with the temporary cluster's \
+             token";
+    let keys = Keys::find_temporary(ctx).await?;
+    let keys = keys.ok_or_else(|| Error::refused(why))?;
     ensure!(
         temporary != source.cluster_id,
         "the target already serves the source's data: baoctl does not restore over live data"
@@ -478,8 +462,7 @@ async fn check_restore_target(
          restore needs every voter"
     );
     let snapshot = SealedCopyFiles::of(ctx).snapshot;
-    let path = snapshot.clone();
-    let sha256 = blocking(move || hash_file(&path)).await?;
+    let sha256 = hash_run_file(&snapshot).await?;
     let snapshot = snapshot.display();
     ensure!(
         sha256 == copied.sha256,

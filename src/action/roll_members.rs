@@ -17,21 +17,19 @@ pub struct RollMembers {
 impl RollMembers {
     /// Says what the cluster has once every member has restarted.
     fn describe_result(ctx: &Context) -> Result<String> {
-        let CheckedCluster {
-            request, voters, ..
-        } = ctx.fact()?;
+        let cluster: CheckedCluster = ctx.fact()?;
         let members = match ctx.platform.members().len() {
-            own if own < voters => ctx.first()?,
+            own if own < cluster.voters => ctx.first()?,
             _ => count_voters(ctx.replicas),
         };
-        let now = match request {
+        let now = match cluster.request {
             Request::Version(version) => format!("OpenBao {version} on {members}"),
             Request::Seal(seal, _) if !seal.stanza.is_empty() => {
                 format!("`{}` seal on {members}, unsealed without a key", seal.kind)
             }
             _ => format!("unseal shares on {members}"),
         };
-        Ok(if voters == 1 {
+        Ok(if cluster.voters == 1 {
             format!("{now}; clients waited for each restart")
         } else {
             now
@@ -50,19 +48,13 @@ impl RollMembers {
             return Ok(Default::default());
         };
         let before = ctx.find::<SilentMounts>().unwrap_or_default().0;
-        let (mut lost, mut old) = (Vec::new(), Vec::new());
-        for (route, members) in answers.silent {
-            let kind = if before.contains(&route) {
-                &mut old
-            } else {
-                &mut lost
-            };
-            kind.push(format!("{route} ({})", members.join(", ")));
-        }
-        let lost = name_all(
-            &format!("mounts that no longer answer on OpenBao {version}"),
-            &lost,
-        );
+        let name =
+            |(route, members): (String, Vec<String>)| format!("{route} ({})", members.join(", "));
+        let silent = answers.silent.into_iter();
+        let (old, lost): (Vec<_>, Vec<_>) = silent.partition(|it| before.contains(&it.0));
+        let [old, lost] = [old, lost].map(|it| it.into_iter().map(name).collect::<Vec<_>>());
+        let what = format!("mounts that no longer answer on OpenBao {version}");
+        let lost = name_all(&what, &lost);
         if let Some(lost) = lost.as_ref().filter(|_| self.to == RollTo::Followers) {
             bail!(
                 "{lost}. A write to one can end those members. Roll back, which loses nothing while the old version \
@@ -74,14 +66,12 @@ impl RollMembers {
             (None, true) => format!("; {} mounts and auth methods answer", answers.count),
             (None, false) => "; some mounts could not be asked".to_owned(),
         };
+        let unasked = "to do: try the mounts that baoctl cannot ask";
         let to_do = [
             lost.as_ref().map(|it| {
                 format!("to do: repair the {it}; {START_PLUGIN}. Or run `baoctl rollback`")
             }),
-            name_all(
-                "to do: try the mounts that baoctl cannot ask",
-                &answers.unasked,
-            ),
+            name_all(unasked, &answers.unasked),
             name_all("mounts that did not answer before the upgrade either", &old),
         ];
         let found = RestartFindings {
@@ -107,11 +97,9 @@ impl Action for RollMembers {
         let mut calls = calls![
             "each outdated follower: restart, unseal, wait until it has the leader's Raft index"
         ];
-        if self.to != RollTo::Followers {
-            calls.push(
-                "an outdated leader: PUT sys/step-down; a single voter restarts instead".to_owned(),
-            );
-        }
+        calls.extend(calls![if self.to != RollTo::Followers =>
+            "an outdated leader: PUT sys/step-down; a single voter restarts instead"
+        ]);
         if ctx.has_action("set-version") {
             calls.push("each upgraded member: GET MOUNT?help=1 for each mount".to_owned());
         }
@@ -133,10 +121,9 @@ impl Action for RollMembers {
 
     /// The pass observes each member itself, and ends only when it finds none left.
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
-        let done = ctx
-            .find::<RolledMembers>()
-            .filter(|it| it.0 == ctx.step && it.1 == ctx.action_index);
-        Ok(Observation::done_if(done.is_some(), "no member is left"))
+        let is_own = |it: RolledMembers| it.0 == ctx.step && it.1 == ctx.action_index;
+        let is_done = ctx.find().is_some_and(is_own);
+        Ok(Observation::done_if(is_done, "no member is left"))
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
@@ -178,10 +165,9 @@ impl Action for RollMembers {
             && read_leading_version(ctx).await? == *version
         {
             let why = "a rollback now restores the snapshot, and loses later writes";
-            ctx.note(
-                Level::Warn,
-                format!("the point of no return is passed: OpenBao {version} leads, and {why}"),
-            );
+            let message =
+                format!("the point of no return is passed: OpenBao {version} leads, and {why}");
+            ctx.note(Level::Warn, message);
         }
         if let Some(to_do) = name_sealed_namespaces(ctx).await {
             found.to_do.push(to_do);

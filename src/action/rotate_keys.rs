@@ -49,10 +49,8 @@ async fn open_members(ctx: &Context, new: Option<&Keys>, armed: &Armed) -> Resul
 impl Action for MakeKeys {
     async fn lacks(&self, ctx: &Context) -> Result<Option<String>> {
         let request = key_request(ctx)?.clone();
-        Ok(blocking(move || key_files::try_storing(&request))
-            .await
-            .err()
-            .map(|it| it.to_string()))
+        let tried = blocking(move || key_files::try_storing(&request)).await;
+        Ok(tried.err().map(|it| it.to_string()))
     }
 
     fn title(&self, ctx: &Context) -> String {
@@ -64,11 +62,9 @@ impl Action for MakeKeys {
         let mut lines = vec![format!(
             "clients are served as before; the old {keys} stop to work once the new ones are verified"
         )];
-        lines.extend(
-            ctx.auto_seal()
-                .is_none()
-                .then(|| "older snapshots still need the old shares".to_owned()),
-        );
+        if ctx.auto_seal().is_none() {
+            lines.push("older snapshots still need the old shares".to_owned());
+        }
         lines
     }
 
@@ -84,31 +80,22 @@ impl Action for MakeKeys {
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
-        Ok(Observation::done_if(
-            ctx.find::<NewShares>().is_some(),
-            "the new shares are stored",
-        ))
+        let is_done = ctx.find::<NewShares>().is_some();
+        Ok(Observation::done_if(is_done, "the new shares are stored"))
     }
 
     /// It replaces shares of an earlier attempt only after the server has accepted the old ones.
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
-        let (request, is_repeated) = (
-            key_request(ctx)?.clone(),
-            ctx.state.count_intents("make-keys") > 0,
-        );
-        let out = request.out.display().to_string();
+        let request = key_request(ctx)?;
+        let is_repeated = ctx.state.count_intents("make-keys") > 0;
         let files = KeyFiles::of(ctx)?;
         files.check_are_own()?;
         open_members(ctx, None, &armed).await?;
         let (rotator, old) = (Rotator::find(ctx).await?, Keys::list_all(ctx).await?);
-        let Some(made) = rotator.start(&request, &old, is_repeated, &armed).await? else {
-            return Err(Error::WrongKey {
-                member: "the leader".to_owned(),
-                why: format!(
-                    "it needs the {} that were valid before this run",
-                    describe_keys(ctx)
-                ),
-            });
+        let Some(made) = rotator.start(request, &old, is_repeated, &armed).await? else {
+            let (member, keys) = ("the leader".to_owned(), describe_keys(ctx));
+            let why = format!("it needs the {keys} that were valid before this run");
+            return Err(Error::WrongKey { member, why });
         };
         let new = Keys::of_shares(made.shares);
         ensure!(
@@ -121,15 +108,13 @@ impl Action for MakeKeys {
             fingerprints: new.fingerprint_each(ctx.run),
         };
         blocking(move || files.store(&new.shares)).await?;
-        Ok(Evidence::new(format!("in {out}, not in force yet"))
-            .with(&fact)
-            .into())
+        let summary = format!("in {}, not in force yet", request.out.display());
+        Ok(Evidence::new(summary).with(&fact).into())
     }
 
     async fn check_undo(&self, ctx: &Context) -> Result<Option<String>> {
-        let Source {
-            shares, threshold, ..
-        } = ctx.fact()?;
+        let source: Source = ctx.fact()?;
+        let (shares, threshold) = (source.shares, source.threshold);
         let out = key_request(ctx)?.out.display();
         ensure!(
             ctx.find::<Achievement>().is_none(),
@@ -193,9 +178,8 @@ impl Action for ActivateKeys {
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
         if ctx.find::<Achievement>().is_some() {
-            return Ok(Observation::Done(Evidence::new(
-                "the new shares are in force",
-            )));
+            let evidence = Evidence::new("the new shares are in force");
+            return Ok(Observation::Done(evidence));
         }
         // Without the shares there is no intent, and a rollback knows that they are not in force.
         Ok(match find_new_shares(ctx).await {
@@ -211,15 +195,12 @@ impl Action for ActivateKeys {
         let (sets, is_repeated) = (std::slice::from_ref(&new), ctx.earlier_intents() > 0);
         if rotator.read().await?.nonce == ctx.fact::<NewShares>()?.nonce {
             // An interrupted attempt has left shares, and a server before 2.7.3 counts one twice.
-            rotator
-                .call(RotationCall::RestartVerification, &armed)
-                .await?;
+            let restart = RotationCall::RestartVerification;
+            rotator.call(restart, &armed).await?;
             let (nonce, mut is_complete) = (&rotator.read().await?.verification_nonce, false);
             for share in &new.shares[..request.threshold as usize] {
-                is_complete = rotator
-                    .call(RotationCall::Verify { share, nonce }, &armed)
-                    .await?
-                    .complete;
+                let verify = RotationCall::Verify { share, nonce };
+                is_complete = rotator.call(verify, &armed).await?.complete;
             }
             ensure!(
                 is_complete,
@@ -247,8 +228,7 @@ impl Action for ActivateKeys {
         };
         let keys = describe_keys(ctx);
         let result = format!("{threshold} of {shares} new {keys} are in force: {out}{void}");
-        Ok(Evidence::new("the leader has verified them")
-            .with(&Achievement(result))
-            .into())
+        let evidence = Evidence::new("the leader has verified them");
+        Ok(evidence.with(&Achievement(result)).into())
     }
 }

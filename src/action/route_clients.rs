@@ -25,10 +25,8 @@ async fn observe_routes(ctx: &Context, member: Option<String>) -> Result<Observa
         return Ok(Observation::NotApplicable(NO_SERVICE.to_owned()));
     }
     let is_done = services.iter().all(|it| it.only == member);
-    Ok(Observation::done_if(
-        is_done,
-        describe_routes(&services, member),
-    ))
+    let summary = describe_routes(&services, member);
+    Ok(Observation::done_if(is_done, summary))
 }
 
 #[async_trait]

@@ -31,21 +31,13 @@ async fn run_job(ctx: &Context, job: &str, armed: &Armed) -> Result<Option<Strin
     }
     match platform.run_job(job, ctx.run, armed).await {
         // For example by an admission policy.
-        Err(error) if is_refusal(&error) => return Ok(Some(error.to_string())),
+        Err(error) if error.status().is_some() && !error.is_transient() => {
+            return Ok(Some(error.to_string()));
+        }
         created => created?,
     }
     let what = format!("the backup Job {job} to complete");
     await_job(ctx, &what, LIMIT, || platform.job_state(job, ctx.run)).await
-}
-
-fn is_refusal(error: &crate::platform::Error) -> bool {
-    error.status().is_some() && !error.is_transient()
-}
-
-/// Shows a problem, and keeps it for the report.
-fn add_problem(ctx: &Context, problems: &mut Vec<String>, problem: String) {
-    ctx.note(Level::Warn, problem.clone());
-    problems.push(problem);
 }
 
 fn summarize(done: &str, jobs: &[String], problems: &[String]) -> String {
@@ -76,12 +68,10 @@ impl Action for RunBackupJobs {
         if let Some(ended) = ctx.find() {
             return Ok(Observation::Done(evidence_of_jobs(&ended)));
         }
-        let jobs = ctx.platform.snapshot_jobs().await?;
-        Ok(if jobs.is_empty() {
-            Observation::NotApplicable(NO_JOBS.to_owned())
-        } else {
-            Observation::Pending
-        })
+        if ctx.platform.snapshot_jobs().await?.is_empty() {
+            return Ok(Observation::NotApplicable(NO_JOBS.to_owned()));
+        }
+        Ok(Observation::Pending)
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
@@ -97,7 +87,8 @@ impl Action for RunBackupJobs {
                 "the backup by CronJob {job} failed: {why}. Fix the cause, then run it again: `{kubectl} \
                  create job --from=cronjob/{job} {job}-again`"
             );
-            add_problem(ctx, &mut ended.problems, problem);
+            ctx.note(Level::Warn, &problem);
+            ended.problems.push(problem);
         }
         Ok(evidence_of_jobs(&ended).into())
     }
@@ -122,10 +113,8 @@ async fn verify_snapshot(ctx: &Context, job: &str, armed: &Armed) -> Result<Stri
     let since = ctx.state.outage_ended_at().or(ctx.state.started_at());
     let since = since.unwrap_or(Timestamp::UNIX_EPOCH);
     let age = Timestamp::now().duration_since(since).unsigned_abs();
-    let (file, meter) = (ctx.file(JOB_SNAPSHOT), ctx.meter.clone());
-    let fetched = ctx
-        .platform
-        .fetch_snapshot(job, age, &file, meter.as_ref(), armed);
+    let (platform, file, meter) = (&ctx.platform, ctx.file(JOB_SNAPSHOT), ctx.meter.clone());
+    let fetched = platform.fetch_snapshot(job, age, &file, meter.as_ref(), armed);
     let Some(name) = fetched.await? else {
         bail!("its Job writes to no PVC");
     };
@@ -176,7 +165,8 @@ impl Action for VerifyBackups {
                         "the snapshot of CronJob {job} was not verified: {error}. Copy it to this machine, \
                          then verify it: `baoctl snapshot verify FILE`"
                     );
-                    add_problem(ctx, &mut found.problems, problem);
+                    ctx.note(Level::Warn, &problem);
+                    found.problems.push(problem);
                 }
             }
             ctx.platform.remove_job(&job, ctx.run, &armed).await?;

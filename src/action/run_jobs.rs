@@ -22,24 +22,6 @@ impl RunJobs {
     fn summary(&self) -> String {
         format!("completed: {}", self.jobs.join(", "))
     }
-
-    /// Runs one Job to its end; a failed copy is replaced.
-    async fn run_job(&self, ctx: &Context, job: &str, armed: &Armed) -> Result<()> {
-        let platform = &ctx.platform;
-        if let Some(JobState::Failed(_)) = platform.job_state(job, ctx.run).await? {
-            platform.remove_job(job, ctx.run, armed).await?;
-        }
-        platform.run_job(job, ctx.run, armed).await?;
-        let what = format!("the Job {job} to complete");
-        let limit = Duration::from_secs(self.timeout.into());
-        let state = || platform.job_state(job, ctx.run);
-        match await_job(ctx, &what, limit, state).await? {
-            None => Ok(()),
-            Some(why) => bail!(
-                "the Job {job} did not complete: {why}. Fix the cause; then `baoctl resume` runs it again"
-            ),
-        }
-    }
 }
 
 #[async_trait]
@@ -63,11 +45,8 @@ impl Action for RunJobs {
 
     async fn describe(&self, _: &Context) -> Result<Vec<String>> {
         let mut calls = calls!["each member that is down or sealed: start and unseal"];
-        for job in &self.jobs {
-            calls.extend(calls![
-                "create a copy of the Job {job}; wait until it is complete"
-            ]);
-        }
+        let create = |job| format!("create a copy of the Job {job}; wait until it is complete");
+        calls.extend(self.jobs.iter().map(create));
         Ok(calls)
     }
 
@@ -88,8 +67,20 @@ impl Action for RunJobs {
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
         // A Job that reaches no server may fail for good.
         start_cluster(ctx, &current_keys(ctx).await?, &armed).await?;
+        let (platform, limit) = (&ctx.platform, Duration::from_secs(self.timeout.into()));
         for job in &self.jobs {
-            self.run_job(ctx, job, &armed).await?;
+            let state = || platform.job_state(job, ctx.run);
+            // A failed copy is replaced.
+            if let Some(JobState::Failed(_)) = state().await? {
+                platform.remove_job(job, ctx.run, &armed).await?;
+            }
+            platform.run_job(job, ctx.run, &armed).await?;
+            let what = format!("the Job {job} to complete");
+            if let Some(why) = await_job(ctx, &what, limit, state).await? {
+                bail!(
+                    "the Job {job} did not complete: {why}. Fix the cause; then `baoctl resume` runs it again"
+                );
+            }
         }
         Ok(Evidence::new(self.summary()).into())
     }

@@ -49,19 +49,15 @@ async fn check_package(ctx: &Context, old: &str) -> Result<()> {
 impl Action for SetVersion {
     fn title(&self, ctx: &Context) -> String {
         let version = wanted(ctx).ok().and_then(|it| it.version);
-        format!(
-            "let the members start OpenBao {} from now on",
-            version.unwrap_or_default()
-        )
+        let version = version.unwrap_or_default();
+        format!("let the members start OpenBao {version} from now on")
     }
 
     fn describe_consequences(&self, ctx: &Context) -> Vec<String> {
         let mut lines = describe_restarts(ctx);
-        lines.push(
-            "the point of no return is when the new version first leads: from then on a rollback restores a snapshot \
-             from right before it, and loses what clients wrote since"
-                .to_owned(),
-        );
+        let why = "the point of no return is when the new version first leads: from then on a rollback restores a snapshot \
+             from right before it, and loses what clients wrote since";
+        lines.push(why.to_owned());
         lines
     }
 
@@ -99,10 +95,9 @@ impl Action for SetVersion {
         } else {
             "no member leads, and the new version may have changed the data"
         };
-        Ok(Some(format!(
-            "{why}, so OpenBao {old} needs the snapshot {}",
-            snapshot.display()
-        )))
+        let snapshot = snapshot.display();
+        let why = format!("{why}, so OpenBao {old} needs the snapshot {snapshot}");
+        Ok(Some(why))
     }
 
     fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {
@@ -132,11 +127,9 @@ impl Action for SetVersion {
         }
         let pass = Pass::open(ctx, "back", &running).await?;
         match pass.run(RollTo::All, &armed).await {
-            Err(error @ Error::Stuck { .. }) if !restores => {
-                bail!(
-                    "{error}. If the new version had led, repeat `baoctl rollback`: it then offers the snapshot"
-                )
-            }
+            Err(error @ Error::Stuck { .. }) if !restores => bail!(
+                "{error}. If the new version had led, repeat `baoctl rollback`: it then offers the snapshot"
+            ),
             rolled => rolled?,
         };
         ctx.end_outage(Mark::OutageEnded).await?;
@@ -168,27 +161,22 @@ impl Action for SaveReturnPoint {
                 start_and_open(ctx, &member, &keys, &armed).await?;
             }
         }
-        let token = keys.token;
-        let (entries, _) =
-            save_verified_snapshot(ctx, &await_spokesman(ctx).await?, &token, &path).await?;
+        let member = await_spokesman(ctx).await?;
+        let (entries, _) = save_verified_snapshot(ctx, &member, &keys.token, &path).await?;
         // Asked afterwards: the leader may change at any time.
         if read_leading_version(ctx).await? != ctx.fact::<Source>()?.version {
             let why = "the point of no return is passed: the new version leads already. A rollback restores the first snapshot";
             ctx.note(Level::Warn, why);
-            return Ok(
-                Evidence::new("the first snapshot stays the last of the old version").into(),
-            );
+            let summary = "the first snapshot stays the last of the old version";
+            return Ok(Evidence::new(summary).into());
         }
         let summary = format!("{entries} entries in {}", path.display());
         let sha256 = hash_run_file(&path).await?;
         if find_leader(ctx).await?.is_some() {
-            ctx.note(
-                Level::Info,
-                "next is the point of no return: the new version leads",
-            );
+            let message = "next is the point of no return: the new version leads";
+            ctx.note(Level::Info, message);
         }
-        Ok(Evidence::new(summary)
-            .with(&ReturnPoint(Snapshot { path, sha256 }))
-            .into())
+        let point = ReturnPoint(Snapshot { path, sha256 });
+        Ok(Evidence::new(summary).with(&point).into())
     }
 }

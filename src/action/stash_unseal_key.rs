@@ -151,6 +151,5 @@ async fn return_key(ctx: &Context, armed: &Armed) -> Result<()> {
     let mut live = live.unwrap_or_else(|| stashed.clone());
     live.extend(fields_to_return(ctx, &stashed).await?);
     let unseal = SecretName::Unseal;
-    ctx.platform.write_secret(unseal, &live, armed).await?;
-    Ok(())
+    Ok(ctx.platform.write_secret(unseal, &live, armed).await?)
 }

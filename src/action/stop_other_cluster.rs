@@ -90,11 +90,8 @@ async fn check_snapshot(ctx: &Context, salt: Option<Vec<u8>>) -> Result<u64> {
 }
 
 fn evidence(stopped: &StoppedCluster) -> Evidence {
-    let summary = match &stopped.snapshot {
-        Some(path) => format!(
-            "the other cluster is stopped, its data is in {}",
-            path.display()
-        ),
+    let summary = match stopped.snapshot.as_ref().map(|it| it.display()) {
+        Some(path) => format!("the other cluster is stopped, its data is in {path}"),
         None => "the other cluster was never initialised, and is stopped".to_owned(),
     };
     Evidence::new(summary).with(stopped)

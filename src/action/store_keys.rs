@@ -1,7 +1,6 @@
 //! Stores the keys of the new cluster before it is unsealed with them.
 
 use std::ffi::OsStr;
-use std::path::PathBuf;
 
 use secrecy::ExposeSecret;
 
@@ -29,11 +28,8 @@ fn find_foreign_file(ctx: &Context, own: Option<&SecretData>) -> Option<String> 
     let file = file.display().to_string();
     let ours = own.and_then(|own| own.get(SOPS_FILE));
     let is_ours = ours.is_some_and(|ours| *ours.expose_secret() == *file);
-    (!is_ours).then(|| {
-        format!(
-            "{file} exists already and is not replaced: name another file, or use --no-sops-file"
-        )
-    })
+    let hint = "name another file, or use --no-sops-file";
+    (!is_ours).then(|| format!("{file} exists already and is not replaced: {hint}"))
 }
 
 /// Returns true if a key is neither the stashed nor the new one.
@@ -61,9 +57,8 @@ impl Action for StoreKeys {
         let extension = file.extension().and_then(OsStr::to_str);
         if !extension.is_some_and(|it| EXTENSIONS.contains(&it)) {
             let file = file.display();
-            return Ok(Some(format!(
-                "{file}: `sops` needs a file name that ends in .json or .yaml"
-            )));
+            let why = format!("{file}: `sops` needs a file name that ends in .json or .yaml");
+            return Ok(Some(why));
         }
         let own = ctx.platform.secret(SecretName::Temporary).await?;
         if let Some(why) = find_foreign_file(ctx, own.as_ref()) {
@@ -80,9 +75,8 @@ impl Action for StoreKeys {
     }
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
-        let file = ctx.sops_file.iter();
-        let sops = |file: &PathBuf| format!("sops encrypt, to {}", file.display());
-        let mut calls: Vec<String> = file.map(sops).collect();
+        let file = ctx.sops_file.as_ref().map(|it| it.display());
+        let mut calls = Vec::from_iter(file.map(|it| format!("sops encrypt, to {it}")));
         calls.extend(calls![
             "write `{UNSEAL_KEY}` and `{ROOT_TOKEN}` of the new cluster into the unseal Secret, \
              read it back and compare"

@@ -90,7 +90,8 @@ impl Action for SuspendAutomation {
             }
             format!("{it} stays suspended: {why}: {command}")
         };
-        Ok(match remind_to_resume(ctx, &all, remind).join("\n") {
+        let reminders = note_all(ctx, suspended_reconcilers(&all).map(remind));
+        Ok(match reminders.join("\n") {
             reminders if reminders.is_empty() => resumed,
             reminders => format!("to do: {reminders}"),
         })
@@ -188,9 +189,9 @@ fn evidence(ctx: &Context, all: &[Automation]) -> Evidence {
         };
         format!("{done}; still suspended: {}", join_names(suspended))
     };
-    let reminders = remind_to_resume(ctx, all, |it| {
-        format!("{it} stays suspended until Git has this release; `baoctl land` resumes it")
-    });
+    let remind =
+        |it| format!("{it} stays suspended until Git has this release; `baoctl land` resumes it");
+    let reminders = note_all(ctx, suspended_reconcilers(all).map(remind));
     Evidence::new(summary).with(&SuspendedReconcilers { reminders })
 }
 
@@ -199,12 +200,7 @@ fn suspended_reconcilers(all: &[Automation]) -> impl Iterator<Item = &Automation
     suspended.filter(|it| it.reconciles)
 }
 
-/// Notes for each suspended reconciler when and how to resume it.
-fn remind_to_resume(
-    ctx: &Context,
-    all: &[Automation],
-    remind: impl Fn(&Automation) -> String,
-) -> Vec<String> {
-    let reminders = suspended_reconcilers(all).map(remind);
+/// Shows each reminder as a warning, and returns them all.
+fn note_all(ctx: &Context, reminders: impl Iterator<Item = String>) -> Vec<String> {
     reminders.inspect(|it| ctx.note(Level::Warn, it)).collect()
 }

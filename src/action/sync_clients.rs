@@ -46,9 +46,8 @@ impl Action for ListClients {
         }
         let unhealthy = clients.iter().filter(|it| it.problem.is_some()).count();
         let summary = count_healthy(clients.len(), unhealthy);
-        Ok(Observation::Done(
-            Evidence::new(summary).with(&KnownClients(clients)),
-        ))
+        let evidence = Evidence::new(summary).with(&KnownClients(clients));
+        Ok(Observation::Done(evidence))
     }
 
     async fn apply(&self, _: &Context, _: Armed) -> Result<Outcome> {
@@ -69,10 +68,8 @@ fn pair<'a>(
     before: &'a [Client],
     now: &'a [Client],
 ) -> impl Iterator<Item = (&'a Client, &'a Client)> {
-    now.iter().filter_map(move |now| {
-        let mut before = before.iter();
-        Some((before.find(|it| it.is_same(now))?, now))
-    })
+    now.iter()
+        .filter_map(move |now| Some((before.iter().find(|it| it.is_same(now))?, now)))
 }
 
 /// Returns the problem of each client that is worse than before, or has not synced since.
@@ -90,10 +87,9 @@ fn find_worse(before: &[Client], now: &[Client]) -> BTreeMap<String, String> {
 
 fn find_restarted(before: &[Client], now: &[Client]) -> BTreeMap<String, String> {
     let restarted = pair(before, now).filter(|(before, now)| now.restarts > before.restarts);
-    let problem = "restarts again and again".to_owned();
-    restarted
-        .map(|it| (it.1.to_string(), problem.clone()))
-        .collect()
+    let describe =
+        |(_, now): (_, &Client)| (now.to_string(), "restarts again and again".to_owned());
+    restarted.map(describe).collect()
 }
 
 /// The clients with the new cluster.
@@ -163,10 +159,8 @@ impl Action for SyncClients {
         };
         problems.extend(observed.worse);
         for problem in join(&problems) {
-            ctx.note(
-                Level::Warn,
-                format!("{problem}; before the outage it was healthier"),
-            );
+            let message = format!("{problem}; before the outage it was healthier");
+            ctx.note(Level::Warn, message);
         }
         Ok(evidence(&summarize(&observed.now, problems)).into())
     }
@@ -177,31 +171,22 @@ fn evidence(synced: &SyncedClients) -> Evidence {
 }
 
 fn join(problems: &BTreeMap<String, String>) -> Vec<String> {
-    let problems = problems.iter();
-    problems
-        .map(|(client, problem)| format!("{client}: {problem}"))
-        .collect()
+    let describe = |(client, problem)| format!("{client}: {problem}");
+    problems.iter().map(describe).collect()
 }
 
 fn summarize(now: &[Client], problems: BTreeMap<String, String>) -> SyncedClients {
-    let others = || {
-        now.iter()
-            .filter(|it| !problems.contains_key(&it.to_string()))
-    };
+    let is_other = |it: &&Client| !problems.contains_key(&it.to_string());
+    let others = || now.iter().filter(is_other);
     let unhealthy = problems.len() + others().filter(|it| it.problem.is_some()).count();
     let mut summary = count_healthy(problems.len() + others().count(), unhealthy);
     let mut failed: Vec<&Client> = now.iter().filter(|it| it.failures > 0).collect();
     failed.sort_by_key(|it| std::cmp::Reverse(it.failures));
     let describe = |it: &&Client| {
-        let end = if it.problem.is_none() {
-            ", and is healthy again"
-        } else {
-            ""
-        };
-        let times = if it.failures == 1 {
-            "once"
-        } else {
-            &format!("{} times", it.failures)
+        let end = it.problem.as_ref().map_or(", and is healthy again", |_| "");
+        let times = match it.failures {
+            1 => "once",
+            count => &format!("{count} times"),
         };
         format!("{it} failed at least {times} since the outage began{end}")
     };

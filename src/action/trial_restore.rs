@@ -10,11 +10,8 @@ pub struct TrialRestore;
 #[async_trait]
 impl Action for TrialRestore {
     fn title(&self, ctx: &Context) -> String {
-        match ctx.auto_seal() {
-            Some(seal) => format!(
-                "open a copy on a scratch node with the `{}` seal",
-                seal.kind
-            ),
+        match ctx.auto_seal().map(|it| it.kind) {
+            Some(kind) => format!("open a copy on a scratch node with the `{kind}` seal"),
             None => "restore a copy on a scratch node and decrypt every entry".to_owned(),
         }
     }

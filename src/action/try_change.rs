@@ -46,10 +46,8 @@ async fn open_copy(ctx: &Context, armed: &Armed) -> Result<(Evidence, Vec<String
 /// Lets a newly made scratch node open what this one has migrated: each may make a key of its own.
 async fn open_again(ctx: &Context, node: &dyn Node, armed: &Armed) -> Result<()> {
     let token = make_root_token(node, &Keys::find_old(ctx).await?, armed).await?;
-    let (copy, change) = (
-        ctx.file(STORE_SNAPSHOT),
-        ctx.request()?.change_at(SealStage::Done),
-    );
+    let copy = ctx.file(STORE_SNAPSHOT);
+    let change = ctx.request()?.change_at(SealStage::Done);
     remove_file(&copy)?;
     node.save_snapshot(&token, &copy, ctx.meter.as_ref())
         .await?;
@@ -71,9 +69,8 @@ async fn check_transit(ctx: &Context, access: &TransitAccess) -> Result<Option<S
         Result::Ok(answer.get("data").cloned().unwrap_or(answer))
     };
     let unknown = |what: &str, error| {
-        Ok(Some(format!(
-            "cannot ask the transit server {what}, so check that yourself: {error}"
-        )))
+        let why = format!("cannot ask the transit server {what}, so check that yourself: {error}");
+        Ok(Some(why))
     };
     let status = match read("sys/seal-status").await {
         Ok(status) => status,
@@ -94,12 +91,10 @@ async fn check_transit(ctx: &Context, access: &TransitAccess) -> Result<Option<S
 /// Says when the token of a transit seal stops to work. Running members renew a periodic one.
 fn describe_expiry(token: &Value) -> Option<String> {
     let end = token["expire_time"].as_str()?;
-    let is_limited =
-        token["explicit_max_ttl"].as_u64().unwrap_or_default() > 0 || token["renewable"] != true;
-    let is_periodic = token["period"].as_u64().is_some_and(|it| it > 0);
-    let hours = token["creation_ttl"].as_u64().unwrap_or_default() / 3600;
-    let hours = hours.min(token["ttl"].as_u64().unwrap_or_default().div_ceil(3600));
-    Some(if is_periodic && !is_limited {
+    let seconds = |field: &str| token[field].as_u64().unwrap_or_default();
+    let is_limited = seconds("explicit_max_ttl") > 0 || token["renewable"] != true;
+    let hours = (seconds("creation_ttl") / 3600).min(seconds("ttl").div_ceil(3600));
+    Some(if seconds("period") > 0 && !is_limited {
         format!(
             "the seal's token is periodic: it expires if no member runs for {hours} h, and then none starts"
         )
@@ -126,10 +121,8 @@ impl Action for TryChange {
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
-        Ok(Observation::done_if(
-            ctx.find::<TriedChange>().is_some(),
-            "the copy opens",
-        ))
+        let is_done = ctx.find::<TriedChange>().is_some();
+        Ok(Observation::done_if(is_done, "the copy opens"))
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {

@@ -75,10 +75,8 @@ impl Unseal {
     async fn evidence(&self, ctx: &Context) -> Result<Evidence> {
         let members = self.members(ctx)?;
         // A follower without a leader does not know its cluster.
-        let (node, what) = (
-            ctx.node(&members[0])?,
-            format!("{} to know its cluster", members[0]),
-        );
+        let node = ctx.node(&members[0])?;
+        let what = format!("{} to know its cluster", members[0]);
         let is_known = |it: &SealStatus| it.cluster_id.is_some();
         let first =
             await_status(ctx, node.as_ref(), &what, Duration::from_mins(2), is_known).await?;
@@ -108,13 +106,11 @@ impl Action for Unseal {
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
         let shares = ctx.find::<Source>().map_or(1, |source| source.threshold);
         let key = self.key_name();
-        let mut calls = Vec::new();
-        for member in self.members(ctx)? {
-            calls.push(match ctx.auto_seal() {
-                Some(_) => format!("{member}: GET sys/seal-status until it is unsealed"),
-                None => format!("{member}: PUT sys/unseal, {shares} of the {key} shares"),
-            });
-        }
+        let describe = |member| match ctx.auto_seal() {
+            Some(_) => format!("{member}: GET sys/seal-status until it is unsealed"),
+            None => format!("{member}: PUT sys/unseal, {shares} of the {key} shares"),
+        };
+        let mut calls: Vec<String> = self.members(ctx)?.into_iter().map(describe).collect();
         if self.starts_temporary_cluster() {
             let first = ctx.first()?;
             calls.extend(calls![
@@ -132,9 +128,8 @@ impl Action for Unseal {
                 return Ok(Observation::Pending);
             }
             let status = match ctx.node(&member)?.seal_status().await {
-                Ok(status) => status,
                 Err(error) if error.status().is_none() => return Ok(Observation::Pending),
-                Err(error) => return Err(error.into()),
+                status => status?,
             };
             if status.sealed || (expected.is_some() && status.cluster_id != expected) {
                 return Ok(Observation::Pending);
@@ -269,10 +264,8 @@ async fn unseal_voters(
     armed: &Armed,
     serve: impl Future<Output = Result<()>>,
 ) -> Result<()> {
-    let mut open = FuturesUnordered::new();
-    for voter in voters.chunks(1) {
-        open.push(start_and_unseal(ctx, voter, keys, armed));
-    }
+    let unseal = |voter| start_and_unseal(ctx, voter, keys, armed);
+    let mut open: FuturesUnordered<_> = voters.chunks(1).map(unseal).collect();
     let mut missing = voters.len().min(ctx.platform.members().len() / 2 + 1);
     let mut result = Ok(());
     while missing > 0 {

@@ -34,10 +34,9 @@ async fn save_last_copy(ctx: &Context, wanted: &Keys) -> Result<()> {
     let why = "the unseal Secret has shares that no keys file has: save them, and give that file with --keys-file";
     let file = retired_file(ctx).ok_or_else(|| Error::refused(why))?;
     // An earlier attempt may have found other ones.
-    let earlier = Keys::from_file(&file).ok().filter(|it| !found.includes(it));
-    found
-        .shares
-        .extend(earlier.into_iter().flat_map(|it| it.shares));
+    if let Some(earlier) = Keys::from_file(&file).ok().filter(|it| !found.includes(it)) {
+        found.shares.extend(earlier.shares);
+    }
     write_checked(&file, &found.to_json())
 }
 
@@ -49,10 +48,8 @@ async fn write_shares(ctx: &Context, keys: &Keys, armed: &Armed) -> Result<()> {
 }
 
 /// Returns the shares that the Secret gets in place of those that it had, or why it stays as it is.
-async fn find_wanted(
-    ctx: &Context,
-    former: &[String],
-) -> Result<std::result::Result<Keys, String>> {
+async fn find_wanted(ctx: &Context) -> Result<std::result::Result<Keys, String>> {
+    let former = &find_former(ctx).await?.0;
     let none = Keys::of_shares(Vec::new());
     let threshold = ctx.fact::<Source>()?.threshold as usize;
     Ok(match ctx.request()? {
@@ -73,10 +70,8 @@ async fn find_wanted(
         }
         Request::Seal(seal, _) if !seal.stanza.is_empty() => {
             if Keys::find_kept(ctx).select(former, ctx.run).shares.len() < former.len() {
-                return Ok(Err(
-                    "it keeps its share, because no keys file has shown that you hold it"
-                        .to_owned(),
-                ));
+                let why = "it keeps its share, because no keys file has shown that you hold it";
+                return Ok(Err(why.to_owned()));
             }
             Ok(none)
         }
@@ -111,7 +106,7 @@ impl Action for UpdateUnsealSecret {
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
-        Ok(match find_wanted(ctx, &find_former(ctx).await?.0).await? {
+        Ok(match find_wanted(ctx).await? {
             Err(why) => Observation::NotApplicable(why),
             Ok(wanted) if Keys::of_hook(ctx).await?.decode_shares() == wanted.decode_shares() => {
                 Observation::Done(evidence(ctx, &wanted))
@@ -125,9 +120,7 @@ impl Action for UpdateUnsealSecret {
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
-        let wanted = find_wanted(ctx, &find_former(ctx).await?.0)
-            .await?
-            .map_err(Error::refused)?;
+        let wanted = find_wanted(ctx).await?.map_err(Error::refused)?;
         save_last_copy(ctx, &wanted).await?;
         write_shares(ctx, &wanted, &armed).await?;
         Ok(evidence(ctx, &wanted).into())

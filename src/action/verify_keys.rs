@@ -144,8 +144,7 @@ impl<'a> Verification<'a> {
     }
 
     async fn verify_member(&mut self, member: &str) -> Result<()> {
-        let snapshot = save_member(self.ctx, member, &self.keys).await;
-        let verified = match snapshot {
+        let verified = match save_member(self.ctx, member, &self.keys).await {
             Ok(it) if it.has_auto_seal() => self.open_with_seal(member, it).await,
             Ok(it) => self.open_with_shares(member, it).await,
             Err(error) => Err(error),

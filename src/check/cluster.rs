@@ -31,16 +31,15 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Opti
     }
     let (now, wanted) = (release.replicas, ctx.replicas);
     let found = format!("the release has {now} member(s), and {wanted} are wanted");
+    let hint = if now > wanted {
+        SCALE_DOWN
+    } else {
+        "there is nothing to do. For more members: --voters 5"
+    };
+    findings.require("release-members", now < wanted, found, hint);
     if now >= wanted {
-        let hint = if now > wanted {
-            SCALE_DOWN
-        } else {
-            "there is nothing to do. For more members: --voters 5"
-        };
-        findings.fail("release-members", found, hint);
         return Ok(None);
     }
-    findings.pass("release-members", found);
 
     let checked = check_leader(ctx, findings, &token::TO_REMOVE_MEMBERS).await?;
     let Some((node, status, configuration)) = checked else {

@@ -88,9 +88,8 @@ impl Kind {
             !(self.built_in.contains(&kind) || has_removed && self.removed.contains(&kind))
         };
         let missing = mounts.iter().filter(|(_, mount)| is_missing(mount));
-        missing
-            .map(|(path, mount)| self.describe(namespace, path, &mount.kind))
-            .collect()
+        let described = missing.map(|(path, mount)| self.describe(namespace, path, &mount.kind));
+        described.collect()
     }
 
     /// Names a mount with the plugin to install.
@@ -134,11 +133,10 @@ pub(super) fn check_target_engines(
     if removed.is_empty() || StorageKind::File.is_served_by(version) {
         return check_engines(findings, version, configuration);
     }
-    findings.fail(
-        "server-engines",
-        format!("not built into OpenBao {version}: {removed}"),
-        format!("install the empty release with OpenBao {TESTED_VERSION}, and repeat the command"),
-    );
+    let why = format!("not built into OpenBao {version}: {removed}");
+    let hint =
+        format!("install the empty release with OpenBao {TESTED_VERSION}, and repeat the command");
+    findings.fail("server-engines", why, hint);
 }
 
 /// Describes a mount whose plugin OpenBao 2.7 does not find, with the cure if it is registered.
@@ -155,29 +153,23 @@ fn find_unregistered(mount: &MountedPlugin, catalog: &Value) -> Option<String> {
     let plugins = catalog["data"]["detailed"].as_array().into_iter().flatten();
     let plugins = plugins
         .filter(|it| it["builtin"] == false && it["type"] == class && it["name"] == *mount.kind);
-    let versions: Vec<&str> = plugins
-        .map(|it| it["version"].as_str().unwrap_or_default())
-        .collect();
+    let versions = plugins.map(|it| it["version"].as_str().unwrap_or_default());
+    let versions: Vec<&str> = versions.collect();
     if !kind.removed.contains(&&*mount.kind) || versions.contains(&&*mount.version) {
         return None;
     }
-    let (namespace, path) = (&mount.namespace, &mount.path);
+    let (namespace, path, wanted) = (&mount.namespace, &mount.path, &mount.version);
     let cure = match versions.into_iter().max_by_key(|it| parse_version(it)) {
         None => String::new(),
-        Some("") => format!(
-            ", which needs its plugin registered with `-version={}`",
-            mount.version
-        ),
+        Some("") => format!(", which needs its plugin registered with `-version={wanted}`"),
         Some(version) => {
             let within = if namespace.is_empty() {
                 String::new()
             } else {
                 format!(" -namespace={}", quote(namespace))
             };
-            let tune = format!(
-                "bao {command} tune{within} -plugin-version={version} {}",
-                quote(path)
-            );
+            let path = quote(path);
+            let tune = format!("bao {command} tune{within} -plugin-version={version} {path}");
             format!(", whose plugin is registered with another version: run `{tune}`")
         }
     };
@@ -203,19 +195,14 @@ pub(super) async fn check_upgraded_engines(
     let mounts = namespaces.read_mounts(node, token).await?;
     // Without the right to read the catalog, no plugin counts as registered.
     let catalog = node.read(token, "sys/plugins/catalog").await;
-    let hint = match &catalog {
-        Ok(_) => {
-            "install each plugin on every member and register it (github.com/openbao/openbao-plugins), or disable the mount"
-        }
-        Err(_) => {
-            "baoctl cannot read `sys/plugins/catalog`, so no plugin counts as registered: see `baoctl docs policy`"
-        }
+    let hint = if catalog.is_ok() {
+        "install each plugin on every member and register it (github.com/openbao/openbao-plugins), or disable the mount"
+    } else {
+        "baoctl cannot read `sys/plugins/catalog`, so no plugin counts as registered: see `baoctl docs policy`"
     };
     let catalog = catalog.ok().flatten().unwrap_or_default();
-    let removed: Vec<String> = mounts
-        .iter()
-        .filter_map(|it| find_unregistered(it, &catalog))
-        .collect();
+    let unregistered = |mount| find_unregistered(mount, &catalog);
+    let removed: Vec<String> = mounts.iter().filter_map(unregistered).collect();
     let not_built_in = format!("not built into OpenBao {version}");
     let sealed = "cannot read the mounts of sealed namespaces";
     let unread = "cannot read the mounts of child namespaces";
@@ -240,18 +227,13 @@ pub(super) fn check_engines(findings: &mut Findings, version: &str, configuratio
     let id = "server-engines";
     let missing = find_missing(configuration, StorageKind::File.is_served_by(version));
     if missing.is_empty() {
-        findings.pass(
-            id,
-            format!("OpenBao {version} has every engine and auth method"),
-        );
-        return;
+        let found = format!("OpenBao {version} has every engine and auth method");
+        return findings.pass(id, found);
     }
-    findings.warn(
-        id,
-        format!("not built into OpenBao {version}: {}", missing.join(", ")),
-        "their data moves too, but their clients get a 404 until each member has the plugin and it is registered: \
-         github.com/openbao/openbao-plugins",
-    );
+    let why = format!("not built into OpenBao {version}: {}", missing.join(", "));
+    let hint = "their data moves too, but their clients get a 404 until each member has the plugin and it is registered: \
+         github.com/openbao/openbao-plugins";
+    findings.warn(id, why, hint);
 }
 
 #[cfg(test)]

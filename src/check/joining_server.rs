@@ -26,8 +26,7 @@ pub(super) async fn check(
 ) -> Result<Option<JoiningServer>> {
     release::check(ctx, None, findings).await?;
     let first = ctx.first()?;
-    let is_running = ctx.platform.instance(&first).await?.is_some();
-    check_is_empty(ctx, &first, is_running, findings).await?;
+    let is_running = check_is_empty(ctx, &first, findings).await?;
     let switch = RaftSwitch::new(1, None);
     release::check_switch(ctx, &switch, findings).await;
 
@@ -39,7 +38,13 @@ pub(super) async fn check(
     };
     let at = &cluster.api;
     findings.pass("cluster-reachable", format!("{at} answers"));
-    check_version(ctx, at, &status, findings).await?;
+    let (own, theirs) = (ctx.platform.release().await?.version, &status.version);
+    if own == *theirs {
+        findings.pass("cluster-version", format!("both run OpenBao {own}"));
+    } else {
+        let why = format!("{at} runs OpenBao {theirs}, and this server {own}");
+        findings.fail("cluster-version", why, "install the same version on both");
+    }
     if status.sealed {
         let hint = "unseal it first: only an unsealed cluster accepts members";
         findings.fail("cluster-unsealed", format!("{at} is sealed"), hint);
@@ -80,22 +85,15 @@ pub(super) async fn check(
         joining.max_entry_size = snapshot.statistics.find_entry_limit();
     } else {
         let why = format!("{at} is on {} storage", status.storage_type);
-        findings.warn(
-            "cluster-members",
-            why,
-            "`baoctl migrate-raft` moves it to Raft first: then this server can join",
-        );
+        let hint = "`baoctl migrate-raft` moves it to Raft first: then this server can join";
+        findings.warn("cluster-members", why, hint);
     }
     Ok(Some(joining))
 }
 
-/// Checks that the server has no data: it would be lost.
-async fn check_is_empty(
-    ctx: &Context,
-    member: &str,
-    is_running: bool,
-    findings: &mut Findings,
-) -> Result<()> {
+/// Checks that the server has no data: it would be lost. Returns true if it runs.
+async fn check_is_empty(ctx: &Context, member: &str, findings: &mut Findings) -> Result<bool> {
+    let is_running = ctx.platform.instance(member).await?.is_some();
     let volume = ctx.platform.volume(member).await?;
     let is_initialized = is_running && ctx.reports(member, |it| it.initialized).await?;
     if volume.file_data || volume.pebbledb_data || is_initialized {
@@ -105,26 +103,7 @@ async fn check_is_empty(
     } else {
         findings.pass("cluster-empty-server", format!("{member} has no data"));
     }
-    Ok(())
-}
-
-async fn check_version(
-    ctx: &Context,
-    at: &str,
-    status: &SealStatus,
-    findings: &mut Findings,
-) -> Result<()> {
-    let own = ctx.platform.release().await?.version;
-    if own == status.version {
-        findings.pass("cluster-version", format!("both run OpenBao {own}"));
-    } else {
-        let why = format!(
-            "{at} runs OpenBao {}, and this server {own}",
-            status.version
-        );
-        findings.fail("cluster-version", why, "install the same version on both");
-    }
-    Ok(())
+    Ok(is_running)
 }
 
 /// Checks that both unseal themselves, or neither does.
@@ -134,16 +113,11 @@ async fn check_seal(ctx: &Context, at: &str, status: &SealStatus, findings: &mut
         ctx.set_auto_seal(&status.kind).await;
     }
     if own.is_some() != status.recovery_seal {
-        let own = own.unwrap_or_else(|| "shamir".to_owned());
-        let why = format!(
-            "the seal of {at} is `{}`, that of this server `{own}`",
-            status.kind
-        );
-        findings.fail(
-            id,
-            why,
-            "give this server the same `seal` stanza with its variables and files, and restart it",
-        );
+        let (own, theirs) = (own.as_deref().unwrap_or("shamir"), &status.kind);
+        let why = format!("the seal of {at} is `{theirs}`, that of this server `{own}`");
+        let hint =
+            "give this server the same `seal` stanza with its variables and files, and restart it";
+        findings.fail(id, why, hint);
     } else if let Some(own) = own {
         findings.pass(id, format!("both unseal themselves by `{own}`"));
     }
@@ -153,8 +127,7 @@ async fn check_seal(ctx: &Context, at: &str, status: &SealStatus, findings: &mut
 async fn check_clock(node: &HttpNode, at: &str, findings: &mut Findings) -> Result<()> {
     let standby = [("standbyok", "true")];
     let health = node.read_with(&"".into(), "sys/health", &standby).await?;
-    let theirs = health.and_then(|it| it["server_time_utc"].as_i64());
-    let Some(theirs) = theirs else {
+    let Some(theirs) = health.and_then(|it| it["server_time_utc"].as_i64()) else {
         return Ok(());
     };
     let apart = theirs.abs_diff(jiff::Timestamp::now().as_second());
@@ -162,11 +135,8 @@ async fn check_clock(node: &HttpNode, at: &str, findings: &mut Findings) -> Resu
         findings.pass("cluster-clock", format!("{at} has the same time"));
     } else {
         let why = format!("the clock of {at} differs by {apart} s");
-        findings.warn(
-            "cluster-clock",
-            why,
-            "let both machines get the time by NTP",
-        );
+        let hint = "let both machines get the time by NTP";
+        findings.warn("cluster-clock", why, hint);
     }
     Ok(())
 }

@@ -135,11 +135,9 @@ pub(super) async fn check_token(
         None => findings.pass(TOKEN, describe_token(&details)),
     }
     if !details.orphan {
-        findings.warn(
-            "keys-token-parent",
-            "the token is revoked together with its parent token",
-            "make it with `bao token create -orphan`, unless you know that the parent lives long enough",
-        );
+        let why = "the token is revoked together with its parent token";
+        let hint = "make it with `bao token create -orphan`, unless you know that the parent lives long enough";
+        findings.warn("keys-token-parent", why, hint);
     }
     Ok(check_policy(findings, node, keys, more).await? && obstacle.is_none())
 }
@@ -176,13 +174,10 @@ fn is_refusal(error: &bao::Error) -> bool {
 }
 
 fn describe_token(token: &TokenDetails) -> String {
-    let lifetime = token.time_left().map_or_else(
-        || "does not expire".to_owned(),
-        |left| {
-            let minutes = left.as_secs() / 60;
-            format!("expires in {} h {} min", minutes / 60, minutes % 60)
-        },
-    );
+    let lifetime = match token.time_left().map(|it| it.as_secs() / 60) {
+        Some(minutes) => format!("expires in {} h {} min", minutes / 60, minutes % 60),
+        None => "does not expire".to_owned(),
+    };
     let policies = if token.policies.is_empty() {
         "no policy of its own".to_owned()
     } else {

@@ -17,52 +17,40 @@ pub(super) async fn find(ctx: &Context, findings: &mut Findings) -> Result<Optio
     }
     let first = ctx.first()?;
     let volume = findings.read_volume(ctx, &first, id).await?;
-    if !volume.is_some_and(|volume| volume.file_data)
-        || ctx
-            .platform
-            .read_entry(&first, migration_lock::KEY)
-            .await?
-            .is_some()
-    {
+    let read_lock = || ctx.platform.read_entry(&first, migration_lock::KEY);
+    if !volume.is_some_and(|volume| volume.file_data) || read_lock().await?.is_some() {
         return Ok(None);
     }
     let (replicas, members) = (release.replicas as usize, ctx.platform.members().len());
     if replicas > members {
-        findings.fail(
-            id,
-            format!(
-                "the new cluster has {replicas} members, and this run would save only {members}"
-            ),
-            format!("use --voters {replicas}"),
+        let why = format!(
+            "the new cluster has {replicas} members, and this run would save only {members}"
         );
+        let hint = format!("use --voters {replicas}");
+        findings.fail(id, why, hint);
     }
     let (other, does) = if find_serving_clusters(ctx).await?.is_empty() {
         (OtherCluster::Down, "serves no clients yet")
     } else {
         (OtherCluster::Serving, "serves clients")
     };
-    findings.warn(
-        id,
-        format!(
-            "the release was switched to Raft without this data, which is intact. A new cluster {does}"
-        ),
-        "`baoctl migrate-raft`, with the same flags, saves what the new cluster holds, stops it, and moves this data to Raft. If you have moved it by hand, do not run that: move the old files off the volume",
+    let why = format!(
+        "the release was switched to Raft without this data, which is intact. A new cluster {does}"
     );
+    let hint = "`baoctl migrate-raft`, with the same flags, saves what the new cluster holds, stops it, and moves this data to Raft. If you have moved it by hand, do not run that: move the old files off the volume";
+    findings.warn(id, why, hint);
     Ok(Some(other))
 }
 
 /// Checks the data directory that the cluster runs beside.
 pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Option<SealStatus>> {
     let status = stopped_server::check_data(ctx, true, findings).await?;
-    let id = status.as_ref().and_then(|it| it.cluster_id.as_ref());
-    if let Some(id) = id
+    if let Some(id) = status.as_ref().and_then(|it| it.cluster_id.as_ref())
         && find_serving_clusters(ctx).await?.contains(id)
     {
-        findings.fail(
-            "data-left-behind",
-            format!("the members serve this data from Raft already, as cluster {id}"),
-            "there is nothing to migrate. To serve the old state of the data again: `baoctl docs roll-back-by-hand`",
-        );
+        let why = format!("the members serve this data from Raft already, as cluster {id}");
+        let hint = "there is nothing to migrate. To serve the old state of the data again: `baoctl docs roll-back-by-hand`";
+        findings.fail("data-left-behind", why, hint);
     }
     Ok(status)
 }

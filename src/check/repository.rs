@@ -37,13 +37,12 @@ pub(crate) async fn wanted_update(
     if fact::<FormerShares>(state).is_some() {
         let (secret, field) = platform.unseal_field();
         let fields = platform.secret(SecretName::Unseal).await?;
-        key = fields
-            .and_then(|mut it| it.remove(UNSEAL_KEY))
-            .map(|value| UnsealField {
-                secret: secret.to_owned(),
-                field: field.to_owned(),
-                value,
-            });
+        let value = fields.and_then(|mut it| it.remove(UNSEAL_KEY));
+        key = value.map(|value| UnsealField {
+            secret: secret.to_owned(),
+            field: field.to_owned(),
+            value,
+        });
     }
     let servers = name_image(state, &request.change_at(SealStage::Done));
     Ok(Update { servers, key })
@@ -88,21 +87,20 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<()> 
         Result::Ok((change.and_then(compare), helm_release))
     });
     let (change, helm_release) = prepared.await?;
+    let id = "repository-change";
     match change {
         Ok(_) if matches!(ctx.request, Some(Request::Keys(_))) => {
-            findings.pass("repository-change", "new keys change no values");
+            findings.pass(id, "new keys change no values");
         }
-        Ok(change) if change.is_empty() => {
-            findings.pass("repository-change", change.describe_empty());
-        }
+        Ok(change) if change.is_empty() => findings.pass(id, change.describe_empty()),
         Ok(change) => {
-            findings.pass("repository-change", change.titles.join("; "));
+            findings.pass(id, change.titles.join("; "));
             for note in change.notes {
                 let hint = "look at it before you merge the change";
-                findings.warn("repository-change", note, hint);
+                findings.warn(id, note, hint);
             }
         }
-        Err(error) => findings.fail("repository-change", error.to_string(), HINT),
+        Err(error) => findings.fail(id, error.to_string(), HINT),
     }
     if let Some(spec) = helm_release {
         check_chart(ctx, &spec, findings).await;
@@ -164,16 +162,12 @@ async fn check_chart(ctx: &Context, spec: &Value, findings: &mut Findings) {
     match ctx.platform.preview_helm_release(spec, &switch).await {
         Ok(None) => {}
         Ok(Some(problems)) if problems.is_empty() => {
-            findings.pass(
-                id,
-                "with the changed values, the chart renders the release on Raft",
-            );
+            let message = "with the changed values, the chart renders the release on Raft";
+            findings.pass(id, message);
         }
         Ok(Some(problems)) => {
-            let found = format!(
-                "Git would not match the migrated release: {}",
-                problems.join("; ")
-            );
+            let problems = problems.join("; ");
+            let found = format!("Git would not match the migrated release: {problems}");
             findings.fail(id, found, HINT);
         }
         Err(error) => findings.fail(id, error.to_string(), HINT),

@@ -2,6 +2,7 @@
 
 mod version;
 
+use itertools::Itertools;
 use secrecy::SecretString;
 use serde_json::Value;
 
@@ -37,6 +38,7 @@ const TO_ROTATE: [[Needed; 3]; 2] = [
 
 /// The cluster, as one of its members shows it: the leader, unless that is on another machine.
 struct Cluster<'a> {
+    ctx: &'a Context,
     node: &'a dyn Node,
     status: &'a SealStatus,
     token: &'a SecretString,
@@ -51,6 +53,45 @@ impl Cluster<'_> {
     /// Reads a path of the API; null if it has nothing.
     async fn read(&self, path: &str) -> Result<Value> {
         Ok(self.node.read(self.token, path).await?.unwrap_or_default())
+    }
+
+    async fn check_new_keys(&self, keys: &KeyRequest, findings: &mut Findings) -> Result<()> {
+        let (id, status) = ("server-rotation", self.status);
+        if parse_version(&status.version) < vec![2, 4] {
+            let why = format!("OpenBao {} has no `sys/rotate/root/init`", status.version);
+            findings.fail(id, why, UPGRADE_FIRST);
+            return Ok(());
+        }
+        if !self.leads {
+            let leader = self.node.leader().await?.leader_address;
+            let why = format!("only the leader rotates keys, and that is {leader}");
+            findings.fail(id, why, "run this command on its machine");
+            return Ok(());
+        }
+        let (repository, out) = (self.ctx.repository.as_ref(), keys.out.display());
+        let path = rotation_path(status.recovery_seal, "init");
+        if self.read(&path).await?["data"]["started"] == Value::Bool(true) {
+            let hint = format!("finish it, or cancel it: `bao delete {path}`");
+            findings.fail(id, "another rotation is in progress", hint);
+        } else if keys.out.symlink_metadata().is_ok() {
+            let why = format!("{out} exists, and may hold keys");
+            findings.fail(id, why, "name a new one with --out");
+        } else if repository
+            .is_some_and(|it| keys.holders.is_empty() && keys.out.starts_with(&it.path))
+        {
+            let why = "the file with the plain shares would be in the repository";
+            let hint = "name one outside it with --out";
+            findings.fail(id, why, hint);
+        } else {
+            let (t, n) = (keys.threshold, keys.shares);
+            let message = format!("from {} of {} shares to {t} of {n}", status.t, status.n);
+            findings.pass(id, message);
+        }
+        if keys.out.parent().is_some_and(is_volatile) {
+            let why = format!("a reboot removes {out}, the file of the new shares");
+            findings.warn("keys-out", why, "copy it to a place that lasts");
+        }
+        Ok(())
     }
 }
 
@@ -86,6 +127,7 @@ pub(super) async fn check(
     let (token, release) = (&keys.token, &release);
     let data = read_data(ctx, node, token, findings).await?;
     let cluster = Cluster {
+        ctx,
         node,
         status,
         token,
@@ -95,12 +137,12 @@ pub(super) async fn check(
         children: data.namespaces,
     };
     match request {
-        Request::Version(version) => version::check(ctx, &cluster, version, findings).await?,
+        Request::Version(version) => cluster.check_version(version, findings).await?,
         Request::Seal(seal, _) => {
             check_new_seal(&cluster, seal, findings);
             check_namespaces(&cluster, findings).await?;
         }
-        Request::Keys(keys) => check_new_keys(ctx, &cluster, keys, findings).await?,
+        Request::Keys(keys) => cluster.check_new_keys(keys, findings).await?,
     }
     let before = settings.name_settings().await?;
     if !matches!(request, Request::Keys(_)) {
@@ -142,10 +184,8 @@ async fn check_shares(
         findings.pass(id, "no recovery key is needed");
     } else if !leads && given > 0 {
         // A standby shows the numbers that it started with, also after a rotation.
-        findings.pass(
-            id,
-            format!("{given} {kind} share(s), which the trial tests"),
-        );
+        let message = format!("{given} {kind} share(s), which the trial tests");
+        findings.pass(id, message);
         return Ok(needed.min(u32::try_from(given).unwrap_or(needed)));
     } else if needed == 0 {
         let hint = "make the first ones yourself, because no verification protects them: `bao operator rotate-keys \
@@ -157,11 +197,10 @@ async fn check_shares(
     if matches!(&ctx.request, Some(Request::Seal(seal, _)) if !seal.stanza.is_empty())
         && !Keys::find_kept(ctx).match_shares_of_secret(ctx).await?
     {
-        findings.warn(
-            "keys-unseal-secret",
-            "the unseal Secret keeps its share, because no keys file has shown that you hold it",
-            "save the share to a file, and give that with --keys-file",
-        );
+        let why =
+            "the unseal Secret keeps its share, because no keys file has shown that you hold it";
+        let hint = "save the share to a file, and give that with --keys-file";
+        findings.warn("keys-unseal-secret", why, hint);
     }
     Ok(needed)
 }
@@ -176,11 +215,8 @@ async fn check_namespaces(cluster: &Cluster<'_>, findings: &mut Findings) -> Res
         findings.pass(id, "no namespace has a seal of its own");
     }
     for warning in warnings {
-        findings.warn(
-            id,
-            warning,
-            format!("{UNSEAL_NAMESPACE}. `baoctl docs policy` has the rights to see them"),
-        );
+        let hint = format!("{UNSEAL_NAMESPACE}. `baoctl docs policy` has the rights to see them");
+        findings.warn(id, warning, hint);
     }
     Ok(found)
 }
@@ -197,15 +233,10 @@ fn check_new_seal(cluster: &Cluster<'_>, seal: &NewSeal, findings: &mut Findings
         let why = format!("OpenBao {} does not say which seal it has", status.version);
         findings.fail(id, why, UPGRADE_FIRST);
     } else if status.recovery_seal && now == SHAMIR {
-        let why = format!(
-            "the `{}` seal is in no stanza that baoctl can disable",
-            status.kind
-        );
-        findings.fail(
-            id,
-            why,
-            "write it as a `seal` stanza in the file that has the storage, and restart",
-        );
+        let kind = &status.kind;
+        let why = format!("the `{kind}` seal is in no stanza that baoctl can disable");
+        let hint = "write it as a `seal` stanza in the file that has the storage, and restart";
+        findings.fail(id, why, hint);
     } else if now == new {
         let hint = "OpenBao migrates between different types only. For another key of this type, go by way of `--seal shamir`";
         findings.fail(id, format!("the seal is `{now}` already"), hint);
@@ -216,77 +247,20 @@ fn check_new_seal(cluster: &Cluster<'_>, seal: &NewSeal, findings: &mut Findings
         findings.fail(id, why, hint);
     } else if new == SHAMIR {
         let hint = "the run adds no hook: unseal each member yourself whenever it starts";
-        findings.warn(
-            id,
-            format!("from `{now}` to unseal shares, which are today's recovery keys"),
-            hint,
-        );
+        let why = format!("from `{now}` to unseal shares, which are today's recovery keys");
+        findings.warn(id, why, hint);
     } else {
         findings.pass(id, format!("from `{now}` to `{new}`"));
     }
     check_plugin_at(cluster.release, new, &status.version, findings);
 }
 
-async fn check_new_keys(
-    ctx: &Context,
-    cluster: &Cluster<'_>,
-    keys: &KeyRequest,
-    findings: &mut Findings,
-) -> Result<()> {
-    let (id, status) = ("server-rotation", cluster.status);
-    if parse_version(&status.version) < vec![2, 4] {
-        let why = format!("OpenBao {} has no `sys/rotate/root/init`", status.version);
-        findings.fail(id, why, UPGRADE_FIRST);
-        return Ok(());
-    }
-    if !cluster.leads {
-        let leader = cluster.node.leader().await?.leader_address;
-        let why = format!("only the leader rotates keys, and that is {leader}");
-        findings.fail(id, why, "run this command on its machine");
-        return Ok(());
-    }
-    let path = rotation_path(status.recovery_seal, "init");
-    if cluster.read(&path).await?["data"]["started"] == Value::Bool(true) {
-        let hint = format!("finish it, or cancel it: `bao delete {path}`");
-        findings.fail(id, "another rotation is in progress", hint);
-    } else if keys.out.symlink_metadata().is_ok() {
-        let why = format!("{} exists, and may hold keys", keys.out.display());
-        findings.fail(id, why, "name a new one with --out");
-    } else if ctx
-        .repository
-        .as_ref()
-        .is_some_and(|it| keys.holders.is_empty() && keys.out.starts_with(&it.path))
-    {
-        findings.fail(
-            id,
-            "the file with the plain shares would be in the repository",
-            "name one outside it with --out",
-        );
-    } else {
-        let (t, n) = (keys.threshold, keys.shares);
-        findings.pass(
-            id,
-            format!("from {} of {} shares to {t} of {n}", status.t, status.n),
-        );
-    }
-    if keys.out.parent().is_some_and(is_volatile) {
-        let why = format!(
-            "a reboot removes {}, the file of the new shares",
-            keys.out.display()
-        );
-        findings.warn("keys-out", why, "copy it to a place that lasts");
-    }
-    Ok(())
-}
-
 /// Previews each change of the release.
 async fn check_change(ctx: &Context, before: &str, findings: &mut Findings) -> Result<()> {
     let (id, request) = ("release-change", ctx.request()?);
-    let mut changes = [SealStage::Forward, SealStage::Done]
-        .map(|it| ctx.name_image(&request.change_at(it)))
-        .to_vec();
-    changes.dedup();
-    for change in changes {
+    let stages = [SealStage::Forward, SealStage::Done];
+    let changes = stages.map(|it| ctx.name_image(&request.change_at(it)));
+    for change in changes.into_iter().dedup() {
         let previewed = match ctx.settings()?.preview_change(before, &change).await {
             Err(error) if error.is_transient() => return Err(error.into()),
             previewed => previewed,

@@ -2,6 +2,7 @@
 //! to.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 
 use serde::de::DeserializeOwned;
 
@@ -16,9 +17,9 @@ use crate::bao::{AuditDevice, SealStatus};
 use crate::context::sealed_data::{
     AUTH_TABLES, CLUSTER, Identity, MOUNT_TABLES, SALT, SealConfig, decode_table, salt_token,
 };
+use crate::context::token::POLICY;
 use crate::context::{
-    CONVERTED_DIRECTORY, Configuration, Context, Keys, Result, Snapshot, SnapshotSource, Source,
-    blocking, token,
+    CONVERTED_DIRECTORY, Configuration, Context, Result, Snapshot, SnapshotSource, Source, blocking,
 };
 use crate::model::StorageKind;
 use crate::platform::{Platform, RaftSwitch, Release, find_auto_seal};
@@ -51,22 +52,21 @@ pub(super) async fn check(
         return Ok(None);
     };
     let (cluster_id, audited) = if seal.is_shamir() {
-        let Some((barrier, keys)) = check_keys(ctx, findings, &snapshot, &seal).await? else {
+        let Some(barrier) = check_keys(ctx, findings, &snapshot, &seal).await? else {
             return Ok(None);
         };
-        check_token(ctx, findings, &snapshot, &barrier, &keys).await?;
-        let Some(cluster_id) = check_cluster(findings, &snapshot, &barrier, from) else {
+        let hint = "baoctl could not verify the restored cluster: use another snapshot";
+        let identity = snapshot.read_identity(&barrier);
+        let Some(Identity { id, .. }) = findings.accept("snapshot-cluster", identity, hint) else {
             return Ok(None);
         };
-        let audited = check_tables(findings, &snapshot, &barrier, &release);
-        (cluster_id, audited)
+        check_cluster(findings, &id, from);
+        (id, snapshot.check_tables(findings, &barrier, &release))
     } else {
         super::seal::warn_of_closed_data("snapshot-keys", findings);
         // The trial compares the id, or finds it.
-        let known = ctx
-            .find::<Source>()
-            .map(|it| it.cluster_id)
-            .or(from.cluster_id.clone());
+        let found = ctx.find::<Source>().map(|it| it.cluster_id);
+        let known = found.or(from.cluster_id.clone());
         (known.unwrap_or_default(), !release.audit.is_empty())
     };
     check_target(ctx, findings, &cluster_id).await?;
@@ -88,24 +88,16 @@ pub(super) async fn check(
 }
 
 pub(super) fn check_namespaces(findings: &mut Findings, snapshot: &SnapshotFile) {
-    let id = "data-namespaces";
-    let found = format!(
-        "{} child namespace(s)",
-        snapshot.statistics.namespaces.len()
-    );
+    let (id, count) = ("data-namespaces", snapshot.statistics.namespaces.len());
+    let found = format!("{count} child namespace(s)");
     if snapshot.statistics.sealed_namespaces > 0 {
-        findings.fail(
-            id,
-            found,
-            "some have their own seal, and these keys cannot read their entries",
-        );
+        let hint = "some have their own seal, and these keys cannot read their entries";
+        findings.fail(id, found, hint);
     } else if let Some(table) = &snapshot.unsplit_table {
-        findings.fail(
-            id,
-            format!("{found}, with the table {table}"),
-            "these are tables of file storage, and a server on Raft panics with them at its second unseal. Put the old data \
-             directory on the volume of a server on file storage, and run `baoctl migrate-raft`",
-        );
+        let why = format!("{found}, with the table {table}");
+        let hint = "these are tables of file storage, and a server on Raft panics with them at its second unseal. Put the old data \
+             directory on the volume of a server on file storage, and run `baoctl migrate-raft`";
+        findings.fail(id, why, hint);
     } else {
         findings.pass(id, found);
     }
@@ -114,25 +106,16 @@ pub(super) fn check_namespaces(findings: &mut Findings, snapshot: &SnapshotFile)
 /// Returns the newest version that ran on the data.
 fn check_version(findings: &mut Findings, snapshot: &SnapshotFile, release: &Release) -> String {
     let id = "snapshot-version";
-    let Some(version) = &snapshot.statistics.origin.version else {
-        findings.warn(
-            id,
-            "the snapshot does not say which version of OpenBao wrote it",
-            format!(
-                "restore it with the version that saved it; this release runs {}",
-                release.version
-            ),
-        );
-        return release.version.clone();
+    let (origin, runs) = (&snapshot.statistics.origin, &release.version);
+    let Some(version) = &origin.version else {
+        let why = "the snapshot does not say which version of OpenBao wrote it";
+        let hint = format!("restore it with the version that saved it; this release runs {runs}");
+        findings.warn(id, why, hint);
+        return runs.clone();
     };
-    let found = format!(
-        "written by {} {}, this release runs {}",
-        snapshot.statistics.origin.product(),
-        version.text,
-        release.version
-    );
-    let is_vault = snapshot.statistics.origin.is_vault();
-    match Version::parse(&release.version).filter(|_| !is_vault) {
+    let (product, is_vault, text) = (origin.product(), origin.is_vault(), &version.text);
+    let found = format!("written by {product} {text}, this release runs {runs}");
+    match Version::parse(runs).filter(|_| !is_vault) {
         // Its versions say nothing about those of OpenBao.
         None if is_vault => findings.pass(id, found),
         Some(own) if own.numbers == version.numbers => findings.pass(id, found),
@@ -164,11 +147,9 @@ pub(super) async fn check_seal(
         let [why, next] = OLD_SEAL;
         findings.fail("snapshot-entries", why, next);
     } else {
-        findings.fail(
-            "snapshot-entries",
-            format!("the snapshot lacks {}", missing.join(", ")),
-            "no server can be unsealed with it: use another snapshot",
-        );
+        let why = format!("the snapshot lacks {}", missing.join(", "));
+        let hint = "no server can be unsealed with it: use another snapshot";
+        findings.fail("snapshot-entries", why, hint);
     }
     let seal = snapshot.seal();
     let (id, of_release) = ("snapshot-seal", find_auto_seal(ctx.platform.as_ref()).await);
@@ -183,25 +164,24 @@ pub(super) async fn check_seal(
         (seal, of_release) => {
             let of_data = seal.as_ref().map_or("unknown", SealConfig::name);
             let of_release = of_release.unwrap_or_else(|| "shamir".to_owned());
-            findings.fail(
-                id,
-                format!("the seal of the data is `{of_data}`, that of the release `{of_release}`"),
-                "give the release the seal that the data was saved with",
-            );
+            let why =
+                format!("the seal of the data is `{of_data}`, that of the release `{of_release}`");
+            let hint = "give the release the seal that the data was saved with";
+            findings.fail(id, why, hint);
             return None;
         }
     }
     seal.filter(|_| missing.is_empty())
 }
 
-/// Returns the data keys and the operator's, if the unseal shares open the keyring and the sealed
+/// Checks shares and token. Returns the data keys if the shares open the keyring and the sealed
 /// checksums.
 async fn check_keys(
     ctx: &Context,
     findings: &mut Findings,
     snapshot: &SnapshotFile,
     seal: &SealConfig,
-) -> Result<Option<(Barrier, Keys)>> {
+) -> Result<Option<Barrier>> {
     let Some(keys) = check_shares(ctx, findings, seal.secret_threshold).await? else {
         return Ok(None);
     };
@@ -215,21 +195,27 @@ async fn check_keys(
         return Ok(None);
     };
     if opened.has_retired_key {
-        findings.warn(
-            "snapshot-keys",
-            "the unseal shares open its keyring, but its `core/shamir-kek` has the key of retired shares",
-            "a restore leaves that entry out. If its cluster still runs, repair that with `baoctl rotate-keys`",
-        );
+        let why = "the unseal shares open its keyring, but its `core/shamir-kek` has the key of retired shares";
+        let hint = "a restore leaves that entry out. If its cluster still runs, repair that with `baoctl rotate-keys`";
+        findings.warn("snapshot-keys", why, hint);
     } else {
         findings.pass("snapshot-keys", "the unseal shares open its keyring");
     }
     let is_rehearsed_store = snapshot.is_of_store && ctx.platform.target().platform == "local";
-    if snapshot.path == ctx.file(CONVERTED_DIRECTORY) || is_rehearsed_store {
+    let barrier = if snapshot.path == ctx.file(CONVERTED_DIRECTORY) || is_rehearsed_store {
         // No server has sealed it. The trial restore decrypts each entry, which proves as much.
-        return Ok(Some((opened.barrier, keys)));
+        Some(opened.barrier)
+    } else {
+        check_sealed_sums(findings, snapshot, opened).await?
+    };
+    if let Some(barrier) = &barrier
+        && check_has_token(ctx, findings, "snapshot-token", &keys)
+    {
+        let salt = barrier.decrypt_entry(SALT, snapshot.entry(SALT)).ok();
+        let salted = salt.and_then(|salt| salt_token(&salt, &keys.token));
+        check_token(findings, snapshot.path.clone(), salted).await?;
     }
-    let barrier = check_sealed_sums(findings, snapshot, opened).await?;
-    Ok(barrier.map(|barrier| (barrier, keys)))
+    Ok(barrier)
 }
 
 /// Returns the data keys unless the snapshot was changed after a server saved it.
@@ -250,11 +236,9 @@ async fn check_sealed_sums(
             match blocking(read).await? {
                 (Some(key), _) => format!("the entry {key} does not decrypt"),
                 (None, opened) => {
-                    findings.warn(
-                        id,
-                        "other shares have sealed its checksums, as a standby does after a rotation; each entry decrypts",
-                        "baoctl cannot tell whether entries were removed: restore it only if you trust where it was kept",
-                    );
+                    let why = "other shares have sealed its checksums, as a standby does after a rotation; each entry decrypts";
+                    let hint = "baoctl cannot tell whether entries were removed: restore it only if you trust where it was kept";
+                    findings.warn(id, why, hint);
                     return Ok(Some(opened.barrier));
                 }
             }
@@ -265,58 +249,30 @@ async fn check_sealed_sums(
     Ok(None)
 }
 
-/// Checks that the restored cluster will know the token.
-async fn check_token(
-    ctx: &Context,
-    findings: &mut Findings,
-    snapshot: &SnapshotFile,
-    barrier: &Barrier,
-    keys: &Keys,
-) -> Result<()> {
+/// Checks that the restored cluster will know the token with this salted id.
+async fn check_token(findings: &mut Findings, path: PathBuf, salted: Option<String>) -> Result<()> {
     let id = "snapshot-token";
-    if !check_has_token(ctx, findings, id, keys) {
-        return Ok(());
-    }
-    let salt = barrier.decrypt_entry(SALT, snapshot.entry(SALT)).ok();
-    let Some(salted) = salt.and_then(|salt| salt_token(&salt, &keys.token)) else {
-        findings.warn(
-            id,
-            "baoctl cannot check whether the snapshot has this kind of token",
-            "make sure that it was created before the snapshot and has not expired",
-        );
+    let Some(salted) = salted else {
+        let why = "baoctl cannot check whether the snapshot has this kind of token";
+        let hint = "make sure that it was created before the snapshot and has not expired";
+        findings.warn(id, why, hint);
         return Ok(());
     };
-    let path = snapshot.path.clone();
     if blocking(move || SnapshotFile::has_token(&path, &salted)).await? {
         findings.pass(id, "the snapshot has the token");
     } else {
-        findings.fail(
-            id,
-            "the snapshot does not have the token: the restored cluster would refuse it",
-            format!(
-                "use a token that was created before the snapshot, with the policy in {}",
-                token::POLICY
-            ),
+        let why = "the snapshot does not have the token: the restored cluster would refuse it";
+        let hint = format!(
+            "use a token that was created before the snapshot, with the policy in {POLICY}"
         );
+        findings.fail(id, why, hint);
     }
     Ok(())
 }
 
-/// Returns the id of the cluster that saved the snapshot.
-fn check_cluster(
-    findings: &mut Findings,
-    snapshot: &SnapshotFile,
-    barrier: &Barrier,
-    from: &SnapshotSource,
-) -> Option<String> {
+/// Checks the id of the cluster that saved the snapshot.
+fn check_cluster(findings: &mut Findings, id: &str, from: &SnapshotSource) {
     let check = "snapshot-cluster";
-    let info = barrier.decrypt_entry(CLUSTER, snapshot.entry(CLUSTER));
-    let identity = info.and_then(|info| {
-        serde_json::from_slice::<Identity>(&info)
-            .map_err(|_| BarrierError::UnknownFormat(CLUSTER.into()))
-    });
-    let hint = "baoctl could not verify the restored cluster: use another snapshot";
-    let id = findings.accept(check, identity, hint)?.id;
     match &from.cluster_id {
         Some(expected) if *expected != id => findings.fail(
             check,
@@ -328,35 +284,55 @@ fn check_cluster(
         Some(_) => findings.pass(check, format!("of cluster {id}, as expected")),
         None => findings.pass(check, format!("of cluster {id}")),
     }
-    Some(id)
 }
 
-/// Checks the audit devices and the plugins of the mounts. Returns true if the devices are kept.
-///
-/// The mounts need their tables as file storage has them. HashiCorp Vault has those on each storage.
-fn check_tables(
-    findings: &mut Findings,
-    snapshot: &SnapshotFile,
-    barrier: &Barrier,
-    release: &Release,
-) -> bool {
-    let devices = read_tables(snapshot, barrier, AUDIT_TABLES);
-    let hint = "baoctl cannot compare its audit devices with the release: use another snapshot";
-    let devices = findings.accept("snapshot-audit", devices, hint);
-    let of_vault = snapshot.statistics.origin.is_vault();
-    let audited = devices.is_some_and(|it| check_restored_audit(findings, &it, release, of_vault));
-    let mounts = read_tables(snapshot, barrier, MOUNT_TABLES);
-    let auth = read_tables(snapshot, barrier, AUTH_TABLES);
-    // The trial restore reports an entry that cannot be decrypted.
-    if let (Ok(mounts), Ok(auth)) = (mounts, auth) {
-        let found = Configuration {
-            mounts,
-            auth,
-            ..Configuration::default()
-        };
-        check_target_engines(findings, &release.version, &found);
+type Decrypted<T> = std::result::Result<T, BarrierError>;
+
+impl SnapshotFile {
+    fn read_identity(&self, barrier: &Barrier) -> Decrypted<Identity> {
+        let info = barrier.decrypt_entry(CLUSTER, self.entry(CLUSTER))?;
+        serde_json::from_slice(&info).map_err(|_| BarrierError::UnknownFormat(CLUSTER.into()))
     }
-    audited
+
+    /// Decrypts tables and returns their rows by path. A table that the snapshot lacks has none.
+    fn read_tables<T: DeserializeOwned>(
+        &self,
+        barrier: &Barrier,
+        names: [&'static str; 2],
+    ) -> Decrypted<BTreeMap<String, T>> {
+        let mut rows = BTreeMap::new();
+        for name in names {
+            if let Some(value) = self.entries.get(name) {
+                let table = decode_table(&barrier.decrypt_entry(name, value)?);
+                rows.extend(table.ok_or_else(|| BarrierError::UnknownFormat(name.into()))?);
+            }
+        }
+        Ok(rows)
+    }
+
+    /// Checks the audit devices and the plugins of the mounts. Returns true if the devices are kept.
+    ///
+    /// The mounts need their tables as file storage has them. HashiCorp Vault has those on each storage.
+    fn check_tables(&self, findings: &mut Findings, barrier: &Barrier, release: &Release) -> bool {
+        let devices = self.read_tables(barrier, AUDIT_TABLES);
+        let hint = "baoctl cannot compare its audit devices with the release: use another snapshot";
+        let devices = findings.accept("snapshot-audit", devices, hint);
+        let of_vault = self.statistics.origin.is_vault();
+        let audited =
+            devices.is_some_and(|it| check_restored_audit(findings, &it, release, of_vault));
+        let mounts = self.read_tables(barrier, MOUNT_TABLES);
+        let auth = self.read_tables(barrier, AUTH_TABLES);
+        // The trial restore reports an entry that cannot be decrypted.
+        if let (Ok(mounts), Ok(auth)) = (mounts, auth) {
+            let found = Configuration {
+                mounts,
+                auth,
+                ..Configuration::default()
+            };
+            check_target_engines(findings, &release.version, &found);
+        }
+        audited
+    }
 }
 
 /// Returns true if the new cluster keeps the audit devices: the release declares the same ones.
@@ -376,45 +352,21 @@ pub(super) fn check_restored_audit(
         return true;
     }
     if release.audit.is_empty() {
-        findings.warn(
-            id,
-            format!("{found}, but the release declares none"),
-            "they are not restored, so that the server does not write to the old cluster's targets",
-        );
+        let why = format!("{found}, but the release declares none");
+        let hint =
+            "they are not restored, so that the server does not write to the old cluster's targets";
+        findings.warn(id, why, hint);
     } else {
-        findings.fail(
-            id,
-            format!(
-                "the configuration declares {:?}, the source has {:?}",
-                release.audit.keys(),
-                devices.keys()
-            ),
-            if of_vault {
-                "remove the audit stanzas from the release, and add them after the move"
-            } else {
-                AUDIT_HINT
-            },
-        );
+        let (declared, has) = (release.audit.keys(), devices.keys());
+        let why = format!("the configuration declares {declared:?}, the source has {has:?}");
+        let hint = if of_vault {
+            "remove the audit stanzas from the release, and add them after the move"
+        } else {
+            AUDIT_HINT
+        };
+        findings.fail(id, why, hint);
     }
     false
-}
-
-/// Decrypts tables and returns their rows by path. A table that the snapshot lacks has none.
-fn read_tables<T: DeserializeOwned>(
-    snapshot: &SnapshotFile,
-    barrier: &Barrier,
-    names: [&'static str; 2],
-) -> std::result::Result<BTreeMap<String, T>, BarrierError> {
-    let mut rows = BTreeMap::new();
-    for name in names {
-        if let Some(value) = snapshot.entries.get(name) {
-            let table = barrier.decrypt_entry(name, value)?;
-            rows.extend(
-                decode_table(&table).ok_or_else(|| BarrierError::UnknownFormat(name.into()))?,
-            );
-        }
-    }
-    Ok(rows)
 }
 
 /// Checks that no member has data: a snapshot is never restored over any.
@@ -427,12 +379,10 @@ pub(super) async fn check_target(
     if existing.is_empty() {
         findings.pass("snapshot-target-empty", "no member has any data");
     } else {
-        findings.fail(
-            "snapshot-target-empty",
-            existing.join("; "),
-            "baoctl does not restore over existing data. If you do not need it any more, stop the members and move `vault.db`, \
-             `raft/`, the data directory and the files of a store away",
-        );
+        let why = existing.join("; ");
+        let hint = "baoctl does not restore over existing data. If you do not need it any more, stop the members and move `vault.db`, \
+             `raft/`, the data directory and the files of a store away";
+        findings.fail("snapshot-target-empty", why, hint);
     }
     Ok(())
 }
@@ -469,13 +419,11 @@ pub async fn find_existing_data(platform: &dyn Platform, own: &str) -> Result<Ve
         let Some(status) = status else {
             continue;
         };
-        found.extend(match status.cluster_id {
-            Some(id) if id == own => Some(format!(
-                "{member} serves the cluster that the snapshot is of"
-            )),
-            Some(id) => Some(format!("{member} serves another cluster, {id}")),
-            None if status.initialized => Some(format!("{member} is initialised and sealed")),
-            None => None,
+        found.push(match status.cluster_id {
+            Some(id) if id == own => format!("{member} serves the cluster that the snapshot is of"),
+            Some(id) => format!("{member} serves another cluster, {id}"),
+            None if status.initialized => format!("{member} is initialised and sealed"),
+            None => continue,
         });
     }
     Ok(found)

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use itertools::Itertools;
+
 use super::data::EntryStatistics;
 use crate::context::sealed_data::{AUTH_TABLES, CLUSTER, MOUNT_TABLES, SALT, SEAL, TOKENS};
 use crate::context::{Result, Snapshot};
@@ -105,9 +107,7 @@ impl SnapshotFile {
 
 /// The server writes each list of checksums in a different order.
 fn sort_lines(sums: &[u8]) -> Vec<&[u8]> {
-    let mut lines: Vec<&[u8]> = sums.split(|byte| *byte == b'\n').collect();
-    lines.sort_unstable();
-    lines
+    sums.split(|byte| *byte == b'\n').sorted().collect()
 }
 
 #[cfg(test)]

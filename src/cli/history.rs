@@ -27,11 +27,8 @@ pub struct Args {
 pub(super) async fn run(args: Args) -> Result<Exit> {
     let chain = args.target.read_history().await?;
     if args.json {
-        let runs: Vec<Value> = chain
-            .runs
-            .iter()
-            .map(|it| describe_run(&chain, it))
-            .collect();
+        let describe = |run| describe_run(&chain, run);
+        let runs: Vec<Value> = chain.runs.iter().map(describe).collect();
         ui::print_json(&json!({"version": 1, "runs": runs}));
     } else if chain.runs.is_empty() {
         ui::print_line("no run");
@@ -49,14 +46,8 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
             let (id, started) = (run.id.to_string(), started.unwrap_or_default());
             let leftovers = if run.needs_cleanup() { "kept" } else { "-" };
             let rollback = describe_rollback(&chain, run);
-            print_row([
-                &id,
-                &started,
-                run.name(),
-                run.status(),
-                leftovers,
-                &rollback,
-            ]);
+            let (command, status) = (run.name(), run.status());
+            print_row([&id, &started, command, status, leftovers, &rollback]);
         }
     }
     Ok(Exit::Done)
@@ -70,14 +61,12 @@ fn print_row([id, started, command, status, leftovers, rollback]: [&str; 6]) {
 
 fn describe_rollback(chain: &Chain, run: &ChainRun) -> String {
     let state = &run.state;
+    let loses_writes =
+        state.may_have_client_writes() || run.has_finished() && run.profile.loses_writes();
     match chain.find_obstacle(run) {
         Some(RollbackObstacle::Final(why)) => format!("no: {why}"),
         Some(RollbackObstacle::LaterRun(later)) => format!("after that of `{}`", later.name()),
-        None if state.may_have_client_writes()
-            || run.has_finished() && run.profile.loses_writes() =>
-        {
-            "possible; it loses what clients wrote since".to_owned()
-        }
+        None if loses_writes => "possible; it loses what clients wrote since".to_owned(),
         None => format!(
             "possible; then {}",
             operation::of_run(state).describe_rollback(state)

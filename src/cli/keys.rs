@@ -86,12 +86,10 @@ impl KeysArgs {
         if self.ask_keys {
             return ask_holders(status).await.map(Some);
         }
+        let needs_share = status.is_some_and(|it| !it.recovery_seal);
         // It may block, and signals must still stop the command.
         let flags = self.clone();
-        tokio::task::spawn_blocking(move || {
-            flags.read_text(status.is_some_and(|it| !it.recovery_seal))
-        })
-        .await?
+        tokio::task::spawn_blocking(move || flags.read_text(needs_share)).await?
     }
 
     /// Reads the shares of a seal that needs `threshold` of them. Asks for no token.
@@ -105,8 +103,7 @@ impl KeysArgs {
             let label = format!("unseal share {number} of {threshold}");
             shares.push(prompt.secret(&label).await.ok_or_else(unanswered)?);
         }
-        let token = SecretString::from("");
-        Ok(Some(Keys { shares, token }))
+        Ok(Some(Keys::of_shares(shares)))
     }
 
     fn read_text(&self, needs_share: bool) -> Result<Option<Keys>> {
@@ -132,10 +129,8 @@ impl KeysArgs {
 
 /// True for standard input, a pipe or a device: they can be read once.
 pub(super) fn is_stream(file: &Path) -> bool {
-    file == Path::new("-")
-        || file
-            .metadata()
-            .is_ok_and(|it| !it.is_file() && !it.is_dir())
+    let is_special = |it: std::fs::Metadata| !it.is_file() && !it.is_dir();
+    file == Path::new("-") || file.metadata().is_ok_and(is_special)
 }
 
 fn unusable(flag: &str, why: impl std::fmt::Display) -> CommandError {
@@ -183,9 +178,8 @@ async fn observe_status(target: &OpenTarget) -> Option<SealStatus> {
 ///
 /// A server that is down does not say how many, and has no token to check.
 async fn ask_holders(status: Option<SealStatus>) -> Result<Keys> {
-    let needed = status
-        .as_ref()
-        .map(|it| if it.recovery_seal { 0 } else { it.t.max(1) });
+    let count = |it: &SealStatus| if it.recovery_seal { 0 } else { it.t.max(1) };
+    let needed = status.as_ref().map(count);
     let prompt = Prompt::new();
     let mut shares: Vec<SecretString> = Vec::new();
     while needed.is_none_or(|needed| shares.len() < needed as usize) {

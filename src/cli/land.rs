@@ -111,9 +111,8 @@ async fn land_in_git(args: &Args) -> Result<bool> {
     let (name, namespace) = args.run.target.release_and_namespace()?;
     let source: Source = state.as_ref().and_then(fact).unwrap_or_default();
     let recorded = state.as_ref().and_then(recorded_voters);
-    if let Some(own) =
-        recorded.filter(|own| !is_harmless && args.voters.is_some_and(|it| it != *own))
-    {
+    let is_other = |own: &u32| !is_harmless && args.voters.is_some_and(|it| it != *own);
+    if let Some(own) = recorded.filter(is_other) {
         let why =
             format!("the run has left the release with {own} voters, and Git must have the same");
         return Err(why).or_exit(Exit::Usage, &["the same command without --voters"]);
@@ -180,12 +179,9 @@ async fn check_is_reverted(args: &Args, plan: GitPlan) -> Result<()> {
 }
 
 /// Commits the change to its branch, and publishes that as the flags say.
-async fn publish(args: &Args, change: &Change, branch: Branch) -> Result<()> {
-    let branch = Branch {
-        push: args.push,
-        pull_request: args.pull_request,
-        ..branch
-    };
+async fn publish(args: &Args, change: &Change, mut branch: Branch) -> Result<()> {
+    branch.push = args.push;
+    branch.pull_request = args.pull_request;
     if !args.network_only
         && !gitops::has_branch(&args.repo, &branch.name).or_exit(Exit::Usage, &[])?
     {
@@ -262,11 +258,8 @@ fn print_change(args: &Args, change: &Change, result: &str) -> Result<()> {
         }
     }
     for note in &change.notes {
-        let mark = if change.hazards.contains(note) {
-            " (hazard)"
-        } else {
-            ""
-        };
+        let is_hazard = change.hazards.contains(note);
+        let mark = if is_hazard { " (hazard)" } else { "" };
         ui::print_note(&format!("to do by hand: {note}{mark}"));
     }
     ui::print_note(result);

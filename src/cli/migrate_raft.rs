@@ -51,9 +51,8 @@ pub struct Args {
 }
 
 pub(super) async fn run(args: Args) -> Result<Exit> {
-    let (kind, earlier) = args
-        .earlier
-        .translate(args.start.runbook.runbook.is_some())?;
+    let has_runbook = args.start.runbook.runbook.is_some();
+    let (kind, earlier) = args.earlier.translate(has_runbook)?;
     let options = RunOptions {
         repository: args.repository.source()?,
         single_backup: args.accept_single_backup,

@@ -72,11 +72,8 @@ async fn list_variables(target: &OpenTarget, secret: &str) -> Result<Vec<String>
         return Exit::Usage.refuse(why, "baoctl docs migrate-seal");
     }
     let fields: Vec<String> = values.into_keys().collect();
-    let is_variable = |name: &String| {
-        name.chars()
-            .all(|it| it.is_ascii_alphanumeric() || it == '_')
-    };
-    if fields.is_empty() || !fields.iter().all(is_variable) {
+    let is_of_variable = |it: char| it.is_ascii_alphanumeric() || it == '_';
+    if fields.is_empty() || !fields.concat().chars().all(is_of_variable) {
         let why = format!(
             "--seal-secret {secret}: the namespace needs this Secret, with names of variables as its fields"
         );

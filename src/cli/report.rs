@@ -42,9 +42,8 @@ pub(super) fn run(mut args: Args) -> Result<Exit> {
         return print_document(&report);
     }
     let run = chain.runs.iter().find(|it| it.journal == journal);
-    let runbook = state
-        .runbook()
-        .filter(|_| run.is_some_and(|it| it.status() == "finished"));
+    let has_finished = run.is_some_and(|it| it.status() == "finished");
+    let runbook = state.runbook().filter(|_| has_finished);
     let runbook = runbook.map(load_recorded).transpose()?;
     let plan = runbook.map(|it| ExecutionPlan::new(&it.runbook));
     let summary = plan.map(|it| report::summarize(&it, &state, journal, BTreeMap::new()));

@@ -44,15 +44,13 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
         (_, Some(directory)) => ("--from-directory", directory.as_path()),
         (file, None) => ("the snapshot", file.as_deref().unwrap_or(Path::new(""))),
     };
-    let path = check_readable(option, given)?;
+    let mut path = check_readable(option, given)?;
     let cluster_id = args.cluster_id;
     let is_directory = args.from_directory.is_some() || DataCopy::is_at(&path);
     let options = |target: &OpenTarget| {
-        let path = if is_directory {
-            convert(&path, target)?
-        } else {
-            path
-        };
+        if is_directory {
+            path = convert(&path, target)?;
+        }
         Ok(RunOptions {
             snapshot: Some(SnapshotSource { path, cluster_id }),
             ..RunOptions::default()

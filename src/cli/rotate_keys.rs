@@ -51,19 +51,15 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
         let why = format!("--encrypt-to names {holders} public key(s) for {shares} shares");
         return Exit::Usage.refuse(why, "the same command with one public key for each share");
     }
-    let holders = args
-        .encrypt_to
-        .iter()
-        .map(|it| check_readable("--encrypt-to", it));
+    let check = |it: &PathBuf| check_readable("--encrypt-to", it);
     let keys = KeyRequest {
         shares,
         threshold,
         out: absolute("--out", Some(&args.out))?.unwrap_or_default(),
-        holders: holders.collect::<Result<_>>()?,
+        holders: args.encrypt_to.iter().map(check).collect::<Result<_>>()?,
     };
+    let request = async |_: &_| Ok(Request::Keys(keys));
     args.start
-        .start_request(RunKind::RotateKeys, args.repository, async |_: &_| {
-            Ok(Request::Keys(keys))
-        })
+        .start_request(RunKind::RotateKeys, args.repository, request)
         .await
 }

@@ -99,10 +99,7 @@ impl StartArgs {
         own: impl FnOnce(&OpenTarget) -> Result<RunOptions>,
     ) -> Result<Exit> {
         let command: &Command = kind.into();
-        if let Some(next) = command
-            .on_host
-            .filter(|_| self.target.kind() == PlatformKind::Host)
-        {
+        if let (Some(next), PlatformKind::Host) = (command.on_host, self.target.kind()) {
             let why = format!("`baoctl {}` works on Kubernetes only", command.name);
             return Exit::Usage.refuse(why, next);
         }
@@ -116,13 +113,10 @@ impl StartArgs {
         target.inputs.extend(self.input);
         let runbook = self.runbook.choose_route(runbook, &target, &range).await?;
         let runbook = self.runbook.ask_route(runbook, &range, &self.run).await?;
-        let own = own(&target)?;
-        let own = RunOptions {
-            range,
-            max_outage: self.steps.max_outage,
-            snapshot: add_cluster_id(own.snapshot, &target),
-            ..own
-        };
+        let mut own = own(&target)?;
+        own.range = range;
+        own.max_outage = self.steps.max_outage;
+        own.snapshot = add_cluster_id(own.snapshot, &target);
         let options = self.run.options(&target, own).await?;
         let mode = if self.dry_run {
             Mode::DryRun

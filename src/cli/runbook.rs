@@ -61,10 +61,8 @@ pub(super) fn run(args: Args) -> Result<Exit> {
                 ui::print_line(&warning.to_string());
             }
             let (name, steps) = (&loaded.runbook.name, loaded.runbook.steps.len());
-            ui::print_line(&format!(
-                "{}: `{name}` is valid, {steps} steps",
-                file.display()
-            ));
+            let file = file.display();
+            ui::print_line(&format!("{file}: `{name}` is valid, {steps} steps"));
         }
         Command::Schema => return print_document(&format!("{:#}\n", runbook::schema())),
     }

@@ -267,9 +267,8 @@ impl TargetArgs {
         let voters = voters.or(chain.count_voters(self.choice.purpose));
         // A run from another machine can be taken over without its flags.
         let run = chain.selected().or_else(|| chain.find_current());
-        let header = run
-            .filter(|it| wanted(&it.state))
-            .and_then(|it| it.state.header());
+        let run = run.filter(|it| wanted(&it.state));
+        let header = run.and_then(|it| it.state.header());
         let mut inputs = header.map_or_else(Inputs::new, |header| header.inputs.clone());
         let options = self.cluster_options(&mut inputs, observe_only, voters)?;
         let platform = KubernetesPlatform::find(cluster, options).await;
@@ -289,9 +288,7 @@ impl TargetArgs {
         let driver = platform.driver();
         self.check_driver(driver)?;
         inputs.insert(DRIVER.to_owned(), driver.name().to_owned());
-        if let Some(vault) = &self.vault {
-            inputs.insert(VAULT.to_owned(), vault.clone());
-        }
+        inputs.extend(self.vault.clone().map(|vault| (VAULT.to_owned(), vault)));
         let mut source: Option<Arc<dyn Platform>> = None;
         if let Some(vault) = inputs.get(VAULT) {
             // A platform is large, and so is a future that holds some.
@@ -322,9 +319,7 @@ impl TargetArgs {
         voters: Option<u32>,
     ) -> Result<kubernetes::Options> {
         let mut keep = |name: &str, given: Option<String>| {
-            if let Some(given) = given {
-                inputs.insert(name.to_owned(), given);
-            }
+            inputs.extend(given.map(|given| (name.to_owned(), given)));
             inputs.get(name).cloned()
         };
         // A later command may run in another directory.

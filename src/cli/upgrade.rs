@@ -34,17 +34,16 @@ pub struct Args {
 fn parse_version(given: &str) -> std::result::Result<String, String> {
     let version = given.strip_prefix('v').unwrap_or(given);
     let numbers: Option<Vec<u32>> = version.split('.').map(|it| it.parse().ok()).collect();
-    let numbers = numbers
-        .filter(|it| it.len() == 3)
-        .ok_or("write three numbers, for example 2.7.2")?;
-    Ok(format!("{}.{}.{}", numbers[0], numbers[1], numbers[2]))
+    match numbers.as_deref() {
+        Some([major, minor, patch]) => Ok(format!("{major}.{minor}.{patch}")),
+        _ => Err("write three numbers, for example 2.7.2".to_owned()),
+    }
 }
 
 fn parse_image(given: &str) -> std::result::Result<String, &'static str> {
     let image = regex::Regex::new(r"^[a-z0-9][\w./:-]*:\w[\w.-]*(@sha256:[0-9a-f]{64})?$");
-    let given = image
-        .is_ok_and(|it| it.is_match(given))
-        .then(|| given.to_owned());
+    let is_image = image.is_ok_and(|it| it.is_match(given));
+    let given = is_image.then(|| given.to_owned());
     given.ok_or("write an image with its tag, for example openbao/openbao-ubi:2.7.2")
 }
 

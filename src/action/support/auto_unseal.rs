@@ -24,10 +24,8 @@ pub async fn await_own_unseal(ctx: &Context, node: &dyn Node) -> Result<()> {
             Ok(_) => return Ok(Readiness::Ready(())),
             // Its controller starts it again, and the seal may work by then.
             Err(error) => {
-                return find_failure(ctx, name)
-                    .await
-                    .map(Readiness::NotYet)
-                    .ok_or(error.into());
+                let failure = find_failure(ctx, name).await;
+                return failure.map(Readiness::NotYet).ok_or(error.into());
             }
         }
         if began.elapsed() >= PATIENCE
@@ -42,10 +40,8 @@ pub async fn await_own_unseal(ctx: &Context, node: &dyn Node) -> Result<()> {
         };
         Ok(Readiness::NotYet(format!("sealed{hint}")))
     };
-    let (what, pause) = (
-        format!("{name} to unseal itself"),
-        Duration::from_millis(50),
-    );
+    let what = format!("{name} to unseal itself");
+    let pause = Duration::from_millis(50);
     ctx.wait_for(&what, LIMIT, pause, observe).await
 }
 
@@ -56,15 +52,12 @@ async fn find_failure(ctx: &Context, name: &str) -> Option<String> {
         ctx.platform.scratch_log(LOG_LINES).await
     };
     let log = log.ok()?;
-    let start = log
-        .iter()
-        .rposition(|line| FAILURES.iter().any(|it| line.contains(it)))?;
+    let is_failure = |line: &String| FAILURES.iter().any(|it| line.contains(it));
+    let start = log.iter().rposition(is_failure)?;
     // The lines of an error that has several begin with a bar.
     let more = log[start + 1..].iter().take_while(|line| {
-        line.starts_with([' ', '*'])
-            || line.starts_with("URL: ")
-            || line.starts_with("Code: ")
-            || line.trim().is_empty()
+        let starts = [" ", "*", "URL: ", "Code: "];
+        starts.iter().any(|it| line.starts_with(it)) || line.trim().is_empty()
     });
     let lines = log[start..=start].iter().chain(more).map(|it| it.trim());
     let text = lines.collect::<Vec<_>>().join(" ");
@@ -74,10 +67,8 @@ async fn find_failure(ctx: &Context, name: &str) -> Option<String> {
 
 /// Returns the observation of an action that handles unseal shares, if the source has none.
 pub fn skip_without_shares(ctx: &Context) -> Option<Observation> {
-    let why = format!(
-        "the server unseals itself by its `{}` seal",
-        ctx.auto_seal()?.kind
-    );
+    let kind = ctx.auto_seal()?.kind;
+    let why = format!("the server unseals itself by its `{kind}` seal");
     Some(Observation::NotApplicable(why))
 }
 

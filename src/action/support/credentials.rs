@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use itertools::Itertools;
 use jiff::Timestamp;
 
 use super::lost_writes::export_new_cluster;
@@ -36,13 +37,9 @@ async fn read_credentials(ctx: &Context, copy: StoredCopy) -> Result<Credentials
 
 /// Counts leases by mount, for example `2 in database/`; `None` if there are none.
 fn count_by_mount<'a>(leases: impl Iterator<Item = &'a StoredLease>) -> Option<String> {
-    let mut counts = BTreeMap::<&str, u64>::new();
-    for lease in leases {
-        *counts.entry(&lease.mount).or_default() += 1;
-    }
-    let describe = |(mount, count)| format!("{count} in {mount}");
-    let counts: Vec<String> = counts.into_iter().map(describe).collect();
-    (!counts.is_empty()).then(|| counts.join(", "))
+    let counts = leases.map(|it| &it.mount).sorted().dedup_with_count();
+    let mut counts = counts.map(|(count, mount)| format!("{count} in {mount}"));
+    Some(counts.join(", ")).filter(|it| !it.is_empty())
 }
 
 /// Warns of the leases that end within the outage, and returns that line for the question.
@@ -73,13 +70,10 @@ async fn describe_ending_leases(ctx: &Context, seconds: f64) -> Option<String> {
     let backup = ctx.find::<Backup>()?;
     let read = read_current_leases(ctx, backup).await;
     let _ = remove_file(&ctx.file(LEASES_COPY));
+    let unknown = "cannot count the leases that end during the outage";
     let (found, at) = match read {
         Ok(found) => found,
-        Err(why) => {
-            return Some(format!(
-                "cannot count the leases that end during the outage: {why}"
-            ));
-        }
+        Err(why) => return Some(format!("{unknown}: {why}")),
     };
     let is_ending = |it: &&StoredLease| it.ends.duration_since(at).as_secs_f64() <= seconds;
     let counts = count_by_mount(found.leases.values().filter(is_ending))?;
@@ -101,11 +95,7 @@ async fn read_current_leases(ctx: &Context, backup: Backup) -> Result<(Credentia
     // Clients have renewed leases since the backup, which may be hours old.
     let (source, to) = (ctx.of_source(), ctx.file(LEASES_COPY));
     let manifest = read_manifest(&source, SourceState::Live).await?;
-    let (mut key, mut has_leases) = (String::new(), false);
-    for index in 0..manifest.len() {
-        has_leases |= manifest.at(index, &mut key).is_some() && is_lease(&key);
-    }
-    if !has_leases {
+    if !manifest.keys().any(|key| is_lease(&key)) {
         return Ok((Credentials::default(), Timestamp::now()));
     }
     let (platform, first, meter) = (&source.platform, source.first()?, ctx.meter.as_ref());

@@ -1,22 +1,17 @@
 //! Waits for Jobs and backups that a run started.
 
-use std::future::Future;
-
 use crate::action::prelude::*;
 use crate::platform::{self, JobState};
 
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// Waits until a Job or a backup ends. Returns why it failed, or `None`.
-pub async fn await_job<F>(
+pub async fn await_job<F: Future<Output = platform::Result<Option<JobState>>> + Send>(
     ctx: &Context,
     what: &str,
     limit: Duration,
     state: impl Fn() -> F + Send + Sync,
-) -> Result<Option<String>>
-where
-    F: Future<Output = platform::Result<Option<JobState>>> + Send,
-{
+) -> Result<Option<String>> {
     let observe = async || {
         Ok(match state().await? {
             Some(JobState::Complete) => Readiness::Ready(None),

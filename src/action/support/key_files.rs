@@ -32,37 +32,22 @@ fn encrypt(public_key: &Path, share: &str) -> Result<(Vec<u8>, &'static str)> {
     let key = String::from_utf8_lossy(&key);
     let name = public_key.display();
     ensure!(
-        !["AGE-SECRET-KEY-", "PRIVATE KEY"]
-            .iter()
-            .any(|it| key.contains(it)),
+        !key.contains("AGE-SECRET-KEY-") && !key.contains("PRIVATE KEY"),
         "{name} has a private key: name the holder's public key"
     );
     // The operator's keyring stays out of it.
     let home =
         tempfile::tempdir().map_err(file_error("create a directory in", &std::env::temp_dir()))?;
-    let is_age = key
-        .lines()
-        .any(|it| it.starts_with("age1") || it.starts_with("ssh-"));
-    let (program, flags, extension): (_, &[&str], _) = if is_age {
-        ("age", &["--armor", "--recipients-file"], "age")
+    let is_age = |line: &str| line.starts_with("age1") || line.starts_with("ssh-");
+    let (program, flags, extension) = if key.lines().any(is_age) {
+        ("age", "--armor --recipients-file", "age")
     } else {
-        (
-            "gpg",
-            &[
-                "--batch",
-                "--no-autostart",
-                "--armor",
-                "--encrypt",
-                "--recipient-file",
-            ],
-            "asc",
-        )
+        let flags = "--batch --no-autostart --armor --encrypt --recipient-file";
+        ("gpg", flags, "asc")
     };
     let mut command = Command::new(program);
-    command
-        .args(flags)
-        .arg(public_key)
-        .env("GNUPGHOME", home.path());
+    command.args(flags.split(' ')).arg(public_key);
+    command.env("GNUPGHOME", home.path());
     let line = Zeroizing::new([share, "\n"].concat());
     match program::run(&mut command, line.as_bytes()) {
         Ok(text) => Ok((text.into_bytes(), extension)),
@@ -75,21 +60,16 @@ pub fn try_storing(request: &KeyRequest) -> Result<()> {
     let directory = request.out.parent().unwrap_or(Path::new("/"));
     let can_write = rustix::fs::access(directory, rustix::fs::Access::WRITE_OK);
     can_write.map_err(|error| file_error("write to", directory)(error.into()))?;
-    request
-        .holders
-        .iter()
-        .try_for_each(|it| encrypt(it, "trial").map(drop))
+    let mut holders = request.holders.iter();
+    holders.try_for_each(|it| encrypt(it, "trial").map(drop))
 }
 
 /// Writes a private file, and reads it back.
 pub fn write_checked(file: &Path, text: &[u8]) -> Result<()> {
     files::write_private(file, text)?;
     let read = files::read_if_exists(file)?.map(Zeroizing::new);
-    ensure!(
-        read.is_some_and(|it| *it == text),
-        "{} differs from what was written to it",
-        file.display()
-    );
+    let (is_same, file) = (read.is_some_and(|it| *it == text), file.display());
+    ensure!(is_same, "{file} differs from what was written to it");
     Ok(())
 }
 
@@ -136,33 +116,28 @@ impl KeyFiles {
             && !self.request.holders.is_empty()
         {
             let is_share = |it: &DirEntry| it.file_name().as_encoded_bytes().starts_with(b"share-");
-            found = entries
-                .flatten()
-                .filter(is_share)
-                .map(|it| it.path())
-                .collect();
+            let shares = entries.flatten().filter(is_share);
+            found = shares.map(|it| it.path()).collect();
             // A killed process leaves what it had not given its name yet.
             found.retain(|it| it.extension().is_none_or(|it| it != "temp"));
         }
         found.retain(|it| it.symlink_metadata().is_ok());
-        Ok(found.into_iter().partition(|file| {
-            let text = file
-                .is_file()
-                .then(|| files::read_limited(file, files::MAX_TEXT_BYTES));
-            let text = text.and_then(std::result::Result::ok).map(Zeroizing::new);
-            text.is_some_and(|it| list.contains(&self.digest(&it)))
-        }))
+        let read =
+            |file: &Path| files::read_limited(file, files::MAX_TEXT_BYTES).map(Zeroizing::new);
+        let is_own = |file: &PathBuf| {
+            file.is_file() && read(file).is_ok_and(|it| list.contains(&self.digest(&it)))
+        };
+        Ok(found.into_iter().partition(is_own))
     }
 
     /// Refuses a file that the run did not write.
     pub fn check_are_own(&self) -> Result<()> {
-        match self.sort()?.1.first() {
-            None => Ok(()),
-            Some(other) => bail!(
-                "{} exists, and may hold keys that are not this run's: move it away, then resume",
-                other.display()
-            ),
+        if let Some(other) = self.sort()?.1.first().map(|it| it.display()) {
+            bail!(
+                "{other} exists, and may hold keys that are not this run's: move it away, then resume"
+            );
         }
+        Ok(())
     }
 
     /// Writes the shares, and reads each file back.

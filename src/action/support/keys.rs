@@ -13,9 +13,7 @@ const NO_KEYS: &str = "the keys of the new cluster are gone: roll back (`baoctl 
 
 /// Returns the unseal key of a Secret; `None` if the field is absent or empty.
 pub fn unseal_key_of(data: Option<&SecretData>) -> Option<&str> {
-    data.and_then(|data| data.get(UNSEAL_KEY))
-        .map(ExposeSecret::expose_secret)
-        .filter(|key| !key.is_empty())
+    Some(data?.get(UNSEAL_KEY)?.expose_secret()).filter(|key| !key.is_empty())
 }
 
 /// Returns true if the unseal Secret has the key from `init`.
@@ -40,19 +38,17 @@ pub async fn has_rotated_key(ctx: &Context) -> Result<bool> {
 /// Refuses to start followers while the unseal hook has a key of another cluster.
 pub async fn check_old_key_is_stashed(ctx: &Context) -> Result<()> {
     let live = ctx.platform.secret(SecretName::Unseal).await?;
-    if ctx.has_sent_data()
-        || ctx.auto_seal().is_some()
-        || unseal_key_of(live.as_ref()).is_none()
-        || has_new_key(ctx).await?
-        || ctx.has_stored_keys() && has_rotated_key(ctx).await?
-    {
-        return Ok(());
-    }
-    bail!(
+    ensure!(
+        ctx.has_sent_data()
+            || ctx.auto_seal().is_some()
+            || unseal_key_of(live.as_ref()).is_none()
+            || has_new_key(ctx).await?
+            || ctx.has_stored_keys() && has_rotated_key(ctx).await?,
         "something wrote a key into `{UNSEAL_KEY}` of the unseal Secret while the old key was \
          stashed, and a follower that starts with it cannot join. Suspend what wrote it (an \
          operator that syncs Secrets?), empty the field, then resume"
-    )
+    );
+    Ok(())
 }
 
 /// Returns the keys that the cluster takes now.
@@ -134,11 +130,8 @@ pub async fn fields_to_return(ctx: &Context, stashed: &SecretData) -> Result<Sec
 
 /// True if the run found nothing to stash.
 fn had_no_key(ctx: &Context) -> bool {
-    let stashes = ctx
-        .state
-        .actions()
-        .values()
-        .filter(|it| it.kind == "stash-unseal-key");
+    let actions = ctx.state.actions().values();
+    let stashes = actions.filter(|it| it.kind == "stash-unseal-key");
     let mut results = stashes.filter_map(|it| it.result.as_ref());
     results.any(|it| it.status == ActionStatus::NotApplicable)
 }
@@ -149,8 +142,7 @@ pub async fn observe_returned_key(ctx: &Context) -> Result<Observation> {
         return Ok(skipped);
     }
     let live = ctx.platform.secret(SecretName::Unseal).await?;
-    let stashed = ctx.platform.secret(SecretName::Stash).await?;
-    let stashed = match stashed {
+    let stashed = match ctx.platform.secret(SecretName::Stash).await? {
         Some(stashed) => Some(fields_to_return(ctx, &stashed).await?),
         None => None,
     };

@@ -98,19 +98,16 @@ pub async fn run_program(
     log.write(format!("== {now:.3}, process {id}: {}\n", quote_command(words)).as_bytes());
     let child = Arc::new(Mutex::new(child));
     let _killed_when_dropped = KillOnDrop(child.clone());
-    let ended = blocking(move || {
-        let ended = await_end(&child, output, viewer, limit, log);
-        Ok::<_, Error>(ended)
-    });
+    let ended = blocking(move || Result::Ok(await_end(&child, output, viewer, limit, log)));
     let ended = ended
         .await?
         .map_err(|error| failed(format!("started, but its result is unknown: {error}")))?;
     ended.ok_or_else(|| {
-        failed(format!(
-            "exceeded its timeout of {}s, so baoctl killed it; its output is in {}",
-            limit.as_secs(),
-            path.display()
-        ))
+        let (seconds, path) = (limit.as_secs(), path.display());
+        let how = format!(
+            "exceeded its timeout of {seconds}s, so baoctl killed it; its output is in {path}"
+        );
+        failed(how)
     })
 }
 
@@ -203,10 +200,8 @@ fn read_lines(
         let room = MAX_LINE - line.len() as u64;
         let read = (&mut output).take(room).read_until(b'\n', &mut line);
         if !is_last && read.is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock) {
-            let _ = poll(
-                &mut [PollFd::new(output.get_ref(), PollFlags::IN)],
-                Some(&POLL),
-            );
+            let readable = PollFd::new(output.get_ref(), PollFlags::IN);
+            let _ = poll(&mut [readable], Some(&POLL));
             continue;
         }
         let text = String::from_utf8_lossy(&line).trim_end().to_owned();
@@ -242,20 +237,16 @@ impl OutputLog {
         while let Some(left) = time.checked_sub(started.elapsed())
             && let Ok(line) = lines.recv_timeout(left)
         {
-            self.add_line(&line);
-        }
-    }
-
-    fn add_line(&mut self, line: &[u8]) {
-        let length = line.len() as u64;
-        self.bytes += length;
-        if length <= self.room {
-            self.room -= length;
-            self.write(line);
-        } else {
-            self.room = 0;
-            let limit = MAX_KEPT >> 10;
-            self.lost.get_or_insert_with(|| format!("over {limit} KiB"));
+            let length = line.len() as u64;
+            self.bytes += length;
+            if length <= self.room {
+                self.room -= length;
+                self.write(&line);
+            } else {
+                self.room = 0;
+                let limit = MAX_KEPT >> 10;
+                self.lost.get_or_insert_with(|| format!("over {limit} KiB"));
+            }
         }
     }
 

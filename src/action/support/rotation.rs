@@ -61,24 +61,18 @@ impl Rotator {
 
     /// Reads the rotation in progress. Its nonce is empty if there is none.
     pub async fn read(&self) -> Result<Rotation> {
-        let answer = self
-            .node
-            .read(&self.token, &rotation_path(self.is_recovery, "init"))
-            .await?;
-        serde_json::from_value(answer.unwrap_or_default()["data"].take()).map_err(|_| {
-            Error::refused(format!(
-                "{} does not show the state of the rotation",
-                self.node.name()
-            ))
-        })
+        let path = rotation_path(self.is_recovery, "init");
+        let answer = self.node.read(&self.token, &path).await?;
+        let name = self.node.name();
+        serde_json::from_value(answer.unwrap_or_default()["data"].take())
+            .map_err(|_| Error::refused(format!("{name} does not show the state of the rotation")))
     }
 
     /// Makes a call.
     pub async fn call(&self, call: RotationCall<'_>, armed: &Armed) -> Result<Rotation> {
-        Ok(self
-            .node
-            .rotate_keys(&self.token, self.is_recovery, call, armed)
-            .await?)
+        let (node, token) = (&self.node, &self.token);
+        let answer = node.rotate_keys(token, self.is_recovery, call, armed);
+        Ok(answer.await?)
     }
 
     /// Starts a rotation, and authorises it with one of these sets. `None` if none is the valid one.
@@ -98,44 +92,31 @@ impl Rotator {
             );
             self.call(RotationCall::Cancel, armed).await?;
         }
+        let (shares, threshold) = (request.shares, request.threshold);
         for keys in sets {
-            if let Some(made) = self.authorise(request, keys, armed).await? {
-                return Ok(Some(made));
+            let Some(current) = keys.split_into(self.node.seal_status().await?.t) else {
+                continue;
+            };
+            self.call(RotationCall::Start { shares, threshold }, armed)
+                .await?;
+            let (nonce, mut answer) = (&self.read().await?.nonce, Ok(Rotation::default()));
+            for share in &current {
+                let authorize = RotationCall::Authorize { share, nonce };
+                answer = self.call(authorize, armed).await;
+                if answer.is_err() {
+                    break;
+                }
             }
+            match answer {
+                Ok(made) if made.complete => return Ok(Some(made)),
+                // Only the server's own verdict on the key counts as one.
+                Err(error) if !WRONG_KEY.iter().any(|it| error.to_string().contains(it)) => {
+                    return Err(error);
+                }
+                _ => self.call(RotationCall::Cancel, armed).await?,
+            };
         }
         Ok(None)
-    }
-
-    async fn authorise(
-        &self,
-        request: &KeyRequest,
-        keys: &Keys,
-        armed: &Armed,
-    ) -> Result<Option<Rotation>> {
-        let needed = self.node.seal_status().await?.t;
-        let Some(current) = keys.split_into(needed) else {
-            return Ok(None);
-        };
-        let KeyRequest {
-            shares, threshold, ..
-        } = *request;
-        self.call(RotationCall::Start { shares, threshold }, armed)
-            .await?;
-        let (nonce, mut answer) = (&self.read().await?.nonce, Ok(Rotation::default()));
-        for share in &current {
-            answer = self
-                .call(RotationCall::Authorize { share, nonce }, armed)
-                .await;
-            if answer.is_err() {
-                break;
-            }
-        }
-        match answer {
-            Ok(made) if made.complete => Ok(Some(made)),
-            // Only the server's own verdict on the key counts as one.
-            Err(error) if !WRONG_KEY.iter().any(|it| error.to_string().contains(it)) => Err(error),
-            _ => self.call(RotationCall::Cancel, armed).await.map(|_| None),
-        }
     }
 }
 

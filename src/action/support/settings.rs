@@ -43,9 +43,8 @@ pub async fn apply_change(ctx: &Context, change: &ServerChange, armed: &Armed) -
         let steps = list_calls(&plan).join("\n");
         ctx.note(Level::Warn, format!("make these changes now, and delete no pod; the run continues when it sees them\n{steps}"));
     }
-    Ok(settings
-        .apply_change(&before, change, ctx.meter.as_ref(), armed)
-        .await?)
+    let meter = ctx.meter.as_ref();
+    Ok(settings.apply_change(&before, change, meter, armed).await?)
 }
 
 /// Returns the type of the seal that the data has.
@@ -78,13 +77,11 @@ pub async fn read_seal_of_data(ctx: &Context) -> Result<String> {
 
 /// Says what clients notice of restarts, and what the trial has found.
 pub fn describe_restarts(ctx: &Context) -> Vec<String> {
-    let mut lines = vec![
-        match ctx.find::<CheckedCluster>().map_or(1, |it| it.voters) {
-            1 => "clients are not served whenever the only voter restarts".to_owned(),
-            _ => "the members restart one at a time; clients wait while the leader steps down"
-                .to_owned(),
-        },
-    ];
+    let restarts = match ctx.find::<CheckedCluster>().map_or(1, |it| it.voters) {
+        1 => "clients are not served whenever the only voter restarts",
+        _ => "the members restart one at a time; clients wait while the leader steps down",
+    };
+    let mut lines = vec![restarts.to_owned()];
     lines.extend(ctx.find::<TriedChange>().into_iter().flat_map(|it| it.0));
     lines
 }

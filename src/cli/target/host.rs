@@ -74,9 +74,8 @@ fn find_set_back(
     chain: &Chain,
     seal: Option<&NewSeal>,
 ) -> Option<(String, Vec<String>)> {
-    let serving = chain
-        .find_current()
-        .filter(|it| it.state.phase() == Phase::Serving);
+    let current = chain.find_current();
+    let serving = current.filter(|it| it.state.phase() == Phase::Serving);
     let run = chain.list_in_force().next().or(serving)?;
     let size = fact::<Source>(&run.state).and_then(|it| it.max_entry_size);
     // The command itself reports a configuration that cannot be read.
@@ -90,11 +89,8 @@ fn find_seal(chain: &Chain) -> Option<NewSeal> {
         Request::Version(_) | Request::Keys(_) => None,
     };
     let is_changing = chain.find_unfinished().and_then(seal_of).is_some();
-    chain
-        .list_in_force()
-        .rev()
-        .find_map(seal_of)
-        .filter(|_| !is_changing)
+    let newest = chain.list_in_force().rev().find_map(seal_of);
+    newest.filter(|_| !is_changing)
 }
 
 /// Returns the arguments of this process as they were typed.
@@ -106,13 +102,11 @@ fn typed_arguments() -> String {
 
 /// Returns the commands that name the server, or that show the servers of this machine.
 fn next_commands(error: &Error, typed: &str) -> Vec<String> {
-    match error {
-        Error::SeveralServers(flags) => {
-            let flags = flags.iter().map(|flag| TargetFlags(format!(" {flag}")));
-            flags.map(|flags| flags.command(typed)).collect()
-        }
-        _ => HINTS.map(str::to_owned).into(),
-    }
+    let Error::SeveralServers(flags) = error else {
+        return HINTS.map(str::to_owned).into();
+    };
+    let flags = flags.iter().map(|flag| TargetFlags(format!(" {flag}")));
+    flags.map(|flags| flags.command(typed)).collect()
 }
 
 #[cfg(test)]

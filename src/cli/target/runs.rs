@@ -13,10 +13,8 @@ pub(super) async fn read_copies(
     cluster: &Cluster,
     release: &str,
 ) -> (platform::Result<Option<Copied>>, Vec<Vec<u8>>) {
-    match tokio::try_join!(
-        read_copy(cluster, release),
-        read_earlier_copies(cluster, release)
-    ) {
+    let earlier = read_earlier_copies(cluster, release);
+    match tokio::try_join!(read_copy(cluster, release), earlier) {
         Ok((copied, mut all)) => {
             all.extend(copied.as_ref().map(|it| it.bytes.clone()));
             (Ok(copied), all)
@@ -37,9 +35,8 @@ impl TargetArgs {
         let default = run_dir.join(JOURNAL);
         let mut chain = Chain::read(run_dir, self.journal.as_ref().unwrap_or(&default), copies);
         if !is_new {
-            chain
-                .select(&self.choice)
-                .or_exit(Exit::Usage, &[&flags.command("history")])?;
+            let selected = chain.select(&self.choice);
+            selected.or_exit(Exit::Usage, &[&flags.command("history")])?;
         }
         Ok(chain)
     }

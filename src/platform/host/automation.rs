@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::configuration::Configuration;
-use super::container::Container;
+use super::container::{Container, Mount};
 use super::installation::{Installation, Runner};
 use super::names::{PLAIN_TRIAL, is_plain_trial};
 use super::next_start::find_hooks;
@@ -36,15 +36,13 @@ pub(super) fn inspect(installation: &Installation) -> Result<Vec<Finding>> {
         }
         Runner::Container(container) => {
             let image = container.image();
+            let message = format!("{name} is a container of {image}");
             findings.push(if is_pinned(image) {
-                Finding::pass("host-service", format!("{name} is a container of {image}"))
+                Finding::pass("host-service", message)
             } else {
-                Finding::warn(
-                    "host-service",
-                    format!("{name} is a container of {image}, a tag that changes"),
-                    "name a version of 2.6 until the data has moved: from 2.7 on, OpenBao does not \
-                     start on file storage",
-                )
+                let hint = "name a version of 2.6 until the data has moved: from 2.7 on, OpenBao \
+                            does not start on file storage";
+                Finding::warn("host-service", message + ", a tag that changes", hint)
             });
             findings.extend(check_volume(installation, container)?);
             findings.extend(check_supervisors(container)?);
@@ -57,17 +55,14 @@ pub(super) fn inspect(installation: &Installation) -> Result<Vec<Finding>> {
     }
     found.extend(find_files());
     findings.push(if found.is_empty() {
-        Finding::pass(
-            "host-unseal",
-            format!("found nothing that unseals {name} by itself"),
-        )
+        let message = format!("found nothing that unseals {name} by itself");
+        Finding::pass("host-unseal", message)
     } else {
-        Finding::warn(
-            "host-unseal",
-            format!("{name} may be unsealed by {}", found.join(", ")),
-            "you need not stop that: the server is down while its data is copied and migrated. But \
-             a key beside the data protects nothing, for example in a backup of both",
-        )
+        let why = format!("{name} may be unsealed by {}", found.join(", "));
+        let hint = "you need not stop that: the server is down while its data is copied and \
+                    migrated. But a key beside the data protects nothing, for example \
+                    in a backup of both";
+        Finding::warn("host-unseal", why, hint)
     });
     let all = Companions::find(&installation.runner)?;
     let all = [all.supervisors, all.units, all.containers];
@@ -111,10 +106,8 @@ pub(super) fn inspect_for(
         findings.push(finding);
     }
     if matches!(installation.runner, Runner::Container(_)) && change.version.is_some() {
-        findings.push(Finding::pass(
-            "host-image",
-            "a new container gets the new image",
-        ));
+        let message = "a new container gets the new image";
+        findings.push(Finding::pass("host-image", message));
     }
     Ok(findings)
 }
@@ -123,13 +116,8 @@ pub(super) fn inspect_for(
 fn check_unit(installation: &Installation, unit: &Unit) -> Result<Finding> {
     let (name, shown) = (&installation.name, unit.show("KillMode")?);
     let mode = find_property(&shown, "KillMode");
-    let fail = |why, todo| {
-        Finding::fail(
-            "host-service",
-            why,
-            format!("{todo}. That needs no restart"),
-        )
-    };
+    let fail =
+        |why, todo: String| Finding::fail("host-service", why, todo + ". That needs no restart");
     if let Some(missing) = unit.find_missing_requirement()? {
         let why = format!(
             "{name} would not start again: it requires {missing}, which is missing or masked"
@@ -165,10 +153,8 @@ fn check_volume(installation: &Installation, container: &Container) -> Result<Op
 fn check_writers(installation: &Installation, all: &[Container]) -> Result<Option<Finding>> {
     let file = Configuration::read(installation)?.file;
     let mut others = all.iter().filter(|it| it.name() != installation.name);
-    let writer = others.find(|it| {
-        it.file_mounts()
-            .any(|it| it.is_writable && file.starts_with(&it.source))
-    });
+    let has_file = |it: &Mount| it.is_writable && file.starts_with(&it.source);
+    let writer = others.find(|it| it.file_mounts().any(has_file));
     Ok(writer.map(|it| Finding::warn(
         "host-configuration-volume",
         format!("the container {} also mounts the volume with {}, and may write it", it.name(), file.display()),
@@ -180,15 +166,13 @@ fn check_writers(installation: &Installation, all: &[Container]) -> Result<Optio
 fn check_supervisors(container: &Container) -> Result<Option<Finding>> {
     let mut units = find_supervisors(container)?.into_iter();
     Ok(units.find(|it| it.removes_container).map(|unit| {
-        Finding::fail(
-            "host-supervisor",
-            format!("{} removes {} when it stops", unit.id, container.name()),
-            format!(
-                "until the data has moved, empty `ExecStop=` and `ExecStopPost=` with `systemctl \
-                 edit --runtime {}`",
-                unit.id
-            ),
-        )
+        let id = unit.id;
+        let why = format!("{id} removes {} when it stops", container.name());
+        let hint = format!(
+            "until the data has moved, empty `ExecStop=` and `ExecStopPost=` with `systemctl \
+                 edit --runtime {id}`"
+        );
+        Finding::fail("host-supervisor", why, hint)
     }))
 }
 
@@ -214,9 +198,8 @@ fn find_files() -> Vec<String> {
 }
 
 fn has_unseal_command(path: &Path) -> bool {
-    read_short_file(path)
-        .to_ascii_lowercase()
-        .contains("unseal")
+    let text = read_short_file(path);
+    text.to_ascii_lowercase().contains("unseal")
 }
 
 #[cfg(test)]

@@ -18,7 +18,7 @@ use super::unit::{find_property, show_units, systemctl};
 use crate::files;
 use crate::model::quote;
 use crate::platform::local::Service;
-use crate::platform::{Error, Instance, Result};
+use crate::platform::{Instance, Result, bail, refused};
 
 /// The relations along which systemd passes a stop on.
 const STOPPED_WITH: &str = "RequiredBy,RequisiteOf,BoundBy,ConsistsOf,PropagatesStopTo";
@@ -58,9 +58,7 @@ impl Companions {
                 if runs && !stopped.contains(value("Id")) {
                     found.units.insert(value("Id").to_owned());
                 }
-                let others = STOPPED_WITH
-                    .split(',')
-                    .filter_map(|it| shlex::split(value(it)));
+                let others = STOPPED_WITH.split(',').map(value).filter_map(shlex::split);
                 next.extend(others.flatten().filter(|it| !seen.contains(it)));
             }
         }
@@ -71,7 +69,7 @@ impl Companions {
     pub fn read(file: &Path) -> Result<Self> {
         let read = files::read_if_exists(file)?.map(|it| serde_json::from_slice(&it));
         let read = read.transpose().map(Option::unwrap_or_default);
-        read.map_err(|error| Error::Refused(format!("cannot read {}: {error}", file.display())))
+        read.map_err(|error| refused!("cannot read {}: {error}", file.display()))
     }
 
     /// Changes those in the file, and returns them.
@@ -155,11 +153,11 @@ pub(super) async fn start_unit(unit: &str) -> Result<()> {
         tokio::time::sleep(PAUSE).await;
     }
     if find_property(&show()?, "ActiveState") == "failed" {
-        return Err(Error::Refused(format!(
+        bail!(
             "{unit} stopped with the server and fails to start: `journalctl --unit {}` shows why. \
              Repair or mask it",
             quote(unit)
-        )));
+        );
     }
     Ok(())
 }

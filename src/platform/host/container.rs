@@ -20,7 +20,7 @@ use super::process::{Companions, RunningServer, ServerProcess, ServerSetup, is_b
 use super::program::{blocking, output, run, run_async};
 use crate::bao::null_as_default;
 use crate::platform::local::Service;
-use crate::platform::{Error, Instance, Result};
+use crate::platform::{Error, Instance, Result, bail, refused};
 
 const ENGINES: [&str; 2] = ["podman", "docker"];
 /// The directory of configuration, data and logs in OpenBao's images.
@@ -183,14 +183,12 @@ impl Container {
 
     fn inspect(engine: &'static str, ids: &[&str]) -> Result<Vec<Self>> {
         let args = [&["container", "inspect"], ids].concat();
-        let found: Vec<Inspected> =
-            serde_json::from_str(&run(engine, &args)?).map_err(|error| {
-                // The text of the parser's error may quote a value.
-                let line = error.line();
-                Error::Refused(format!(
-                    "cannot read line {line} of `{engine} container inspect`"
-                ))
-            })?;
+        let parsed = serde_json::from_str::<Vec<Inspected>>(&run(engine, &args)?);
+        let found = parsed.map_err(|error| {
+            // The text of the parser's error may quote a value.
+            let line = error.line();
+            refused!("cannot read line {line} of `{engine} container inspect`")
+        })?;
         let found = found.into_iter().map(|found| Self {
             engine,
             found: Arc::new(found),
@@ -282,10 +280,10 @@ impl Container {
     pub fn describe(&self, work_dir: &Path) -> Result<ServerSetup> {
         let name = self.name().to_owned();
         if self.found.host_config.auto_remove {
-            return Err(Error::Refused(format!(
+            bail!(
                 "the container {name} is removed when it stops (`--rm`), so baoctl could not start \
                  it again: create it without that option"
-            )));
+            );
         }
         let command = format!("{:?}", self.command().collect::<Vec<_>>());
         let observed = ServerProcess::observe(self.found.state.pid, &command, work_dir)?;
@@ -326,11 +324,9 @@ impl Container {
         let ids = self.call(&["ps", "--quiet"])?;
         let format = "--format={{.Name}} {{.HostConfig.NetworkMode}}";
         let mut inspect = Command::new(self.engine);
-        inspect
-            .args(["container", "inspect", format])
-            .args(ids.lines());
+        inspect.args(["container", "inspect", format]);
         // It fails if one of them is gone meanwhile, and still shows the others.
-        let shown = output(&mut inspect)?.stdout;
+        let shown = output(inspect.args(ids.lines()))?.stdout;
         let shown = String::from_utf8_lossy(&shown);
         let sharers = shown.lines().filter_map(|it| it.split_once(" container:"));
         let sharers = sharers.filter(|(_, owner)| self.has_name(owner));
@@ -343,9 +339,8 @@ impl Container {
     }
 
     fn find_mount(&self, path: &Path) -> Option<&Mount> {
-        let mounts = self
-            .file_mounts()
-            .filter(|it| path.starts_with(&it.destination));
+        let has_path = |it: &&Mount| path.starts_with(&it.destination);
+        let mounts = self.file_mounts().filter(has_path);
         mounts.max_by_key(|it| it.destination.as_os_str().len())
     }
 
@@ -356,12 +351,12 @@ impl Container {
             // A joined empty path would end with a slash.
             Some((source, rest)) if rest.as_os_str().is_empty() => Ok(source.clone()),
             Some((source, rest)) => Ok(source.join(rest)),
-            None => Err(Error::Refused(format!(
+            None => Err(refused!(
                 "{} is inside the container {}, and is lost with it: put it into a volume \
                  first, or mount it from a file",
                 path.display(),
                 self.name()
-            ))),
+            )),
         }
     }
 
@@ -404,9 +399,7 @@ impl Container {
     pub fn copy_program(&self, to: &Path) -> Result<()> {
         let other = self.call(&["create", "--entrypoint=true", &self.found.image])?;
         let other = other.trim();
-        let own = self
-            .command()
-            .find(|word| is_bao(word) && word.starts_with('/'));
+        let own = self.command().find(|it| is_bao(it) && it.starts_with('/'));
         let candidates = own.map(String::as_str).into_iter().chain(PROGRAMS);
         let to = to.display().to_string();
         let mut result = Ok(());
@@ -466,10 +459,8 @@ impl Service for Container {
             }
         }
         stopped?;
-        Err(Error::Refused(format!(
-            "{} runs again after each stop: stop what starts it",
-            self.name()
-        )))
+        let name = self.name();
+        bail!("{name} runs again after each stop: stop what starts it")
     }
 
     async fn log_tail(&self, lines: usize) -> Result<Vec<String>> {

@@ -7,7 +7,7 @@ use super::names::TRIAL_PREFIX;
 use super::process::ServerSetup;
 use super::unit::{SYSTEMCTL, Unit};
 use crate::platform::local::Service;
-use crate::platform::{Error, Result};
+use crate::platform::{Error, Result, bail, refused};
 
 /// A server that this machine runs.
 #[derive(Debug, Clone)]
@@ -62,10 +62,9 @@ impl Runner {
         }
         let containers = Container::find_all(container);
         if let Some(name) = container {
-            let mut found = containers?.into_iter();
-            let named = found.find(|it| it.has_name(name)).ok_or_else(|| {
-                Error::Refused(format!("neither Podman nor Docker has a container {name}"))
-            })?;
+            let Some(named) = containers?.into_iter().find(|it| it.has_name(name)) else {
+                bail!("neither Podman nor Docker has a container {name}");
+            };
             return Ok(Self::Container(named));
         }
         let units = Unit::find_all().unwrap_or_default();
@@ -77,11 +76,10 @@ impl Runner {
         let flags: Vec<String> = found.iter().map(Self::flag).collect();
         match (found.pop(), found.is_empty()) {
             (Some(only), true) => Ok(only),
-            (None, _) => Err(Error::Refused(
+            (None, _) => Err(refused!(
                 "found no systemd unit that runs `bao server`, and no container whose image, \
                  command or volumes name OpenBao. If this machine has one, name it with --unit \
                  NAME or --container NAME"
-                    .to_owned(),
             )),
             (Some(_), false) => Err(Error::SeveralServers(flags)),
         }

@@ -10,7 +10,7 @@ use super::installation::Runner;
 use super::platform::HostPlatform;
 use crate::files;
 use crate::platform::image::change_image;
-use crate::platform::{Error, Platform, Result, ServerChange};
+use crate::platform::{Platform, Result, ServerChange, refused};
 
 /// The file of the [`Replacement`] in the run's directory.
 pub(super) const REPLACEMENT: &str = "next-container";
@@ -77,11 +77,11 @@ impl HostPlatform {
             Some(service) => service.describe_change(&planned.image),
             None => container.describe_replacement(&planned.image, self.run_dir()),
         };
-        Err(Error::Refused(format!(
+        Err(refused!(
             "manual step: create {} again with the image {}, by your own command or these lines. Then continue, which unseals it. If the old version has served for long since this message, `resume` first: that renews the snapshot\n{lines}",
             container.name(),
             planned.image
-        )))
+        ))
     }
 }
 

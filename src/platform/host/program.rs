@@ -2,7 +2,7 @@
 
 use std::process::{Command, Output};
 
-use crate::platform::{Error, Result};
+use crate::platform::{Error, Result, refused};
 use crate::program::{self, ProgramError};
 
 /// Runs a program to its end, and returns its output if it succeeds.
@@ -25,7 +25,7 @@ pub(super) fn run_command(command: &mut Command, shown: &str) -> Result<String> 
         ProgramError::NotRun(error) => describe_missing(command, &error),
         ProgramError::Failed(errors) => {
             let last = errors.lines().last().unwrap_or("it says nothing");
-            Error::Refused(format!("`{shown}` failed: {}", last.trim()))
+            refused!("`{shown}` failed: {}", last.trim())
         }
     })
 }
@@ -47,5 +47,5 @@ pub(super) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T> + Send + 'static,
 ) -> Result<T> {
     let done = tokio::task::spawn_blocking(work).await;
-    done.map_err(|error| Error::Refused(format!("a background task failed: {error}")))?
+    done.map_err(|error| refused!("a background task failed: {error}"))?
 }

@@ -20,8 +20,8 @@ use crate::platform::image::is_image;
 use crate::platform::next_start::read_audit;
 use crate::platform::settings::{PlannedText, keep, name_of};
 use crate::platform::{
-    Error, NewSeal, Platform, Result, ScratchOptions, ServerChange, ServerSettings, SwitchPlan,
-    TransitAccess,
+    NewSeal, Platform, Result, ScratchOptions, ServerChange, ServerSettings, SwitchPlan,
+    TransitAccess, bail,
 };
 
 /// Returns a configuration with this seal alone.
@@ -56,10 +56,10 @@ impl HostPlatform {
         let inline = self.installation.setup.inline_config.as_deref();
         let inline = inline.map(list_seals).transpose()?;
         if with_seal.len() > 1 || inline.is_some_and(|it| !it.is_empty()) {
-            return Err(Error::Refused(format!(
+            bail!(
                 "the server has `seal` stanzas in several files or in BAO_LOCAL_CONFIG: move them all into {}",
                 config.file.display()
-            )));
+            );
         }
         Ok(with_seal.pop_first().unwrap_or((config.file, config.text)))
     }
@@ -116,18 +116,16 @@ impl ServerSettings for HostPlatform {
         let (path, text) = self.plan_seal(before, change)?;
         let file = path.display().to_string();
         if text.now != text.then && !self.can_keep_edit(&path)? {
-            return Err(Error::Refused(format!(
+            bail!(
                 "{file} is written whenever the server starts, which would undo the change: take that step out \
                  of its start for the run, and put the new seal into its template afterwards"
-            )));
+            );
         }
         let mut plan = text.describe(&path, &file);
         match self.plan_image(change).await? {
             Some(image) => plan.calls.extend(image.describe()),
             None if change.version.as_deref().is_some_and(is_image) => {
-                return Err(Error::Refused(
-                    "a systemd unit has no image: leave out --image".to_owned(),
-                ));
+                bail!("a systemd unit has no image: leave out --image");
             }
             None => {}
         }
@@ -175,8 +173,7 @@ impl ServerSettings for HostPlatform {
     async fn read_at_transit(&self, access: &TransitAccess, path: &str) -> Result<Value> {
         let id = self.find_trial_process().await?;
         let root = PathBuf::from(format!("/proc/{id}/root"));
-        access
-            .read(path, &root, |name| read_variable(id, name))
-            .await
+        let variable = |name: &str| read_variable(id, name);
+        access.read(path, &root, variable).await
     }
 }

@@ -41,21 +41,17 @@ impl AutomationControl for HostPlatform {
         let restart = format!("{} restart", self.installation.runner.manager());
         let units = all.supervisors.iter().chain(&all.units);
         let units = units.map(|it| describe(UNIT, "systemctl start", it));
-        let containers = all
-            .containers
-            .iter()
-            .map(|it| describe("container", &restart, it));
+        let containers = all.containers.iter();
+        let containers = containers.map(|it| describe("container", &restart, it));
         Ok(units.chain(containers).collect())
     }
 
     async fn toggle(&self, stopped: &Automation, _: &Armed) -> Result<()> {
         let (name, engine) = (&stopped.name, self.installation.runner.manager());
+        let list = ["ps", "--all", "--format={{.Names}}"];
         if stopped.kind == UNIT {
             start_unit(name).await?;
-        } else if run(engine, &["ps", "--all", "--format={{.Names}}"])?
-            .lines()
-            .any(|it| it == name)
-        {
+        } else if run(engine, &list)?.lines().any(|it| it == name) {
             run_async(engine, &["restart", name]).await?;
         }
         let forget = |all: &mut Companions| {

@@ -62,10 +62,8 @@ fn list_engine_calls(unit: &str, property: &str) -> Vec<Vec<String>> {
     let calls = calls.filter(|it| it.contains("podman") || it.contains("docker"));
     let split = |call: String| {
         let words = call.split([' ', '\t', '=', '"', '\'']);
-        words
-            .filter(|it| !it.is_empty())
-            .map(str::to_owned)
-            .collect()
+        let words = words.filter(|it| !it.is_empty());
+        words.map(str::to_owned).collect()
     };
     calls.map(split).collect()
 }

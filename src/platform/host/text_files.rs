@@ -8,12 +8,11 @@ const MAX_BYTES: u64 = 1 << 16;
 
 /// Returns the text of a script or a unit; empty for any other file.
 pub(super) fn read_short_file(path: &Path) -> String {
-    match path.metadata() {
-        Ok(it) if it.is_file() && it.len() <= MAX_BYTES => {
-            fs::read_to_string(path).unwrap_or_default()
-        }
-        _ => String::new(),
+    let is_short = |it: fs::Metadata| it.is_file() && it.len() <= MAX_BYTES;
+    if !path.metadata().is_ok_and(is_short) {
+        return String::new();
     }
+    fs::read_to_string(path).unwrap_or_default()
 }
 
 /// Splits shell code into its commands, without the lines of comments.

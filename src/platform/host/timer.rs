@@ -16,7 +16,7 @@ use crate::model::{Finding, quote};
 use crate::platform::kubernetes::{matching_name, sample_names};
 use crate::platform::local::Machine;
 use crate::platform::schedule::{LOGIN, SCRIPT, Schedule, Scheduler, judge_age};
-use crate::platform::{Error, Result};
+use crate::platform::{Result, refused};
 
 const UNVERIFIED: &str = "BAO_SKIP_VERIFY";
 
@@ -31,11 +31,8 @@ pub(crate) fn check_timer(server: &str, schedule: &str) -> Finding {
     let timer = format!("{unit}.timer");
     if systemctl(&["is-active", &timer]).is_err() || systemctl(&["is-enabled", &timer]).is_err() {
         let hint = format!("unless another job saves snapshots: `{schedule}`");
-        return Finding::warn(
-            "raft-backup",
-            format!("{timer} is not enabled and active"),
-            hint,
-        );
+        let why = format!("{timer} is not enabled and active");
+        return Finding::warn("raft-backup", why, hint);
     }
     let time = fs::metadata(format!("/var/lib/{unit}/succeeded")).and_then(|it| it.modified());
     let age = time.ok().map(|it| it.elapsed().unwrap_or_default());
@@ -148,6 +145,6 @@ impl Scheduler for HostPlatform {
         let all = files::list_snapshots(&self.backup_directory(of), &of.prefix)?;
         let written = |it: &PathBuf| it.metadata().and_then(|it| it.modified()).ok();
         let newest = all.into_iter().max_by_key(written);
-        newest.ok_or_else(|| Error::Refused("the service has saved no snapshot".to_owned()))
+        newest.ok_or_else(|| refused!("the service has saved no snapshot"))
     }
 }

@@ -10,7 +10,7 @@ use sysinfo::System;
 use super::process::{RunningServer, ServerProcess, ServerSetup};
 use super::program::{blocking, run, run_async};
 use crate::platform::local::Service;
-use crate::platform::{Error, Instance, Result};
+use crate::platform::{Error, Instance, Result, bail, refused};
 
 pub(super) const SYSTEMCTL: &str = "systemctl";
 const SUFFIX: &str = ".service";
@@ -137,17 +137,15 @@ impl Unit {
         let id = &self.id;
         let observed = ServerProcess::observe(self.main, &self.command.join(" "), work_dir)?;
         let process = observed.or_else(|| self.read_command()).ok_or_else(|| {
-            Error::Refused(format!(
-                "{id} does not run `bao server`: `systemctl cat {id}` shows what it runs"
-            ))
+            refused!("{id} does not run `bao server`: `systemctl cat {id}` shows what it runs")
         })?;
         let config = process.config();
         if let Some(path) = config.iter().find(|it| it.to_string_lossy().contains('$')) {
-            return Err(Error::Refused(format!(
+            bail!(
                 "{id} names its configuration by a variable, {}, and no server runs that shows its \
                  value: start the unit, or write the path into its command",
                 path.display()
-            )));
+            );
         }
         let (_, mut variables) = self.environment()?;
         // A variable that was removed from the unit is gone at its next start.
@@ -186,9 +184,8 @@ impl Unit {
     /// Returns the command that it runs after each start of the server, if there is one.
     pub fn command_after_start(&self) -> Result<Option<String>> {
         let shown = self.show("ExecStartPost")?;
-        let program = shown.split_once("path=");
-        let program = program.and_then(|(_, rest)| rest.split(" ; ").next());
-        Ok(program.map(|it| Path::new(it).display().to_string()))
+        let rest = shown.split_once("path=").map(|it| it.1);
+        Ok(rest.and_then(|it| it.split(" ; ").next().map(str::to_owned)))
     }
 
     /// True if a command of the unit wrote this file at its last start, before the server ran.

@@ -6,7 +6,7 @@ use std::path::Path;
 use rustix::fs::{Access, access};
 
 use crate::files::{self, file_error};
-use crate::platform::{Error, Result};
+use crate::platform::{Error, Result, refused};
 
 /// Refuses a file that is read-only, immutable or a mount point. It changes nothing.
 pub(super) fn check_replaceable(file: &Path) -> Result<()> {
@@ -31,9 +31,9 @@ pub(super) fn try_replace(file: &Path) -> Result<()> {
 }
 
 fn refuse(file: &Path, why: impl Display) -> Error {
-    Error::Refused(format!(
+    refused!(
         "cannot replace {}: {why}. Make it writable, or copy it to a writable directory and name \
          the copy in the unit's `-config` or the container's volumes",
         file.display()
-    ))
+    )
 }

@@ -9,7 +9,7 @@ use tokio::io::AsyncReadExt;
 use tokio::process::Command;
 
 use crate::model::{StorageKind, parse_version};
-use crate::platform::{Error, Result};
+use crate::platform::{Error, Result, ensure};
 
 /// Output of `bao version` that is read: it is one line.
 const VERSION_BYTES: u64 = 500;
@@ -28,13 +28,11 @@ pub fn find_bao(explicit: Option<&Path>, storage: StorageKind) -> Result<PathBuf
         let why = format!("{by} names it, but there is no program at this path");
         return found.ok_or_else(|| missing(&path, &why));
     }
+    let searched = "it is not in --bao, BAOCTL_BAO or PATH";
     newest_cached(Path::new(".cache/bao"), storage)
         .or_else(find_on_path)
         .and_then(|path| std::path::absolute(path).ok())
-        .ok_or_else(|| {
-            let searched = "it is not in --bao, BAOCTL_BAO or PATH";
-            missing(Path::new("bao"), searched)
-        })
+        .ok_or_else(|| missing(Path::new("bao"), searched))
 }
 
 fn missing(program: &Path, why: &str) -> Error {
@@ -62,14 +60,13 @@ fn newest_cached(cache: &Path, storage: StorageKind) -> Option<PathBuf> {
 
 /// Refuses a version that does not support the storage.
 pub(super) fn check_storage(version: &str, storage: StorageKind) -> Result<()> {
-    if storage.is_served_by(version) {
-        return Ok(());
-    }
-    Err(Error::Refused(format!(
+    ensure!(
+        storage.is_served_by(version),
         "OpenBao {version} does not support {} storage: versions up to 2.6 have `file`, later ones `pebbledb`; \
          name another program with --bao, or another --source",
         storage.name()
-    )))
+    );
+    Ok(())
 }
 
 fn find_on_path() -> Option<PathBuf> {
@@ -110,14 +107,12 @@ pub(in crate::platform) async fn version_of(program: &Path) -> Result<String> {
         .map_err(|_| missing(program, "`bao version` does not end within 30 s"))?
         .map_err(|error| missing(program, &error.to_string()))?;
     let text = String::from_utf8_lossy(&output);
+    let why = format!("`bao version` prints no version: {}", text.trim());
     text.split_whitespace()
         .find_map(|word| word.strip_prefix('v'))
         .filter(|version| version.starts_with(|first: char| first.is_ascii_digit()))
         .map(crate::model::without_build)
-        .ok_or_else(|| {
-            let why = format!("`bao version` prints no version: {}", text.trim());
-            missing(program, &why)
-        })
+        .ok_or_else(|| missing(program, &why))
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ use std::io::{Read, Seek, SeekFrom};
 use std::path::PathBuf;
 
 use async_trait::async_trait;
+use itertools::Itertools;
 
 use super::layout::NodeFiles;
 use super::machine::Service;
@@ -64,9 +65,7 @@ impl Service for OwnProcess {
         });
         read.map_err(file_error("read", &path))?;
         let text = String::from_utf8_lossy(&bytes);
-        let all: Vec<&str> = text.lines().collect();
-        let last = &all[all.len().saturating_sub(lines)..];
-        Ok(last.iter().map(|&line| line.to_owned()).collect())
+        Ok(text.lines().tail(lines).map(str::to_owned).collect())
     }
 
     fn log_hint(&self) -> String {
@@ -86,11 +85,9 @@ pub(super) fn find_instance(files: &NodeFiles) -> Result<Option<Instance>> {
 /// Refuses to start a member whose ports are in use.
 pub(super) fn check_ports(member: &Member) -> Result<()> {
     let mut ports = [member.api_port, member.cluster_port].into_iter();
-    match ports.find(|port| !is_free_port(*port)) {
-        None => Ok(()),
-        Some(port) => Err(Error::PortTaken {
-            member: member.name.clone(),
-            port,
-        }),
+    if let Some(port) = ports.find(|port| !is_free_port(*port)) {
+        let member = member.name.clone();
+        return Err(Error::PortTaken { member, port });
     }
+    Ok(())
 }

@@ -20,8 +20,8 @@ use crate::journal::Armed;
 use crate::model::{Finding, Meter, StorageKind, Target};
 use crate::platform::config::seal::copy_stanzas;
 use crate::platform::{
-    AutomationControl, Backups, Clients, Error, Instance, Jobs, Network, Platform, Result,
-    ScratchServer, Servers,
+    AutomationControl, Backups, Clients, Instance, Jobs, Network, Platform, Result, ScratchServer,
+    Servers, ensure,
 };
 
 /// The contents of a new work directory.
@@ -81,19 +81,17 @@ impl LocalPlatform {
         binary::check(bao)?;
         files::create_private_directory(work_dir)?;
         let work_dir = resolve(work_dir)?;
-        if work_dir.to_str().is_none() {
-            return Err(Error::Refused(format!(
-                "{} is not UTF-8 text, so a server's configuration cannot name it; name another directory",
-                work_dir.display()
-            )));
-        }
+        ensure!(
+            work_dir.to_str().is_some(),
+            "{} is not UTF-8 text, so a server's configuration cannot name it; name another directory",
+            work_dir.display()
+        );
         let mut contents = std::fs::read_dir(&work_dir).map_err(file_error("list", &work_dir))?;
-        if contents.next().is_some() {
-            return Err(Error::Refused(format!(
-                "{} is not empty; name a new directory, or remove its contents",
-                work_dir.display()
-            )));
-        }
+        ensure!(
+            contents.next().is_none(),
+            "{} is not empty; name a new directory, or remove its contents",
+            work_dir.display()
+        );
         let topology = Topology::new(&work_dir, resolve(bao)?, options)?;
         topology.save(&work_dir)?;
         Ok(Self::new(work_dir, topology))
@@ -127,9 +125,7 @@ impl LocalPlatform {
     pub(crate) fn set_seal(&self, config: &str) -> Result<()> {
         let mut topology = self.topology();
         topology.seal = copy_stanzas(config)?;
-        if topology.seal.is_empty() {
-            return Err(Error::Refused("it has no `seal` stanza".to_owned()));
-        }
+        ensure!(!topology.seal.is_empty(), "it has no `seal` stanza");
         topology.save(&self.work_dir)
     }
 
@@ -280,10 +276,8 @@ impl Platform for LocalPlatform {
     }
 
     fn address(&self) -> String {
-        self.topology()
-            .members
-            .first()
-            .map_or_else(String::new, Member::api)
+        let first = self.topology().members.first().map(Member::api);
+        first.unwrap_or_default()
     }
 
     fn run_dir(&self) -> &Path {

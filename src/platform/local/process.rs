@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 use super::layout::NodeFiles;
 use super::{json, protection};
 use crate::files::{self, file_error};
-use crate::platform::{Error, Result};
+use crate::platform::{Result, bail};
 
 /// Time for a server to shut down.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
@@ -108,8 +108,7 @@ async fn end(node: &NodeFiles, signals: &[(Signal, Duration)]) -> Result<()> {
     let mut found = find(node)?;
     for (signal, timeout) in signals {
         let Some(running) = found else { break };
-        let sent = send_signal(running, *signal, node);
-        if let Err(error) = sent
+        if let Err(error) = send_signal(running, *signal, node)
             && error != Errno::SRCH
         {
             let failed = file_error("signal the server in", node.directory());
@@ -121,14 +120,11 @@ async fn end(node: &NodeFiles, signals: &[(Signal, Duration)]) -> Result<()> {
             found = find(node)?;
         }
     }
-    match found {
-        None => Ok(files::remove_file(&node.process())?),
-        Some(running) => Err(Error::Refused(format!(
-            "the server in {} (process {}) still runs after it was killed",
-            node.directory().display(),
-            running.pid
-        ))),
+    if let Some(Running { pid, .. }) = found {
+        let directory = node.directory().display();
+        bail!("the server in {directory} (process {pid}) still runs after it was killed");
     }
+    Ok(files::remove_file(&node.process())?)
 }
 
 /// Sends a signal to the server and to no other process.
@@ -219,9 +215,8 @@ fn is_running(running: Running, node: &NodeFiles) -> bool {
     let pid = Pid::from_u32(running.pid);
     let has_command_line = || {
         let system = read_processes(ProcessesToUpdate::Some(&[pid]))?;
-        let process = system
-            .process(pid)
-            .filter(|it| identify(it) == Some(running))?;
+        let is_same = |it: &&sysinfo::Process| identify(it) == Some(running);
+        let process = system.process(pid).filter(is_same)?;
         // While a process ends it has no command line, but still its ports.
         Some(process.cmd().is_empty() || is_server_of(process, node))
     };
@@ -235,9 +230,8 @@ fn is_running(running: Running, node: &NodeFiles) -> bool {
 }
 
 fn is_server_of(process: &sysinfo::Process, node: &NodeFiles) -> bool {
-    let arguments = arguments(node);
     // A script that starts the server has its interpreter in front.
-    process.cmd().ends_with(&arguments)
+    process.cmd().ends_with(&arguments(node))
 }
 
 /// Finds a server whose start was not recorded, because `baoctl` was killed.

@@ -15,7 +15,7 @@ use super::{LocalPlatform, json, sandbox};
 use crate::bao::Keys;
 use crate::files::{self, file_error};
 use crate::model::Meter;
-use crate::platform::{Error, Result};
+use crate::platform::{Result, refused};
 use crate::storage::barrier::offline::{EntryEdits, OfflineError, StoredCopy};
 
 const FILE: &str = "protection.json";
@@ -62,10 +62,10 @@ impl LocalPlatform {
             return Ok(EntryEdits::new());
         };
         let refuse = |error: OfflineError| {
-            Error::Refused(format!(
+            refused!(
                 "{error}. No server has opened this data: without a sandbox, baoctl must first \
                  remove the mounts that contact other systems"
-            ))
+            )
         };
         let (file, shares) = (self.work_dir().join(FILE), keys.decode_shares());
         blocking(meter, move |_| {
@@ -115,10 +115,10 @@ pub(super) fn spawn(command: &mut Command, node: &NodeFiles) -> Result<Child> {
         command.spawn()
     });
     let started = started.map_err(|error| {
-        Error::Refused(format!(
+        refused!(
             "servers on this copy of your data start only in a sandbox, which this machine no longer \
              has ({error}): repeat `baoctl rehearse` with --discard"
-        ))
+        )
     })?;
     Ok(started.map_err(failed)?)
 }

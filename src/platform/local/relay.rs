@@ -3,7 +3,7 @@
 use tokio::sync::mpsc::{Sender, channel};
 
 use crate::model::{Meter, Unit};
-use crate::platform::{Error, Result};
+use crate::platform::{Result, refused};
 
 /// The meter of the blocking side.
 ///
@@ -37,9 +37,8 @@ pub(super) async fn blocking<T: Send + 'static>(
     while let Some((unit, more)) = progress.recv().await {
         meter.advance(unit, more);
     }
-    running
-        .await
-        .map_err(|error| Error::Refused(format!("a background task failed: {error}")))?
+    let done = running.await;
+    done.map_err(|error| refused!("a background task failed: {error}"))?
 }
 
 #[cfg(test)]

@@ -10,32 +10,23 @@ use zeroize::Zeroizing;
 use super::machine::Machine;
 use crate::files::{self, file_error};
 use crate::journal::Armed;
-use crate::platform::{Error, Result, SecretData, SecretName, Secrets};
+use crate::platform::{Result, SecretData, SecretName, Secrets, bail, ensure, refused};
 
 #[async_trait]
 impl<T: Machine> Secrets for T {
     async fn secret(&self, name: SecretName) -> Result<Option<SecretData>> {
-        let mut files = name
-            .words()
-            .iter()
-            .map(|it| self.directory().join(file(it)));
+        let words = name.words().iter();
+        let mut files = words.map(|it| self.directory().join(file(it)));
         files.find_map(|it| read(&it).transpose()).transpose()
     }
 
-    async fn write_secret(
-        &self,
-        name: SecretName,
-        data: &SecretData,
-        _armed: &Armed,
-    ) -> Result<()> {
+    async fn write_secret(&self, name: SecretName, data: &SecretData, _: &Armed) -> Result<()> {
         write(&self.directory().join(file(name.words()[0])), data)
     }
 
     async fn remove_secret(&self, name: SecretName, _armed: &Armed) -> Result<()> {
         if name == SecretName::Unseal {
-            return Err(Error::Refused(
-                "the Secret openbao-unseal belongs to the release and is never removed".to_owned(),
-            ));
+            bail!("the Secret openbao-unseal belongs to the release and is never removed");
         }
         for word in name.words().iter().rev() {
             files::remove_file(&self.directory().join(file(word)))?;
@@ -54,12 +45,8 @@ fn read(path: &Path) -> Result<Option<SecretData>> {
     };
     serde_json::from_slice(&bytes).map(Some).map_err(|error| {
         // The text of the parser's error may quote a value.
-        Error::Refused(format!(
-            "{} is not a JSON object of strings (line {} column {})",
-            path.display(),
-            error.line(),
-            error.column()
-        ))
+        let (path, line, column) = (path.display(), error.line(), error.column());
+        refused!("{path} is not a JSON object of strings (line {line} column {column})")
     })
 }
 
@@ -79,13 +66,10 @@ fn write(path: &Path, data: &SecretData) -> Result<()> {
         files::create_private_directory(directory)?;
     }
     files::write_private(path, &bytes)?;
-    if files::read_if_exists(path)?.map(Zeroizing::new) == Some(bytes) {
-        return Ok(());
-    }
-    Err(Error::Refused(format!(
-        "{} differs from what was written to it",
-        path.display()
-    )))
+    let is_same = files::read_if_exists(path)?.map(Zeroizing::new) == Some(bytes);
+    let path = path.display();
+    ensure!(is_same, "{path} differs from what was written to it");
+    Ok(())
 }
 
 #[cfg(test)]

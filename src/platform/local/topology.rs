@@ -14,7 +14,7 @@ use super::layout::SCRATCH;
 use super::platform::CreateOptions;
 use crate::bao::AuditDevice;
 use crate::model::StorageKind;
-use crate::platform::{Error, RaftSwitch, Result};
+use crate::platform::{RaftSwitch, Result, bail, refused};
 
 const FILE: &str = "local.json";
 /// The format of the file.
@@ -119,17 +119,14 @@ impl Topology {
         let path = work_dir.join(FILE);
         let Some(topology) = json::read::<Self>(&path)? else {
             let work_dir = work_dir.display();
-            return Err(Error::Refused(format!(
+            bail!(
                 "{work_dir} has no {FILE}, so it is not the work directory of local servers; create one with \
                  `baoctl rehearse --source-only --work-dir {work_dir}`"
-            )));
+            );
         };
         if topology.version != VERSION || topology.history.is_empty() {
-            return Err(Error::Refused(format!(
-                "{} has format {}, but this version of baoctl reads format {VERSION}",
-                path.display(),
-                topology.version
-            )));
+            let (path, found) = (path.display(), topology.version);
+            bail!("{path} has format {found}, but this version of baoctl reads format {VERSION}");
         }
         Ok(topology)
     }
@@ -157,12 +154,11 @@ impl Topology {
 
     /// Applies the switch to Raft. The same switch again changes nothing.
     pub fn switch_to_raft(&mut self, switch: &RaftSwitch) -> Result<()> {
-        if switch.replicas == 0 || switch.replicas as usize > self.members.len() {
-            return Err(Error::Refused(format!(
-                "{} replicas are not possible: this work directory has {} members",
-                switch.replicas,
-                self.members.len()
-            )));
+        let (replicas, members) = (switch.replicas as usize, self.members.len());
+        if replicas == 0 || replicas > members {
+            bail!(
+                "{replicas} replicas are not possible: this work directory has {members} members"
+            );
         }
         let before = self.applied().switch.as_ref();
         let kept = before.and_then(|it| it.max_entry_size);
@@ -179,11 +175,9 @@ impl Topology {
     /// Applies the configuration of an earlier revision.
     pub fn switch_back(&mut self, revision: &str) -> Result<()> {
         let number = revision.parse::<usize>().ok();
-        let applied = number
-            .and_then(|number| self.history.get(number.checked_sub(1)?))
-            .cloned()
-            .ok_or_else(|| Error::Refused(format!("the release has no revision {revision}")))?;
-        self.apply(applied);
+        let applied = number.and_then(|number| self.history.get(number.checked_sub(1)?));
+        let applied = applied.ok_or_else(|| refused!("the release has no revision {revision}"))?;
+        self.apply(applied.clone());
         Ok(())
     }
 
@@ -206,11 +200,9 @@ impl Topology {
 
     /// Finds a member or the scratch server.
     pub fn server(&self, name: &str) -> Result<&Member> {
-        self.members
-            .iter()
-            .chain([&self.scratch])
-            .find(|member| member.name == name)
-            .ok_or_else(|| Error::Refused(format!("there is no member {name}")))
+        let mut servers = self.members.iter().chain([&self.scratch]);
+        let found = servers.find(|member| member.name == name);
+        found.ok_or_else(|| refused!("there is no member {name}"))
     }
 }
 
@@ -224,18 +216,15 @@ fn free_ports(wanted: u16, reserve: impl Fn(u16) -> bool) -> Result<u16> {
     const RANGE: u16 = 15_000;
     const TRIES: usize = 200;
     let size = wanted.clamp(1, RANGE / 2).next_power_of_two();
-    (0..TRIES)
-        .map(|_| {
-            let block = Uuid::new_v4().as_u128() % u128::from(RANGE / size);
-            LOWEST + size * u16::try_from(block).unwrap_or_default()
-        })
-        .find(|first| (*first..first + wanted).all(is_free_port) && reserve(*first))
-        .ok_or_else(|| {
-            let last = LOWEST + RANGE;
-            Error::Refused(format!(
-                "there are no {wanted} free ports in a row on 127.0.0.1, from {LOWEST} to {last}"
-            ))
-        })
+    for _ in 0..TRIES {
+        let block = Uuid::new_v4().as_u128() % u128::from(RANGE / size);
+        let first = LOWEST + size * u16::try_from(block).unwrap_or_default();
+        if (first..first + wanted).all(is_free_port) && reserve(first) {
+            return Ok(first);
+        }
+    }
+    let last = LOWEST + RANGE;
+    bail!("there are no {wanted} free ports in a row on 127.0.0.1, from {LOWEST} to {last}")
 }
 
 /// Reserves the ports from `first` on for a work directory, as long as that exists.

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use itertools::Itertools;
 use regex::Regex;
 use serde_json::Value;
 use yamlpath::{Component, Document, Route};
@@ -12,7 +13,7 @@ use crate::files::{self, file_error};
 use crate::model::quote;
 use crate::platform::host::program::{output, run_command};
 use crate::platform::image::split_image;
-use crate::platform::{Error, Result};
+use crate::platform::{Result, refused};
 
 /// A service, as the labels of its container name it.
 pub(in crate::platform::host) struct ComposeService {
@@ -52,20 +53,16 @@ impl ComposeService {
 
     fn command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(&self.words[0]);
-        command
-            .args(&self.words[1..])
-            .args(arguments)
-            .arg(&self.name);
+        command.args(&self.words[1..]);
+        command.args(arguments).arg(&self.name);
         command
     }
 
     /// Says how to give it an image by hand.
     pub fn describe_change(&self, image: &str) -> String {
-        let words: Vec<String> = self.words.iter().map(|it| quote(it)).collect();
+        let (name, words) = (&self.name, self.words.iter().map(|it| quote(it)).join(" "));
         format!(
-            "# set the image of the service {} to {image}; then, with the variables that you usually give it:\n{} up -d",
-            self.name,
-            words.join(" ")
+            "# set the image of the service {name} to {image}; then, with the variables that you usually give it:\n{words} up -d"
         )
     }
 
@@ -83,10 +80,8 @@ impl ComposeService {
     pub fn read_image(&self) -> Option<String> {
         let text = run_command(&mut self.command(&["config", "--format=json"]), "").ok()?;
         let service = &serde_json::from_str::<Value>(&text).ok()?["services"][&self.name];
-        service["image"]
-            .as_str()
-            .filter(|_| service["build"].is_null())
-            .map(str::to_owned)
+        let image = service["image"].as_str()?;
+        service["build"].is_null().then(|| image.to_owned())
     }
 
     /// Returns the file that decides on the image, and its text for another one.
@@ -123,10 +118,10 @@ impl ComposeService {
                 files::replace_content(&file, old.as_bytes())?;
             }
         }
-        has_it().then_some(()).ok_or_else(|| Error::Refused(format!(
+        has_it().then_some(()).ok_or_else(|| refused!(
             "cannot give the service {} in {} the image {image}: write that yourself, create no container, and repeat the command",
             self.name, self.files[0].display()
-        )))
+        ))
     }
 
     /// Creates the container again, and does not start it.
@@ -139,9 +134,8 @@ impl ComposeService {
 /// Sets the only variable of an image in a `.env` that has it.
 fn set_variable(text: &str, written: &str, image: &str) -> Option<String> {
     let variable = Regex::new(r"^([^$]*)\$(?:\{(\w+)[^}]*\}|(\w+))([^$]*)$").ok()?;
-    let (_, [before, name, after]) = variable
-        .captures(written.trim_matches(['"', '\'']))?
-        .extract();
+    let parts = variable.captures(written.trim_matches(['"', '\'']))?;
+    let (_, [before, name, after]) = parts.extract();
     let value = image.strip_prefix(before)?.strip_suffix(after)?;
     let line = Regex::new(&format!(r#"(?m)^(?:export +)?{name} *= *["']?([^\s"']+)"#)).ok()?;
     let old = line.captures_iter(text).last()?.get(1)?;
@@ -151,10 +145,8 @@ fn set_variable(text: &str, written: &str, image: &str) -> Option<String> {
 /// Changes an image as it is written. A variable stays if its default can change.
 fn replace_image(written: &str, old: &str, new: &str) -> String {
     let ((name, tag), (new_name, new_tag)) = (split_image(old), split_image(new));
-    match written
-        .rsplit_once(tag)
-        .filter(|_| name == new_name && !tag.is_empty())
-    {
+    let keeps_name = name == new_name && !tag.is_empty();
+    match written.rsplit_once(tag).filter(|_| keeps_name) {
         Some((before, after)) => [before, new_tag, after].concat(),
         None if written.contains(old) => written.replace(old, new),
         None => new.to_owned(),

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use super::Container;
+use super::twin::list_flags;
 use crate::model::quote;
 use crate::platform::Result;
 
@@ -29,10 +30,8 @@ impl Container {
         }
         let (engine, name, host) = (self.engine, self.name(), &self.found.host_config);
         let mut flags = [self.list_shared_flags(), self.list_name_flags(true)].concat();
-        let policy = host.more["RestartPolicy"]["Name"]
-            .as_str()
-            .filter(|it| !it.is_empty());
-        flags.extend(policy.map(|it| format!("--restart={it}")));
+        let restart = [("Name", "restart")];
+        flags.extend(list_flags(&host.more["RestartPolicy"], &restart));
         let networks = self.list_networks(true);
         flags.extend(networks.iter().map(|it| format!("--network={it}")));
         for (port, bindings) in &host.port_bindings {
@@ -49,11 +48,8 @@ impl Container {
                 Path::new(&it.name)
             };
             let mode = if it.is_writable { "" } else { ":ro" };
-            flags.push(format!(
-                "--volume={}:{}{mode}",
-                from.display(),
-                it.destination.display()
-            ));
+            let (from, to) = (from.display(), it.destination.display());
+            flags.push(format!("--volume={from}:{to}{mode}"));
         }
         let command = self.list_command();
         flags.extend([format!("--entrypoint={}", command[0]), image.to_owned()]);

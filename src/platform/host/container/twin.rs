@@ -10,7 +10,7 @@ use super::Container;
 use crate::files;
 use crate::platform::host::names::OWN_DIRECTORY;
 use crate::platform::host::program::run_command;
-use crate::platform::{Error, Result};
+use crate::platform::{Result, refused};
 
 /// Fields of `HostConfig` that the twin shares, each with its flag.
 const SHARED: [(&str, &str); 12] = [
@@ -39,7 +39,7 @@ fn list_values(field: &Value) -> Vec<String> {
 }
 
 /// Returns the flags that set some fields of an object. The table has each field with its flag.
-fn list_flags(object: &Value, table: &[(&str, &str)]) -> Vec<String> {
+pub(super) fn list_flags(object: &Value, table: &[(&str, &str)]) -> Vec<String> {
     let mut flags = Vec::new();
     for (field, flag) in table {
         let values = list_values(&object[field]);
@@ -110,10 +110,8 @@ impl Container {
 
     /// Removes the twin, if there is one.
     pub fn remove_twin(&self, name: &str) -> Result<()> {
-        if Self::list(self.engine, Some(name))?
-            .iter()
-            .any(|it| it.has_name(name))
-        {
+        let found = Self::list(self.engine, Some(name))?;
+        if found.iter().any(|it| it.has_name(name)) {
             // Podman would wait 10 s for a script that ignores signals. It fails if none runs.
             let _ = self.call(&["kill", name]);
             self.call(&["rm", "--force", "--volumes", name])?;
@@ -152,7 +150,7 @@ impl Container {
     /// Returns the twin.
     pub fn find_twin(&self, name: &str) -> Result<Self> {
         let twin = Self::inspect(self.engine, &[name])?.pop();
-        twin.ok_or_else(|| Error::Refused(format!("the container {name} is gone")))
+        twin.ok_or_else(|| refused!("the container {name} is gone"))
     }
 
     pub(super) fn list_shared_flags(&self) -> Vec<String> {
@@ -168,10 +166,8 @@ impl Container {
             flags.push(format!("--ulimit={name}={soft}:{hard}"));
         }
         // Podman shows this limit in both forms, and takes only one.
-        if let Some(cpus) = host["NanoCpus"]
-            .as_f64()
-            .filter(|it| *it > 0.0 && host["CpuQuota"] == 0)
-        {
+        let cpus = host["NanoCpus"].as_f64().unwrap_or_default();
+        if cpus > 0.0 && host["CpuQuota"] == 0 {
             flags.push(format!("--cpus={}", cpus / 1e9));
         }
         for (path, options) in host["Tmpfs"].as_object().into_iter().flatten() {

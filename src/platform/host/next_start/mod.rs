@@ -18,7 +18,7 @@ use super::unit::{Unit, find_property};
 use crate::bao::Keys;
 use crate::model::Finding;
 use crate::platform::next_start::{FIND_UNWRITABLE, check_audit, list_written};
-use crate::platform::{Error, Result, ServerChange};
+use crate::platform::{Result, ServerChange, refused};
 
 const FIND_UNREADABLE: &str = r#"for file; do [ -r "$file" ] || echo "$file"; done"#;
 
@@ -60,7 +60,7 @@ pub(super) fn inspect(
 
 /// Runs a script on some files with the user, the groups and the mounts of the running server.
 fn run_as_server(server: &Installation, script: &str, files: &[String]) -> Result<String> {
-    let unseen = || Error::Refused("cannot find the server's process".to_owned());
+    let unseen = || refused!("cannot find the server's process");
     let (user, group) = server.setup.process.owner.ok_or_else(unseen)?;
     let (program, flags) = match &server.runner {
         _ if files.is_empty() => return Ok(String::new()),
@@ -92,21 +92,17 @@ fn check_unit(
     let id = &unit.id;
     let next = unit.command.get(1..).unwrap_or_default().join(" ");
     let is_plain = next.starts_with("server ") && !next.contains('$') && !next.contains("-dev-");
+    let running = server.setup.process.arguments.join(" ");
     let (why, hint) = if unit.show("NeedDaemonReload")?.contains("=yes") {
         let why = format!("systemd has not read the changed files of {id}");
         (why, "type `systemctl daemon-reload`: it restarts nothing")
-    } else if is_plain
-        && is_bao(&unit.command[0])
-        && next != server.setup.process.arguments.join(" ")
-    {
+    } else if is_plain && is_bao(&unit.command[0]) && next != running {
         let why = format!("the next start of {id} has other arguments than the running server");
         (why, "undo that change of `ExecStart` until the run is over")
     } else if let Some(file) = unreadable.lines().next() {
         let why = format!("the next start reads {file} as configuration, and its user may not");
-        (
-            why,
-            "move it out of the directory, or let that user read it",
-        )
+        let hint = "move it out of the directory, or let that user read it";
+        (why, hint)
     } else {
         return Ok(None);
     };

@@ -108,10 +108,8 @@ fn describe_loss(unit: &Unit, file: &Path) -> Result<Option<&'static str>> {
     let mut directories = find_property(&shown, "RuntimeDirectory").split_whitespace();
     let is_removed = !shown.contains("RuntimeDirectoryPreserve=yes")
         && directories.any(|it| real.starts_with(Path::new("/run").join(it)));
-    let name = real
-        .file_name()
-        .unwrap_or(" none ".as_ref())
-        .to_string_lossy();
+    let name = real.file_name().unwrap_or(" none ".as_ref());
+    let name = name.to_string_lossy();
     let mut writers = read_named(&shown, read_short_file);
     // The configuration names the file too.
     writers.retain(|it| it.1.contains(&*name) && !it.1.contains("file://"));

@@ -32,6 +32,7 @@ use crate::platform::scratch::write_scratch_store;
 use crate::platform::settings::name_of;
 use crate::platform::{
     Error, RaftSwitch, Result, ScratchOptions, ScratchServer, StartedScratch, TriedTarget, Volumes,
+    bail,
 };
 use crate::storage::StoreVoter;
 
@@ -132,12 +133,8 @@ impl ScratchServer for HostPlatform {
         _: &Armed,
     ) -> Result<Option<TriedTarget>> {
         let (config, name) = (self.configuration()?, &self.installation.name);
-        let warnings = Vec::from_iter(self.describe_plain_trial());
-        let what = if is_plain_trial() {
-            "program"
-        } else {
-            "set-up"
-        };
+        let warning = self.describe_plain_trial();
+        let what = warning.as_ref().map_or("set-up", |_| "program");
         let mut tried = vec![format!("the {what} of {name} on Raft")];
         let text = config.on_raft(switch, &self.installation)?;
         if text != config.text {
@@ -148,16 +145,15 @@ impl ScratchServer for HostPlatform {
         if self.volume(name).await?.file_data {
             let member = config.with_text(text)?.raft_member(name)?;
             try_migrate(self, name, runs_migrate.then_some(&member)).await?;
-            let what = if runs_migrate {
+            tried.push(String::from(if runs_migrate {
                 "`bao operator migrate`"
             } else {
                 "new files beside the data"
-            };
-            tried.push(what.to_owned());
+            }));
         }
         Ok(Some(TriedTarget {
             summary: format!("tried {}", tried.join(", ")),
-            warnings,
+            warnings: Vec::from_iter(warning),
             server_name: None,
         }))
     }
@@ -212,14 +208,12 @@ impl HostPlatform {
         snapshot: &Path,
     ) -> Result<f64> {
         if !data.is_dir() {
-            return Err(Error::Refused(
-                "the trial has no data directory of its own for a store".to_owned(),
-            ));
+            bail!("the trial has no data directory of its own for a store");
         }
         let name = &self.installation.name;
-        let id = config.parsed.node_id.clone().ok_or_else(|| {
-            Error::Refused(format!("{name} names no `node_id`, which the trial needs"))
-        })?;
+        let Some(id) = config.parsed.node_id.clone() else {
+            bail!("{name} names no `node_id`, which the trial needs");
+        };
         let (id_file, store) = (data.join(NODE_ID), data.join("vault.db"));
         // A server reads it if its configuration names no id.
         files::write_private(&id_file, id.as_bytes())?;
@@ -235,9 +229,8 @@ impl HostPlatform {
     /// Returns the id of the process that listens on the trial's socket.
     pub(super) async fn find_trial_process(&self) -> Result<u32> {
         let link = self.socket_link();
-        let peer = tokio::net::UnixStream::connect(&link)
-            .await
-            .and_then(|it| it.peer_cred());
+        let stream = tokio::net::UnixStream::connect(&link).await;
+        let peer = stream.and_then(|it| it.peer_cred());
         let id = peer.map_err(file_error("connect to", &link))?.pid();
         Ok(id.unwrap_or_default().unsigned_abs())
     }
@@ -291,9 +284,8 @@ impl HostPlatform {
         let resolve = |path: &Path| path.canonicalize().map_err(file_error("resolve", path));
         let data = &self.installation.resolve(&config.parsed.path);
         let mut texts = ConfigFiles::new();
-        for (path, text) in
-            redirect_all(config.texts(), data, &Path::new(OWN_DIRECTORY).join(SOCKET))?
-        {
+        let socket = Path::new(OWN_DIRECTORY).join(SOCKET);
+        for (path, text) in redirect_all(config.texts(), data, &socket)? {
             texts.insert(resolve(&path)?, text);
         }
         let copier = MountCopier {

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::fs::{self, Metadata};
 use std::io;
-use std::os::unix::fs::{FileTypeExt, MetadataExt, symlink};
+use std::os::unix::fs::{MetadataExt, symlink};
 use std::path::{Path, PathBuf};
 
 use super::redirect::ConfigFiles;
@@ -49,10 +49,8 @@ impl MountCopier {
             return Ok(None);
         }
         let entries = self.list(source);
-        let is_special = |(_, it): &(PathBuf, Metadata)| {
-            let kind = it.file_type();
-            kind.is_socket() || kind.is_fifo() || kind.is_char_device() || kind.is_block_device()
-        };
+        let is_special =
+            |(_, it): &(_, Metadata)| !(it.is_file() || it.is_dir() || it.is_symlink());
         if entries.first().is_none_or(is_special) {
             return Ok(None);
         }

@@ -45,11 +45,10 @@ fn redirect(text: &str, data: &str, socket: &str) -> Result<String> {
     let (of_seals, others): (Vec<_>, Vec<_>) =
         body.blocks(&["plugin"]).partition(|it| it.kind() == "kms");
     // In JSON all plugins are one item.
-    for plugin in others
-        .iter()
-        .filter(|it| of_seals.iter().all(|seal| seal.span != it.span))
-    {
-        edits.disable_at(plugin.span);
+    for plugin in others {
+        if of_seals.iter().all(|seal| seal.span != plugin.span) {
+            edits.disable_at(plugin.span);
+        }
     }
     for listener in body.blocks(&["listener"]) {
         let free = Member::on_free_ports(SCRATCH)?;

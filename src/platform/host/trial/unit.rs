@@ -75,16 +75,14 @@ pub(super) fn create(
     // A dynamic user has the name of its unit.
     let mut identity = real.show("User")?;
     // A start script may have changed user and directory.
-    if let Some((user, group)) = process
-        .owner
-        .filter(|it| it.0 != 0 && identity.trim() == "User=")
-    {
-        identity = format!("User={user}\nGroup={group}\n");
-    }
-    if process.owner.is_some() {
+    if let Some((user, group)) = process.owner {
+        if user != 0 && identity.trim() == "User=" {
+            identity = format!("User={user}\nGroup={group}\n");
+        }
         let directory = process.directory.display().to_string().replace('%', "%%");
         let _ = writeln!(identity, "WorkingDirectory=-{directory}");
     }
+    let isolation = (!has_network).then_some("PrivateNetwork=yes\n");
     let text = format!(
         "[Unit]\nDescription=Trial restore of baoctl\n\n[Service]\n{}{}ExecStart={}\n\
          StateDirectory={name}\nStateDirectoryMode=0700\n{}ReadOnlyPaths={}\n\
@@ -94,11 +92,7 @@ pub(super) fn create(
         keep_settings(&systemctl(&["cat", "--", &real.id])?, real.name()),
         identity,
         command.join(" "),
-        if has_network {
-            ""
-        } else {
-            "PrivateNetwork=yes\n"
-        },
+        isolation.unwrap_or_default(),
         source(""),
         ["/auth", "/core", "/logical", "/sys"].map(source).join(" "),
     );

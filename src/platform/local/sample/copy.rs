@@ -8,7 +8,7 @@ use std::path::Path;
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 
-use super::server::unseal;
+use super::server::{store_keys, unseal};
 use super::source::require_empty_source;
 use crate::bao::Keys;
 use crate::files::{self, file_error};
@@ -18,7 +18,7 @@ use crate::platform::local::machine::Machine;
 use crate::platform::local::relay::{Relay, blocking};
 use crate::platform::local::{LocalPlatform, Protection, pebbledb};
 use crate::platform::prelude::*;
-use crate::platform::{Error, Result, SecretName};
+use crate::platform::{Error, Result, bail, refused};
 use crate::storage::barrier::KEYRING;
 use crate::storage::barrier::offline::StoredCopy;
 use crate::storage::key::key_to_path;
@@ -36,9 +36,8 @@ pub async fn copy_source(
     keys: &Path,
     meter: &dyn Meter,
 ) -> Result<()> {
-    start_on_copy(platform, data, (&read_keys(keys)?, Some(keys)), meter)
-        .await
-        .map(drop)
+    start_on_copy(platform, data, (&read_keys(keys)?, Some(keys)), meter).await?;
+    Ok(())
 }
 
 /// Does as [`copy_source`] with keys that are read, and their file. Returns what the copy has.
@@ -72,9 +71,7 @@ pub(crate) async fn start_on_copy(
     // on this machine.
     edits.extend(AUDIT_TABLES.map(|table| (table.to_owned(), None)));
     platform.edit_before_start(&first, &edits, meter).await?;
-    platform
-        .write_secret(SecretName::Unseal, &keys.to_secret(), &armed)
-        .await?;
+    store_keys(platform, keys, &armed).await?;
     meter.waiting("the first start of the source");
     platform.restart_server(&first, &armed).await?;
     let node = platform.http_node(&first)?;
@@ -82,7 +79,7 @@ pub(crate) async fn start_on_copy(
     unsealed.map_err(|error| match error.status() {
         Some(400) => {
             let file = file.map_or_else(String::new, |it| format!(" in {}", it.display()));
-            Error::Refused(format!("the shares{file} do not unseal this data"))
+            refused!("the shares{file} do not unseal this data")
         }
         _ => error,
     })?;
@@ -101,14 +98,12 @@ pub(crate) async fn keep_keys(platform: &LocalPlatform, keys: &Keys) -> Result<(
     // No journal: a new release has no Secret to lose.
     let armed = Armed::for_own_server();
     Protection::establish(platform)?;
-    platform
-        .write_secret(SecretName::Unseal, &keys.to_secret(), &armed)
-        .await
+    store_keys(platform, keys, &armed).await
 }
 
 fn read_keys(path: &Path) -> Result<Keys> {
     let file = File::open(path).map_err(file_error("read", path))?;
-    Keys::read(file).map_err(|why| Error::Refused(format!("{}: {why}", path.display())))
+    Keys::read(file).map_err(|why| refused!("{}: {why}", path.display()))
 }
 
 /// Reads the number of shares that unseal a data directory.
@@ -131,19 +126,15 @@ fn copy(from: &Path, data: &Path, relay: &Relay) -> Result<DataSummary> {
         write(&data.join(key_to_path(key)?), &data_dir::encode(value))
     })?;
     if !data.join(key_to_path(KEYRING)?).exists() {
-        let none = if summary.entries == 0 {
-            " has no entry"
-        } else {
-            ""
-        };
-        let why = format!("{}{none}: {}", from.display(), StorageError::NoKeyring);
-        return Err(Error::Refused(why));
+        let none = (summary.entries == 0).then_some(" has no entry");
+        let none = none.unwrap_or_default();
+        bail!("{}{none}: {}", from.display(), StorageError::NoKeyring);
     }
     if copy.is_directory() && read_all(&copy, &SilentMeter, &mut |_, _| Ok(()))?.1 != digest {
-        return Err(Error::Refused(format!(
+        bail!(
             "the copy of {} differs from the original; stop the server that writes to it",
             from.display()
-        )));
+        );
     }
     Ok(summary)
 }

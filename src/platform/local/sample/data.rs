@@ -11,7 +11,7 @@ use serde_json::Value;
 use crate::bao::{HttpNode, Node};
 use crate::journal::Armed;
 use crate::platform::local::json;
-use crate::platform::{Error, Result};
+use crate::platform::{Result, ensure, refused};
 
 /// The contents of a sample source.
 ///
@@ -111,8 +111,7 @@ impl SampleData {
 
     /// Reads a file that [`SampleData::save`] wrote.
     pub fn load(path: &Path) -> Result<Self> {
-        json::read(path)?
-            .ok_or_else(|| Error::Refused(format!("{} does not exist", path.display())))
+        json::read(path)?.ok_or_else(|| refused!("{} does not exist", path.display()))
     }
 }
 
@@ -139,11 +138,6 @@ pub async fn verify(
 }
 
 fn require_same(node: &HttpNode, what: &str, is_same: bool) -> Result<()> {
-    if is_same {
-        return Ok(());
-    }
-    Err(Error::Refused(format!(
-        "{}: {what} differs from the source",
-        node.name()
-    )))
+    ensure!(is_same, "{}: {what} differs from the source", node.name());
+    Ok(())
 }

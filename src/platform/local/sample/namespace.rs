@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::data::Sample;
 use super::server::Server;
 use crate::bao::Error as NodeError;
-use crate::platform::{Error, Result};
+use crate::platform::{Error, Result, bail};
 
 /// Child namespaces with their parents.
 const CHILDREN: [(&str, &str); 4] = [
@@ -90,10 +90,8 @@ pub(super) async fn fill_namespace(server: &mut Server, namespace: &str) -> Resu
             ("auth/token/lookup-self", "/data/policies"),
             ("secret/data/app-0", "/data/data"),
         ] {
-            let request = Sample {
-                token: Some(token.clone()),
-                ..Sample::read(api(path), pointer)
-            };
+            let mut request = Sample::read(api(path), pointer);
+            request.token = Some(token.clone());
             server.sample(request).await?;
         }
     }
@@ -119,9 +117,7 @@ async fn await_engine(server: &Server, path: &str) -> Result<()> {
             other => return other,
         }
     }
-    Err(Error::Refused(format!(
-        "{path}: the engine still refuses secrets after 2 min"
-    )))
+    bail!("{path}: the engine still refuses secrets after 2 min")
 }
 
 /// Encrypts texts with several versions of two keys.
@@ -165,9 +161,8 @@ pub(super) async fn create_entity(server: &mut Server) -> Result<()> {
     let role_id = Sample::read("auth/approle/role/sample/role-id", "/data/role_id");
     let accessor = Sample::read("sys/auth", "/data/approle~1/accessor");
     let body = json!({"name": "sample-entity", "metadata": {"team": "sample"}});
-    let entity = server
-        .text(Sample::write("identity/entity", body, "/data/id"))
-        .await?;
+    let create = Sample::write("identity/entity", body, "/data/id");
+    let entity = server.text(create).await?;
     let alias = json!({
         // The login has created an entity for the role id itself.
         "name": format!("{}-second", server.text(role_id).await?),

@@ -76,16 +76,14 @@ pub(super) async fn fill(
         // Of three secrets two have one file each, and the one with versions has two.
         let missing = (wanted - found).min(5_000);
         let until = next + (missing * 3 / 4).max(3);
-        let written: Vec<(u64, Sample)> = stream::iter(next..until)
+        let mut written: Vec<(u64, Sample)> = stream::iter(next..until)
             .map(|number| write(server, number))
             .buffer_unordered(PARALLEL)
             .try_collect()
             .await?;
         next = until;
-        let kept = written
-            .into_iter()
-            .filter(|(number, _)| number.is_multiple_of(sample_interval));
-        server.samples.extend(kept.map(|it| it.1));
+        written.retain(|(number, _)| number.is_multiple_of(sample_interval));
+        server.samples.extend(written.into_iter().map(|it| it.1));
     }
 }
 

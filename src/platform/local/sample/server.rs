@@ -7,10 +7,10 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::data::Sample;
-use crate::bao::{Health, HttpNode, Node};
+use crate::bao::{Health, HttpNode, Keys, Node};
 use crate::journal::Armed;
 use crate::platform::prelude::*;
-use crate::platform::{Error, Result, local::LocalPlatform};
+use crate::platform::{Error, Result, SecretName, bail, local::LocalPlatform};
 
 /// Time for one unseal call.
 const UNSEAL_TIMEOUT: Duration = Duration::from_mins(1);
@@ -35,13 +35,11 @@ impl Server {
     /// Sends a request and keeps the value in its response.
     pub async fn record(&self, mut request: Sample) -> Result<Sample> {
         request.value = request.send(&self.node, &self.token).await?;
-        if request.value.is_some() {
-            return Ok(request);
+        let (path, pointer) = (&request.path, &request.pointer);
+        if request.value.is_none() {
+            bail!("{path}: the response has no {pointer}");
         }
-        Err(Error::Refused(format!(
-            "{}: the response has no {}",
-            request.path, request.pointer
-        )))
+        Ok(request)
     }
 
     /// Sends a request, and adds it to the samples with its value.
@@ -72,6 +70,12 @@ impl Server {
     }
 }
 
+/// Writes keys to the release's unseal Secret.
+pub(super) async fn store_keys(platform: &LocalPlatform, keys: &Keys, armed: &Armed) -> Result<()> {
+    let (name, secret) = (SecretName::Unseal, keys.to_secret());
+    platform.write_secret(name, &secret, armed).await
+}
+
 /// Unseals the server and waits until it is active.
 pub(super) async fn unseal(
     platform: &LocalPlatform,
@@ -88,11 +92,11 @@ pub(super) async fn unseal(
         }
     }
     if sealed {
-        return Err(Error::Refused(format!(
+        bail!(
             "{} is still sealed after all {} shares: they are too few, or they belong to other data",
             node.name(),
             shares.len()
-        )));
+        );
     }
     let deadline = Instant::now() + ACTIVE_TIMEOUT;
     while !matches!(node.health().await, Ok(Health::Active)) {
@@ -106,10 +110,8 @@ pub(super) async fn unseal(
 
 async fn explain_inactive(platform: &LocalPlatform, member: &str) -> Error {
     let log = platform.log_tail(member, 200).await.unwrap_or_default();
-    let audit = log
-        .iter()
-        .any(|line| line.contains("modifications to audit devices"));
-    let why = if audit {
+    let is_of_audit = |line: &String| line.contains("modifications to audit devices");
+    let why = if log.iter().any(is_of_audit) {
         "it was unsealed, but its audit stanzas differ from those that the data was made with; use the same \
          stanzas with the same options"
     } else {

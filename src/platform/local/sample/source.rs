@@ -3,13 +3,13 @@
 use super::data::SampleData;
 use super::namespace::{create_children, create_entity, fill_namespace};
 use super::secrets::{fill, write_sizes, write_versions};
-use super::server::{Server, unseal};
+use super::server::{Server, store_keys, unseal};
 use crate::bao::Node;
 use crate::journal::Armed;
 use crate::model::{Meter, Unit};
 use crate::platform::local::{LocalPlatform, binary};
 use crate::platform::prelude::*;
-use crate::platform::{Error, Result, SecretName};
+use crate::platform::{Result, bail, refused};
 
 /// The amount and kinds of sample data.
 #[derive(Debug, Clone, Copy)]
@@ -46,9 +46,7 @@ pub async fn make_source(
     } else {
         node.init(options.shares, options.threshold, &armed).await?
     };
-    platform
-        .write_secret(SecretName::Unseal, &keys.to_secret(), &armed)
-        .await?;
+    store_keys(platform, &keys, &armed).await?;
     unseal(platform, &node, &keys.shares, &armed).await?;
 
     let status = node.seal_status().await?;
@@ -80,19 +78,14 @@ pub async fn make_source(
 
 /// Returns the name of the first member, and refuses one with data.
 pub(super) async fn require_empty_source(platform: &LocalPlatform) -> Result<String> {
-    let first = platform
-        .members()
-        .into_iter()
-        .next()
-        .ok_or_else(|| Error::Refused("the release has no member".to_owned()))?;
+    let first = platform.members().into_iter().next();
+    let first = first.ok_or_else(|| refused!("the release has no member"))?;
     binary::check_storage(platform.version().await?, platform.topology().source())?;
     let volume = platform.volume(&first).await?;
     let has_data = volume.file_data || volume.pebbledb_data || volume.raft_files;
     if has_data || platform.instance(&first).await?.is_some() {
-        return Err(Error::Refused(format!(
-            "{} already has a server with data; name a new work directory",
-            platform.work_dir().display()
-        )));
+        let work_dir = platform.work_dir().display();
+        bail!("{work_dir} already has a server with data; name a new work directory");
     }
     Ok(first)
 }
