@@ -50,7 +50,7 @@ pub async fn store_keys(file: &Path, keys: &Keys) -> Result<()> {
     let text = json!({"unseal_keys_b64": shares, "root_token": token}).to_string();
     let encrypted = encrypt(file, text.into_bytes()).await?;
     let is_plain = |secret: &&str| {
-        let mut windows = encrypted.windows(secret.len());
+        let mut windows = encrypted.windows(secret.len().max(1));
         windows.any(|found| found == secret.as_bytes())
     };
     ensure!(
