@@ -46,6 +46,7 @@ class Ledger:
         return lost
 
     def rewind(self, contents: Contents) -> None:
-        """Continues from what a rollback or a restore has left."""
+        """Continues from what a rollback or a restore has left. The next may go further back."""
+        self.time += 1
         for name, register in self.registers.items():
-            register.history = [(0, contents.get(name))]
+            register.history.append((self.time, contents.get(name)))
