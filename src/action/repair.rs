@@ -51,6 +51,9 @@ fn plan_repair(ctx: &Context) -> Result<Vec<String>> {
         absent
             .map(|it| format!("{it} is no member afterwards, and must not start on its old data")),
     );
+    if found.has_leader && !lines.is_empty() {
+        lines.push("the other members serve clients meanwhile".to_owned());
+    }
     Ok(lines)
 }
 

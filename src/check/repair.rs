@@ -1,5 +1,7 @@
 //! Checks before a repair. A member's fault is a warning here: it is the reason for the run.
 
+use secrecy::ExposeSecret;
+
 use super::{Findings, SnapshotFile, keys, release};
 use crate::context::{Context, Keys, Result, Source, token};
 use crate::model::StorageKind;
@@ -44,6 +46,19 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Opti
         findings.warn(id, format!("{member} {fault}"), hint);
     }
     let keys = keys::check_shares(ctx, findings, threshold).await?;
+    // No login works without a leader, so this must not keep the run from making one.
+    if leader.is_none()
+        && keys
+            .as_ref()
+            .is_some_and(|it| it.token.expose_secret().is_empty())
+    {
+        let why = "there is no token: the run will stop as soon as one member serves";
+        findings.warn(
+            "keys-token",
+            why,
+            "add --keys-file FILE, or log in then and resume",
+        );
+    }
     if let Some((leader, keys)) = leader.zip(keys) {
         findings.pass("raft-leader", format!("{} leads", leader.name()));
         let needed = &token::TO_REMOVE_MEMBERS;

@@ -58,6 +58,10 @@ impl Diagnosis {
     /// Returns that store. Refuses if another server may serve the data, or has more of it.
     pub(crate) fn choose_store(&self, gone: &[String]) -> Result<&MemberStore> {
         let Some(newest) = self.find_newest() else {
+            ensure!(
+                !self.members.iter().any(|it| gone.contains(it)),
+                "only a member that --gone names may have a store that can be read: leave that flag out"
+            );
             bail!(
                 "no member has a store that can be read. If others run on other machines, name all with --host. \
                  Otherwise restore a snapshot: `baoctl docs restore`"
@@ -169,5 +173,6 @@ mod tests {
     fn unsealed_majority_and_missing_stores_are_refused() {
         assert!(choose("a b c", "c", &[("a", 7, false)], "").contains("a majority"));
         assert!(choose("a b c", "a b c", &[], "").contains("baoctl docs restore"));
+        assert!(choose("a b c", "a b c", &[], "c").contains("leave that flag out"));
     }
 }

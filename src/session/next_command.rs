@@ -29,8 +29,7 @@ const COMMON: [&str; 8] = [
     "helper-image",
 ];
 /// Further inputs of the commands that start, try and resume a run.
-const START: [&str; 10] = [
-    crate::context::GONE,
+const START: [&str; 9] = [
     crate::context::IMAGE,
     VAULT,
     CLUSTER_ID,

@@ -82,12 +82,27 @@ pub(super) async fn open_members(ctx: &Context, armed: &Armed) -> Result<BTreeMa
     Ok(broken)
 }
 
+/// Refuses a mistyped name. One machine of several cannot tell: another may have removed that peer.
+fn check_gone(ctx: &Context, found: &Diagnosis, is_peer: impl Fn(&String) -> bool) -> Result<()> {
+    for name in ctx.list_gone() {
+        ensure!(
+            found.members.len() == 1 || found.members.contains(&name) || is_peer(&name),
+            "--gone names {name:?}, but the members are {}",
+            found.members.join(", ")
+        );
+    }
+    Ok(())
+}
+
 /// Adds the members that run, and yet do not follow the leader or have damaged entries.
 async fn examine_followers(ctx: &Context, leader: &dyn Node, found: &mut Diagnosis) -> Result<()> {
     let (keys, gone) = (Keys::find_old(ctx).await?, ctx.list_gone());
     let known = Vec::from_iter(found.broken.keys().cloned());
     let health = observe_member_health(ctx, leader, &keys.token, &known).await?;
     let peers = leader.raft_configuration(&keys.token).await?.servers;
+    check_gone(ctx, found, |name| {
+        peers.iter().any(|it| it.node_id == *name)
+    })?;
     for name in gone.iter().filter(|it| !found.members.contains(it)) {
         ensure!(
             !health.up.contains(name),
@@ -169,6 +184,9 @@ pub(super) async fn examine_members(ctx: &Context, armed: &Armed) -> Result<Outc
         )
     } else {
         found.stores = read_stores(ctx).await?;
+        check_gone(ctx, &found, |name| {
+            found.stores.iter().any(|it| it.peers.contains(name))
+        })?;
         // A member that is unsealed now may never be again (trap 71).
         if let Some(newest) = found.find_newest().filter(|_| ctx.auto_seal().is_some()) {
             let snapshot = read_file(ctx, ctx.file(&newest.file)).await?.to_snapshot();

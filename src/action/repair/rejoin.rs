@@ -83,6 +83,7 @@ pub(super) async fn rejoin_members(ctx: &Context, armed: &Armed) -> Result<Outco
     let (found, keys) = (ctx.fact::<Diagnosis>()?, Keys::find_old(ctx).await?);
     let (members, was_emptied) = (ctx.platform.members(), is_recovery(ctx, &found));
     if was_emptied {
+        ctx.platform.start_server(&members[0], armed).await?;
         start_and_unseal(ctx, &members[..1], &keys, armed).await?;
     }
     // Voters may have restarted since an earlier process.

@@ -90,7 +90,12 @@ impl HealthCheck<'_> {
         if self.ctx.platform.stops_sealed_source() {
             return "baoctl repair --host MACHINE,MACHINE,MACHINE --keys-file FILE".to_owned();
         }
-        (self.command)("repair")
+        let file = self
+            .ctx
+            .keys_file
+            .as_ref()
+            .map(|it| quote(&it.to_string_lossy()));
+        (self.command)("repair") + &file.map_or_else(String::new, |it| format!(" --keys-file {it}"))
     }
 
     /// Checks all peers, also those on other machines. Returns the number of voters.

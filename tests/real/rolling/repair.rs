@@ -36,6 +36,13 @@ fn full_damaged_leader_joins_again_and_keeps_its_files_until_the_cleanup() {
             .run(&["check"])
             .expect_code(5)
             .expect_words(&["baoctl repair"]);
+        let keys = target.keys_file("");
+        target
+            .run(&["check", "--keys-file", &keys])
+            .expect_words(&[&format!("--keys-file {keys}`")]);
+        run(&target, &["repair", "--gone=opnbao-0"])
+            .expect_code(5)
+            .expect_words(&["but the members are"]);
         target.run(&["repair", "--dry-run"]).expect_code(0);
         target.run(&["repair", "--yes"]).expect_code(3);
         assert_eq!(count_aside(), 0);
