@@ -61,6 +61,9 @@ _baoctl() {
             baoctl,rehearse)
                 cmd="baoctl__subcmd__rehearse"
                 ;;
+            baoctl,repair)
+                cmd="baoctl__subcmd__repair"
+                ;;
             baoctl,report)
                 cmd="baoctl__subcmd__report"
                 ;;
@@ -141,6 +144,9 @@ _baoctl() {
                 ;;
             baoctl__subcmd__help,rehearse)
                 cmd="baoctl__subcmd__help__subcmd__rehearse"
+                ;;
+            baoctl__subcmd__help,repair)
+                cmd="baoctl__subcmd__help__subcmd__repair"
                 ;;
             baoctl__subcmd__help,report)
                 cmd="baoctl__subcmd__help__subcmd__report"
@@ -287,7 +293,7 @@ _baoctl() {
 
     case "${cmd}" in
         baoctl)
-            opts="-h -V --help --version check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade rehearse backup snapshot runbook docs man completions help"
+            opts="-h -V --help --version check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade repair rehearse backup snapshot runbook docs man completions help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 1 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -743,7 +749,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__docs)
-            opts="-h --help whole-way platforms rehearse kubernetes hosts auto-unseal vault gitops rescue when-it-stops roll-back roll-back-by-hand several-runs clean-up health backups monitoring alerts scale migrate-seal rotate-keys upgrade restore read-a-snapshot reseed runbooks keys checks limits compatibility guarantees performance traps policy rbac"
+            opts="-h --help whole-way platforms rehearse kubernetes hosts auto-unseal vault gitops rescue when-it-stops roll-back roll-back-by-hand several-runs clean-up health backups monitoring alerts repair scale migrate-seal rotate-keys upgrade restore read-a-snapshot reseed runbooks keys checks limits compatibility guarantees performance traps policy rbac"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -757,7 +763,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__help)
-            opts="check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade rehearse backup snapshot runbook docs man completions help"
+            opts="check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade repair rehearse backup snapshot runbook docs man completions help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -967,6 +973,20 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__help__subcmd__rehearse)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        baoctl__subcmd__help__subcmd__repair)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
@@ -2090,6 +2110,128 @@ _baoctl() {
                     return 0
                     ;;
                 --max-outage)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        baoctl__subcmd__repair)
+            opts="-n -y -q -v -h --certificate --gone --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --dry-run --from --until --max-outage --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --certificate)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --gone)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --platform)
+                    COMPREPLY=($(compgen -W "kubernetes host local" -- "${cur}"))
+                    return 0
+                    ;;
+                --unit)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --container)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --host)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --context)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --namespace)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -n)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --release)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --kubeconfig)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --driver)
+                    COMPREPLY=($(compgen -W "helm flux manifests manual" -- "${cur}"))
+                    return 0
+                    ;;
+                --chart)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --values)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --helper-image)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --unseal-secret)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --work-dir)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --journal)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --runbook)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --voters)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --from)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --until)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --max-outage)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --keys-file)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --keys-command)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --keys-fd)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --confirm-outage)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;

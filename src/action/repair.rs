@@ -5,6 +5,8 @@ mod quorum;
 mod rejoin;
 mod stores;
 
+use itertools::Itertools;
+
 use super::prelude::*;
 use super::support::release::start_dependents;
 
@@ -28,6 +30,13 @@ fn broken_label(ctx: &Context) -> String {
     format!("before-repair-{}", ctx.run)
 }
 
+/// Lists the names of `--gone` beyond the target. With an address, the run there removes them.
+fn list_lost_machines(ctx: &Context, found: &Diagnosis) -> Vec<String> {
+    let mut gone = ctx.list_gone();
+    gone.retain(|it| ctx.cluster_address.is_none() && !found.members.contains(it));
+    gone
+}
+
 /// Says what the repair does, a line each; none if it has nothing to do.
 fn plan_repair(ctx: &Context) -> Result<Vec<String>> {
     let (found, gone) = (ctx.fact::<Diagnosis>()?, ctx.list_gone());
@@ -46,11 +55,11 @@ fn plan_repair(ctx: &Context) -> Result<Vec<String>> {
     }
     let broken = found.broken.keys();
     lines.extend(broken.map(|it| format!("the Raft files of {it} move aside, and it joins again")));
-    let absent = gone.iter().filter(|it| !found.members.contains(it));
-    lines.extend(
-        absent
-            .map(|it| format!("{it} is no member afterwards, and must not start on its old data")),
-    );
+    for name in list_lost_machines(ctx, &found) {
+        lines.extend(calls![
+            "{name} leaves the cluster, and must not start on its old data"
+        ]);
+    }
     if found.has_leader && !lines.is_empty() {
         lines.push("the other members serve clients meanwhile".to_owned());
     }
@@ -149,9 +158,9 @@ impl Action for Repair {
             ctx.platform.discard_scratch(&armed).await?;
             return Ok("there is no scratch node".to_owned());
         }
-        let broken = Vec::from_iter(diagnosis::open_members(ctx, &armed).await?.into_keys());
+        let broken = diagnosis::open_members(ctx, &ctx.list_gone(), &armed).await?;
         start_dependents(ctx, &armed).await?;
-        Ok(match broken.join(", ") {
+        Ok(match broken.keys().join(", ") {
             names if names.is_empty() => "each member is unsealed".to_owned(),
             names => format!("to do: `baoctl repair`, for {names}"),
         })

@@ -91,6 +91,15 @@ fn full_survivor_continues_alone_only_if_the_others_are_named_as_gone() {
     for machine in list_followers(&machines) {
         machine.shell("systemctl stop openbao");
     }
+    machines.machines[0].shell("systemctl restart openbao");
+    let repaired = machines.baoctl(&["repair"]);
+    assert!(!repaired.contains("move aside"), "{repaired}");
+    machines.assert_one_cluster();
+
+    machines.machines[1].shell(&format!("{LOG_IN}\n{LOST}"));
+    for machine in &machines.machines[1..] {
+        machine.shell("systemctl stop openbao");
+    }
     let alone = |words: &[&str]| {
         let words = machines.command(words).into_iter();
         words
@@ -110,6 +119,7 @@ fn full_survivor_continues_alone_only_if_the_others_are_named_as_gone() {
 
     // Their data is that of the lost cluster, and stays until the operator gives it up.
     assert_ends(&machines.command(&["repair"]), 5, &["--gone"]);
+    machines.machines[1].shell("! systemctl is-active openbao");
     machines.baoctl(&["repair", "--gone=bao-2,bao-3"]);
     machines.assert_one_cluster();
     machines.machines[1].shell(&format!("{LOG_IN}\n{LOST}"));

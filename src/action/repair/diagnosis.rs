@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use tokio::time::timeout;
 
+use super::list_lost_machines;
 use super::stores::{describe_stores, read_store, read_stores};
 use crate::action::prelude::*;
 use crate::action::support::cluster::active_member;
@@ -51,11 +52,19 @@ pub(super) async fn read_raft_id(ctx: &Context, member: &str) -> Result<String> 
 }
 
 /// Starts and unseals the members. Returns the fault of each with which that fails.
-pub(super) async fn open_members(ctx: &Context, armed: &Armed) -> Result<BTreeMap<String, String>> {
+pub(super) async fn open_members(
+    ctx: &Context,
+    gone: &[String],
+    armed: &Armed,
+) -> Result<BTreeMap<String, String>> {
     let (platform, keys) = (&ctx.platform, Keys::find_old(ctx).await?);
     let (is_ordered, mut broken) = (platform.has_ordered_start().await?, BTreeMap::new());
     for member in platform.members() {
         let open = async {
+            ensure!(
+                !gone.contains(&platform.node_id(&member)?),
+                "--gone names it"
+            );
             if platform.instance(&member).await?.is_none() {
                 ensure!(
                     !is_ordered || broken.is_empty(),
@@ -94,33 +103,46 @@ fn check_gone(ctx: &Context, found: &Diagnosis, is_peer: impl Fn(&String) -> boo
     Ok(())
 }
 
+/// Refuses a member whose data may be that of another cluster than the leader's.
+///
+/// A Job may have initialised an empty member, or machines that were given up have returned.
+async fn check_peers(ctx: &Context, leader: &dyn Node) -> Result<()> {
+    let (keys, gone) = (Keys::find_old(ctx).await?, ctx.list_gone());
+    let peers = leader.raft_configuration(&keys.token).await?.servers;
+    for member in &ctx.platform.members() {
+        let (id, name) = (
+            read_raft_id(ctx, member).await?,
+            ctx.platform.node_id(member)?,
+        );
+        ensure!(
+            peers.iter().any(|it| it.node_id == id)
+                || gone.contains(&name)
+                || read_store(ctx, member, CLUSTER_SNAPSHOT).await?.is_none(),
+            "{name} has data, and is no peer of {}: it was removed, or one of them is in another cluster. If its data is the \
+             wrong one, add {}. If not, stop the others and move their Raft files away",
+            leader.name(),
+            format_gone(&gone, &[&name])
+        );
+    }
+    Ok(())
+}
+
 /// Adds the members that run, and yet do not follow the leader or have damaged entries.
 async fn examine_followers(ctx: &Context, leader: &dyn Node, found: &mut Diagnosis) -> Result<()> {
-    let (keys, gone) = (Keys::find_old(ctx).await?, ctx.list_gone());
+    let keys = Keys::find_old(ctx).await?;
     let known = Vec::from_iter(found.broken.keys().cloned());
     let health = observe_member_health(ctx, leader, &keys.token, &known).await?;
-    let peers = leader.raft_configuration(&keys.token).await?.servers;
-    check_gone(ctx, found, |name| {
-        peers.iter().any(|it| it.node_id == *name)
+    check_gone(ctx, found, |it| {
+        health.up.contains(it) || health.down.contains(it)
     })?;
-    for name in gone.iter().filter(|it| !found.members.contains(it)) {
+    for name in list_lost_machines(ctx, found) {
         ensure!(
-            !health.up.contains(name),
+            !health.up.contains(&name),
             "{name} is not gone: it follows the leader"
         );
     }
     for (member, name) in ctx.platform.members().iter().zip(&found.members) {
         let (id, leads) = (read_raft_id(ctx, member).await?, member == leader.name());
-        // A Job may have initialised an empty member, whose cluster leads now.
-        ensure!(
-            peers.iter().any(|it| it.node_id == id)
-                || gone.contains(name)
-                || read_store(ctx, member, CLUSTER_SNAPSHOT).await?.is_none(),
-            "{name} has data, and is no peer of {}: it was removed, or one of them is in another cluster. If its data is the \
-             wrong one, add {}. If not, stop the others and move their Raft files away",
-            leader.name(),
-            format_gone(&gone, &[name])
-        );
         let fault = if known.contains(name) {
             found.broken.remove(name)
         } else if health.up.contains(&id) {
@@ -157,7 +179,13 @@ async fn check_volume(ctx: &Context, member: &str, is_needed: bool) -> Result<()
 
 pub(super) async fn examine_members(ctx: &Context, armed: &Armed) -> Result<Outcome> {
     let (members, mut found) = (ctx.platform.members(), Diagnosis::default());
-    found.broken = open_members(ctx, armed).await?;
+    // Former members that start would elect a leader of their own.
+    if ctx.cluster_address.is_some()
+        && let Some(leader) = find_leader(ctx).await?
+    {
+        check_peers(ctx, leader.as_ref()).await?;
+    }
+    found.broken = open_members(ctx, &ctx.list_gone(), armed).await?;
     let may_elect = 2 * found.broken.len() < members.len() && ctx.cluster_address.is_none();
     let leader = match find_leader(ctx).await? {
         None if may_elect => await_leader(ctx).await.ok(),
@@ -165,11 +193,6 @@ pub(super) async fn examine_members(ctx: &Context, armed: &Armed) -> Result<Outc
     };
     for member in &members {
         let name = ctx.platform.node_id(member)?;
-        if ctx.list_gone().contains(&name) {
-            found
-                .broken
-                .insert(name.clone(), "--gone names it".to_owned());
-        }
         if found.broken.contains_key(&name) {
             check_volume(ctx, member, leader.is_none() && *member == members[0]).await?;
         }
@@ -177,6 +200,7 @@ pub(super) async fn examine_members(ctx: &Context, armed: &Armed) -> Result<Outc
     }
     let summary = if let Some(leader) = leader {
         found.has_leader = true;
+        check_peers(ctx, leader.as_ref()).await?;
         examine_followers(ctx, leader.as_ref(), &mut found).await?;
         format!(
             "there is a leader, and {} broken member(s)",

@@ -1,7 +1,7 @@
 //! Lets members join the leader without their old Raft files, one at a time.
 
 use super::diagnosis::{await_leader, find_leader, open_members, read_raft_id};
-use super::{broken_label, is_recovery};
+use super::{broken_label, is_recovery, list_lost_machines};
 use crate::action::prelude::*;
 use crate::action::support::cluster::{
     await_status, join_and_unseal, start_and_unseal, unseal_node,
@@ -91,13 +91,9 @@ pub(super) async fn rejoin_members(ctx: &Context, armed: &Armed) -> Result<Outco
         && ctx.cluster_address.is_none()
         && find_leader(ctx).await?.is_none()
     {
-        open_members(ctx, armed).await?;
+        open_members(ctx, &[], armed).await?;
     }
-    for id in ctx
-        .list_gone()
-        .iter()
-        .filter(|it| found.has_leader && !found.members.contains(it))
-    {
+    for id in &list_lost_machines(ctx, &found) {
         remove_peer(ctx, id, &keys, armed).await?;
     }
     let (mut ids, mut joined) = (Vec::new(), 0);

@@ -28,7 +28,7 @@ impl Hosts<'_> {
     /// Does what is missing of a repair. Any number of its runs may have begun.
     pub(super) fn repair(&self, given: &ArgMatches) -> Outcome {
         let gone = given.try_get_many::<String>(GONE).ok().flatten();
-        let gone: Vec<String> = gone.into_iter().flatten().cloned().collect();
+        let mut gone: Vec<String> = gone.into_iter().flatten().cloned().collect();
         let is_foreign = |it: &&String| !self.shared.contains(it) && !it.starts_with("--gone=");
         if let Some(flag) = self.flags.iter().find(is_foreign) {
             let why = format!("{flag} is not for a repair of several machines");
@@ -36,24 +36,34 @@ impl Hosts<'_> {
                 .refuse(why, "the same command without it")
                 .map_err(Stop::Failed);
         }
-        for machine in &self.machines {
-            if self.is_dry_run() || !is_under_way(&self.status(machine)?) {
+        let all = self.order()?;
+        if all.iter().filter(|it| it.1.leads()).count() > 1 {
+            let why = "two machines lead: stop the servers with the wrong data, and name them with --gone";
+            return self.refuse(why, "status");
+        }
+        for (machine, status) in all.iter().rev() {
+            if self.is_dry_run() || !is_under_way(status) {
                 let until = (!self.is_dry_run()).then_some("diagnose");
                 self.repair_one(machine, &[], &gone, until)?;
+            }
+            // No other server starts before this one knows it as a peer.
+            if !self.is_dry_run() && leads(&self.status(machine)?) {
+                break;
             }
         }
         if self.is_dry_run() {
             return Ok(());
         }
-        let (source, status, members) = self.find_source(&gone)?;
+        let (source, status, found) = self.find_source(&gone)?;
+        let (has_leader, members) = (found.has_leader, found.members);
         let others = || self.machines.iter().filter(|it| *it != source);
         let address = others()
             .next()
             .map(|_| join_command(&status, source))
             .transpose()?;
         let address = address.as_ref().map_or(&[][..], |it| &it[1..]);
-        let is_first = !leads(&status) || is_under_way(&status);
-        if !leads(&status) {
+        let is_first = !has_leader || is_under_way(&status);
+        if !has_leader {
             others().try_for_each(|it| self.repair_one(it, address, &gone, Some("save")))?;
             if self.find_source(&gone)?.0 != source {
                 let why = format!("another store has got ahead. {REPAIR_AGAIN}");
@@ -65,6 +75,10 @@ impl Hosts<'_> {
         }
         others().try_for_each(|it| self.repair_one(it, address, &gone, None))?;
         if !is_first {
+            for machine in others() {
+                let joined = diagnosis_of(&self.status(machine)?).members;
+                gone.retain(|it| !joined.contains(it));
+            }
             self.repair_one(source, &[], &gone, None)?;
         }
         ui::print_note(&format!(
@@ -74,8 +88,8 @@ impl Hosts<'_> {
         Ok(())
     }
 
-    /// Returns the machine that leads or has the most advanced store, and the other members.
-    fn find_source(&self, gone: &[String]) -> Result<(&Machine, Status, Vec<String>)> {
+    /// Returns the machine that leads or has the most advanced store. `members` are the others.
+    fn find_source(&self, gone: &[String]) -> Result<(&Machine, Status, Diagnosis)> {
         let all = self.machines.iter().map(|it| self.status(it));
         let (mut all, mut found) = (all.collect::<Result<Vec<_>>>()?, Diagnosis::default());
         for own in all.iter().map(diagnosis_of) {
@@ -83,7 +97,12 @@ impl Hosts<'_> {
             found.broken.extend(own.broken);
             found.stores.extend(own.stores);
         }
-        let mut at = all.iter().position(leads);
+        // A server may have been elected since its own diagnosis, which a later one has seen.
+        let is_elected = all.iter().any(|it| diagnosis_of(it).has_leader);
+        let mut at = all
+            .iter()
+            .position(|it| leads(it) || it.leads() && is_elected);
+        found.has_leader = at.is_some();
         if at.is_none() {
             let store = found
                 .choose_store(gone)
@@ -95,7 +114,7 @@ impl Hosts<'_> {
         let at = at.unwrap_or_default();
         let own = diagnosis_of(&all[at]).members;
         found.members.retain(|it| !own.contains(it));
-        Ok((&self.machines[at], all.swap_remove(at), found.members))
+        Ok((&self.machines[at], all.swap_remove(at), found))
     }
 
     /// Resumes the repair of a machine, or starts one with these arguments.

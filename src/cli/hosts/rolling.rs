@@ -37,7 +37,7 @@ impl Hosts<'_> {
     }
 
     /// Returns the machines with their status, the leader last.
-    fn order(&self) -> Result<Vec<(&Machine, Status)>> {
+    pub(super) fn order(&self) -> Result<Vec<(&Machine, Status)>> {
         let all = self.machines.iter().map(|it| Ok((it, self.status(it)?)));
         let mut all: Vec<_> = all.collect::<Result<_>>()?;
         all.sort_by_key(|it| (it.1.leads(), it.1.serves()));
