@@ -12,7 +12,7 @@ use crate::action::support::cluster::active_member;
 use crate::action::support::opening::{read_file, save_member};
 use crate::action::support::rolling::open_server;
 use crate::action::support::trial::{TrialData, test_seal};
-use crate::bao::Node;
+use crate::bao::{self, Node};
 use crate::files::remove_file;
 use crate::platform::SuspendedBy;
 
@@ -30,7 +30,12 @@ pub(super) async fn find_leader(ctx: &Context) -> Result<Option<Arc<dyn Node>>> 
         (None, None) => return Ok(None),
     };
     let token = Keys::find_old(ctx).await?.token;
-    Ok(has_quorum(node.as_ref(), &token).await.then_some(node))
+    // A standby forwards calls only a moment after the election.
+    let is_reached = !matches!(
+        node.autopilot_state(&token).await,
+        Err(bao::Error::Redirected { .. })
+    );
+    Ok((is_reached && has_quorum(node.as_ref(), &token).await).then_some(node))
 }
 
 /// Waits through an election.
