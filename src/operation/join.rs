@@ -5,12 +5,8 @@ use crate::context::{CheckGroup, DataOrigin, JOIN_CLUSTER, JoiningServer, fact};
 use crate::journal::{Phase, State};
 
 pub(super) const COMMAND: Command = Command {
-    kind: RunKind::Join,
-    name: "join",
-    arguments: " ADDRESS",
     runbook: "join-host",
-    checked_by: None,
-    on_host: None,
+    ..Command::of_request(RunKind::Join, "join", " ADDRESS")
 };
 
 pub(super) struct Join;
@@ -27,10 +23,6 @@ impl Operation for Join {
             starts_raft: Some(JOIN_CLUSTER),
             old_data: OldData::Absent,
         }
-    }
-
-    fn service_before(&self, _: &State) -> Service {
-        Service::None
     }
 
     fn service(&self, run: &Progress<'_>) -> Service {
@@ -59,14 +51,6 @@ impl Operation for Join {
 
     fn describe_rollback(&self, _: &State) -> &'static str {
         "this server is as before, and the cluster serves without it"
-    }
-
-    fn list_leftovers(&self, _: &State) -> Vec<String> {
-        Vec::new()
-    }
-
-    fn lasting_task(&self, _: &State) -> Option<&'static str> {
-        None
     }
 }
 

@@ -21,10 +21,6 @@ impl Operation for RotateKeys {
         request::service(state)
     }
 
-    fn service(&self, run: &Progress<'_>) -> Service {
-        request::service(run.state)
-    }
-
     fn describe_changes(&self, run: &Progress<'_>) -> &'static str {
         let state = run.state;
         if state.phase() == Phase::RolledBack {

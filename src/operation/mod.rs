@@ -35,9 +35,13 @@ pub(crate) trait Operation: Sync {
     /// Returns what holds for each of its runs.
     fn profile(&self) -> &'static Profile;
     /// Returns who served clients before the run, and does again after a rollback.
-    fn service_before(&self, state: &State) -> Service;
+    fn service_before(&self, _: &State) -> Service {
+        Service::None
+    }
     /// Returns who serves clients by the journal, once the run may have changed that.
-    fn service(&self, run: &Progress<'_>) -> Service;
+    fn service(&self, run: &Progress<'_>) -> Service {
+        self.service_before(run.state)
+    }
     /// Says what the run has changed, and where that leaves the clients.
     fn describe_changes(&self, run: &Progress<'_>) -> &'static str;
     /// Says where a rollback leads. `loses_writes` is true once clients may have written.
@@ -45,9 +49,13 @@ pub(crate) trait Operation: Sync {
     /// Says where a rollback has led.
     fn describe_rollback(&self, state: &State) -> &'static str;
     /// Lists what a finished run leaves until its cleanup, a sentence each.
-    fn list_leftovers(&self, state: &State) -> Vec<String>;
+    fn list_leftovers(&self, _: &State) -> Vec<String> {
+        Vec::new()
+    }
     /// Returns a task that remains after the cleanup of a finished run.
-    fn lasting_task(&self, state: &State) -> Option<&'static str>;
+    fn lasting_task(&self, _: &State) -> Option<&'static str> {
+        None
+    }
 }
 
 /// What holds for each run of an operation.

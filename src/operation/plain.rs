@@ -1,6 +1,6 @@
 //! A runbook without a migration: it checks, backs up and runs programs, on any storage.
 
-use super::{OldData, Operation, Profile, Progress, Service, migrate};
+use super::{OldData, Operation, Profile, Progress, migrate};
 use crate::context::{CheckGroup, DataOrigin};
 use crate::journal::State;
 
@@ -20,14 +20,6 @@ impl Operation for Plain {
         }
     }
 
-    fn service_before(&self, _: &State) -> Service {
-        Service::None
-    }
-
-    fn service(&self, _: &Progress<'_>) -> Service {
-        Service::None
-    }
-
     fn describe_changes(&self, run: &Progress<'_>) -> &'static str {
         run.describe_no_change()
     }
@@ -38,13 +30,5 @@ impl Operation for Plain {
 
     fn describe_rollback(&self, _: &State) -> &'static str {
         "the server is on its storage as before"
-    }
-
-    fn list_leftovers(&self, _: &State) -> Vec<String> {
-        Vec::new()
-    }
-
-    fn lasting_task(&self, _: &State) -> Option<&'static str> {
-        None
     }
 }

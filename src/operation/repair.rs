@@ -20,10 +20,6 @@ impl Operation for Repair {
         }
     }
 
-    fn service_before(&self, _: &State) -> Service {
-        Service::None
-    }
-
     fn service(&self, run: &Progress<'_>) -> Service {
         fact::<Achievement>(run.state).map_or(Service::None, |_| Service::Raft)
     }
@@ -60,9 +56,5 @@ impl Operation for Repair {
         });
         let aside = "Raft files that were moved aside on their volumes, until `baoctl cleanup` removes them";
         loss.into_iter().chain([aside.to_owned()]).collect()
-    }
-
-    fn lasting_task(&self, _: &State) -> Option<&'static str> {
-        None
     }
 }

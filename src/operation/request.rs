@@ -57,20 +57,15 @@ pub(super) fn list_leftovers(state: &State) -> Vec<String> {
 /// Names the commands that a cluster may need after its move to Raft.
 pub(super) fn suggest_next(state: &State) -> Option<String> {
     let source: Source = fact(state)?;
-    let next = [
-        (
-            fact::<AutoSeal>(state).is_none(),
-            "each member needs the shares after a restart, until `baoctl migrate-seal` lets it unseal itself",
-        ),
-        (
-            source.shares == 1,
-            "`baoctl rotate-keys` replaces the single key by several shares",
-        ),
-        (
-            parse_version(source.downgrade.as_ref().unwrap_or(&source.version)) < vec![2, 7],
-            "`baoctl upgrade` leads to OpenBao 2.7",
-        ),
-    ];
-    let next: Vec<&str> = next.into_iter().filter(|it| it.0).map(|it| it.1).collect();
+    let mut next = Vec::new();
+    if fact::<AutoSeal>(state).is_none() {
+        next.push("each member needs the shares after a restart, until `baoctl migrate-seal` lets it unseal itself");
+    }
+    if source.shares == 1 {
+        next.push("`baoctl rotate-keys` replaces the single key by several shares");
+    }
+    if parse_version(source.downgrade.as_ref().unwrap_or(&source.version)) < vec![2, 7] {
+        next.push("`baoctl upgrade` leads to OpenBao 2.7");
+    }
     (!next.is_empty()).then(|| format!("next, with no cleanup before: {}", next.join("; ")))
 }

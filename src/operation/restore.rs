@@ -33,10 +33,6 @@ impl Operation for Restore {
         }
     }
 
-    fn service_before(&self, _: &State) -> Service {
-        Service::None
-    }
-
     fn service(&self, run: &Progress<'_>) -> Service {
         if run.is_cluster_open(true) {
             Service::Raft
@@ -65,13 +61,5 @@ impl Operation for Restore {
 
     fn describe_rollback(&self, _: &State) -> &'static str {
         "no member holds any data, as before"
-    }
-
-    fn list_leftovers(&self, _: &State) -> Vec<String> {
-        Vec::new()
-    }
-
-    fn lasting_task(&self, _: &State) -> Option<&'static str> {
-        None
     }
 }

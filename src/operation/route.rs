@@ -16,10 +16,8 @@ pub(crate) async fn choose_route(
         None => return None,
     };
     if let Some(seal) = find_auto_seal(platform).await {
-        return Some((
-            direct,
-            format!("the server unseals itself by its `{seal}` seal"),
-        ));
+        let why = format!("the server unseals itself by its `{seal}` seal");
+        return Some((direct, why));
     }
     (is_migration && is_down(platform).await?).then(|| (direct, "the server is down".to_owned()))
 }
@@ -31,8 +29,6 @@ async fn is_down(platform: &dyn Platform) -> Option<bool> {
         Some(_) => platform.node(&first).ok()?.seal_status().await.ok(),
         None => None,
     };
-    Some(
-        status.is_none_or(|it| it.sealed)
-            && platform.release().await.ok()?.storage == StorageKind::File,
-    )
+    let is_closed = status.is_none_or(|it| it.sealed);
+    Some(is_closed && platform.release().await.ok()?.storage == StorageKind::File)
 }

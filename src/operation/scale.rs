@@ -40,10 +40,6 @@ impl Operation for Scale {
         fact::<Source>(state).map_or(Service::None, |_| Service::Raft)
     }
 
-    fn service(&self, run: &Progress<'_>) -> Service {
-        self.service_before(run.state)
-    }
-
     fn describe_changes(&self, run: &Progress<'_>) -> &'static str {
         if run.state.phase() == Phase::RolledBack {
             "all changes are rolled back: the cluster has its former members and all its data"
@@ -63,13 +59,5 @@ impl Operation for Scale {
 
     fn describe_rollback(&self, _: &State) -> &'static str {
         "the former members serve, with all data"
-    }
-
-    fn list_leftovers(&self, _: &State) -> Vec<String> {
-        Vec::new()
-    }
-
-    fn lasting_task(&self, _: &State) -> Option<&'static str> {
-        None
     }
 }

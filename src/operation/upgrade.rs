@@ -18,10 +18,6 @@ impl Operation for Upgrade {
         request::service(state)
     }
 
-    fn service(&self, run: &Progress<'_>) -> Service {
-        request::service(run.state)
-    }
-
     fn describe_changes(&self, run: &Progress<'_>) -> &'static str {
         let state = run.state;
         if state.phase() == Phase::RolledBack {
@@ -56,18 +52,12 @@ impl Operation for Upgrade {
     }
 
     fn list_leftovers(&self, state: &State) -> Vec<String> {
-        let snapshot = fact::<ReturnPoint>(state).map(|it| {
+        let mut leftovers = request::list_leftovers(state);
+        leftovers.extend(fact::<ReturnPoint>(state).map(|it| {
             // The list of the run's copies has their directory, which a later run changes.
             let name = it.0.path.file_name().unwrap_or_default().display();
             format!("the snapshot that a rollback restores: {name}")
-        });
-        request::list_leftovers(state)
-            .into_iter()
-            .chain(snapshot)
-            .collect()
-    }
-
-    fn lasting_task(&self, _: &State) -> Option<&'static str> {
-        None
+        }));
+        leftovers
     }
 }
