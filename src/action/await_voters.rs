@@ -20,11 +20,8 @@ const PROMOTION: u64 = 15;
 impl AwaitVoters {
     /// True if the run cannot see who votes, and has not waited for that yet.
     async fn needs_to_wait(&self, ctx: &Context) -> Result<bool> {
-        Ok(
-            self.voters > 1
-                && ctx.find::<AwaitedPromotion>().is_none()
-                && ctx.lacks_token().await?,
-        )
+        let is_pending = self.voters > 1 && ctx.find::<AwaitedPromotion>().is_none();
+        Ok(is_pending && ctx.lacks_token().await?)
     }
 }
 
@@ -61,8 +58,11 @@ impl Action for AwaitVoters {
         let keys = current_keys(ctx).await?;
         let observe = async || {
             // A member that restarts meanwhile comes back sealed, and may have to join again.
-            if !are_unsealed(ctx, &voters).await? {
-                start_and_unseal(ctx, &voters, &keys, &armed).await?;
+            for member in &voters {
+                if !ctx.reports(member, |it| !it.sealed).await? {
+                    start_and_unseal(ctx, &voters, &keys, &armed).await?;
+                    break;
+                }
             }
             observe_voters(ctx, self.voters).await
         };
@@ -76,17 +76,7 @@ impl Action for AwaitVoters {
             .waiting("the time after which the new members vote");
         tokio::time::sleep(Duration::from_secs(PROMOTION)).await;
         let evidence = ctx.wait_for(&what, limit, pause, &observe).await?;
-        Ok(evidence
-            .with(&AwaitedPromotion { seconds: PROMOTION })
-            .into())
+        let awaited = AwaitedPromotion { seconds: PROMOTION };
+        Ok(evidence.with(&awaited).into())
     }
-}
-
-async fn are_unsealed(ctx: &Context, members: &[String]) -> Result<bool> {
-    for member in members {
-        if !ctx.reports(member, |it| !it.sealed).await? {
-            return Ok(false);
-        }
-    }
-    Ok(true)
 }

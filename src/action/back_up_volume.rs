@@ -49,16 +49,14 @@ impl Action for BackUpVolume {
             ctx.platform.start_backup(&system, ctx.run, &armed).await?;
             let what = format!("the backup by {system}");
             let state = || ctx.platform.backup_state(&system, ctx.run);
-            match await_job(ctx, &what, LIMIT, state).await? {
-                None => {
-                    if let BackupSystem::CronJob(job) = &system {
-                        ctx.platform.remove_job(job, ctx.run, &armed).await?;
-                    }
-                    let by = system.to_string();
-                    return Ok(evidence(&VolumeBackup { by }).into());
+            let Some(why) = await_job(ctx, &what, LIMIT, state).await? else {
+                if let BackupSystem::CronJob(job) = &system {
+                    ctx.platform.remove_job(job, ctx.run, &armed).await?;
                 }
-                Some(why) => problems.push(format!("the backup by {system} failed: {why}")),
-            }
+                let by = system.to_string();
+                return Ok(evidence(&VolumeBackup { by }).into());
+            };
+            problems.push(format!("the backup by {system} failed: {why}"));
         }
         bail!(
             "{}. Repair it, then `baoctl resume` tries again. To continue with the backup of this run \

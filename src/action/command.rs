@@ -26,10 +26,7 @@ pub struct Command {
 }
 
 /// Returns the first of these programs that is not on this machine.
-fn find_missing<'a>(
-    directory: &Path,
-    programs: impl IntoIterator<Item = &'a Vec<String>>,
-) -> Option<&'a str> {
+fn find_missing<'a>(directory: &Path, programs: [&'a [String]; 3]) -> Option<&'a str> {
     let mut names = programs.into_iter().filter_map(|words| words.first());
     names
         .find(|name| !name.trim().is_empty() && find_program(directory, name).is_none())
@@ -146,8 +143,8 @@ impl Action for Command {
     }
 
     fn describe_undo(&self, _: &Context) -> Result<Vec<String>> {
-        let undo = Some(&self.undo).filter(|undo| !undo.is_empty());
-        Ok(undo.into_iter().map(|undo| quote_command(undo)).collect())
+        let undo = quote_command(&self.undo);
+        Ok(calls![if !self.undo.is_empty() => "{undo}"])
     }
 
     async fn undo(&self, ctx: &Context, _: Armed) -> Result<String> {

@@ -1,7 +1,7 @@
 //! Initialises the first member on Raft, exactly once.
 
 use super::prelude::*;
-use super::support::cluster::{await_status, clear_raft_files, describe_clear, start_members};
+use super::support::cluster::{await_answer, clear_raft_files, describe_clear, start_members};
 use super::support::release::check_automation_is_suspended;
 use super::support::sealed_copy::ensure_sealed_copy;
 
@@ -48,10 +48,8 @@ impl Action for Init {
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
         let first = ctx.first()?;
-        let source = ctx.find::<Source>();
-        let shares =
-            source.map(|it| format!(" ({} shares, threshold {})", it.shares, it.threshold));
-        let shares = shares.unwrap_or_default();
+        let describe = |it: Source| format!(" ({} shares, threshold {})", it.shares, it.threshold);
+        let shares = ctx.find().map(describe).unwrap_or_default();
         Ok(calls![
             "{first}: PUT sys/init{shares}, as on the source",
             "write its keys to a Secret of the run",
@@ -73,11 +71,9 @@ impl Action for Init {
         }
         let has_keys = Keys::find_temporary(ctx).await?.is_some();
         let has_tried = ctx.earlier_intents() > 0;
-        let node = ctx.node(&first)?;
         let status = if has_tried && !has_keys && ctx.is_temporary_cluster() {
             // Without the Kubernetes API it cannot label its pod, and hangs for minutes.
-            let what = format!("{first} to answer");
-            match await_status(ctx, node.as_ref(), &what, ANSWER_LIMIT, |_| true).await {
+            match await_answer(ctx, &first, ANSWER_LIMIT).await {
                 Err(error @ Error::Stuck { .. }) => {
                     return Ok(Observation::Redo(format!(
                         "{first} has not answered since this run tried to initialise it: {error}. \
@@ -87,7 +83,7 @@ impl Action for Init {
                 status => status?,
             }
         } else {
-            node.seal_status().await?
+            ctx.node(&first)?.seal_status().await?
         };
         // After an intent of `init` any initialised member counts as this run's, and may be cleared.
         if !status.initialized
@@ -143,13 +139,9 @@ impl Action for Init {
         }
         start_members(ctx, std::slice::from_ref(&first), &armed).await?;
         for member in ctx.running().await? {
-            let (node, what) = (ctx.node(&member)?, format!("{member} to answer"));
-            let status = await_status(ctx, node.as_ref(), &what, START_LIMIT, |_| true).await?;
-            ensure!(
-                status.storage_type == "raft",
-                "{member} reports {} storage, not Raft",
-                status.storage_type
-            );
+            let status = await_answer(ctx, &member, START_LIMIT).await?;
+            let kind = &status.storage_type;
+            ensure!(kind == "raft", "{member} reports {kind} storage, not Raft");
             ensure!(
                 !status.initialized,
                 "{member} is initialised already: init is only for an empty cluster"

@@ -21,13 +21,11 @@ impl Action for OpenPorts {
             return Ok(Vec::new());
         }
         let closed = ctx.platform.closed_ports().await?;
-        let policy = closed
-            .iter()
-            .map(|it| format!("add a NetworkPolicy that opens the ports: {it}"));
+        let open = |it| format!("add a NetworkPolicy that opens the ports: {it}");
+        let mut calls: Vec<_> = closed.iter().map(open).collect();
         let test = "each member's node: run a test pod, connect it with the others on both ports, delete it";
-        Ok(policy
-            .chain([test, TRIAL_CALLS].map(str::to_owned))
-            .collect())
+        calls.extend([test, TRIAL_CALLS].map(str::to_owned));
+        Ok(calls)
     }
 
     /// Done if the ports are open, and the nodes that the members will run on are tested.
@@ -48,8 +46,7 @@ impl Action for OpenPorts {
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
-        let opened = ctx.platform.open_ports(ctx.run, &armed).await?;
-        if let Some(policy) = &opened {
+        if let Some(policy) = ctx.platform.open_ports(ctx.run, &armed).await? {
             ctx.note(
                 Level::Info,
                 format!("added NetworkPolicy {policy}, which opens the ports between the members until your own policies do"),

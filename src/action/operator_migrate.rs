@@ -45,10 +45,9 @@ impl Action for OperatorMigrate {
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
         // Files of a killed run may be half of the data: only a migration that is known to have
         // ended counts.
-        let migrated = ctx
-            .find::<RestoredVoters>()
-            .map(|_| describe_new_store(ctx, MIGRATED));
-        Ok(Observation::from_evidence(migrated.transpose()?))
+        let migrated = ctx.find::<RestoredVoters>();
+        let evidence = migrated.map(|_| describe_new_store(ctx, MIGRATED));
+        Ok(Observation::from_evidence(evidence.transpose()?))
     }
 
     fn estimate(&self, estimate: &mut EstimateBuilder) {
@@ -56,10 +55,8 @@ impl Action for OperatorMigrate {
         // Entries are far fewer than 2^52.
         #[allow(clippy::cast_precision_loss)]
         let work = timings.entries as f64 / ENTRIES_PER_SECOND;
-        estimate.add(
-            timings.migrator + START + work,
-            timings.manifest + timings.convert,
-        );
+        let server = timings.migrator + START + work;
+        estimate.add(server, timings.manifest + timings.convert);
         if timings.migrator > 0.0 {
             estimate.add(0.0, REMOTE_READ * (timings.migrator + work));
         }

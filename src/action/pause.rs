@@ -61,9 +61,7 @@ impl Action for Part {
     }
 
     async fn observe(&self, _: &Context) -> Result<Observation> {
-        Ok(Observation::NotApplicable(
-            "baoctl leaves it out".to_owned(),
-        ))
+        Ok(Observation::NotApplicable("baoctl leaves it out".into()))
     }
 
     async fn apply(&self, _: &Context, _: Armed) -> Result<Outcome> {

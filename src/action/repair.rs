@@ -49,17 +49,13 @@ fn plan_repair(ctx: &Context) -> Result<Vec<String>> {
         ]);
     } else if !found.has_leader {
         let at = &ctx.cluster()?.api;
-        lines.extend(calls![
-            "this server stops until {at} leads, and then gets the data from there"
-        ]);
+        let line = format!("this server stops until {at} leads, and then gets the data from there");
+        lines.push(line);
     }
     let broken = found.broken.keys();
     lines.extend(broken.map(|it| format!("the Raft files of {it} move aside, and it joins again")));
-    for name in list_lost_machines(ctx, &found) {
-        lines.extend(calls![
-            "{name} leaves the cluster, and must not start on its old data"
-        ]);
-    }
+    let leaves = |name| format!("{name} leaves the cluster, and must not start on its old data");
+    lines.extend(list_lost_machines(ctx, &found).into_iter().map(leaves));
     if found.has_leader && !lines.is_empty() {
         lines.push("the other members serve clients meanwhile".to_owned());
     }

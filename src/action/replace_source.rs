@@ -22,11 +22,10 @@ fn has_migrated_data(ctx: &Context) -> bool {
 /// After a migration, the evidence records the process: a later one may have served clients.
 async fn evidence(ctx: &Context, first: &str) -> Result<Evidence> {
     let evidence = Evidence::new(format!("{first} reports Raft storage"));
-    Ok(if has_migrated_data(ctx) {
-        evidence.with(&voter_processes(ctx).await?)
-    } else {
-        evidence
-    })
+    if !has_migrated_data(ctx) {
+        return Ok(evidence);
+    }
+    Ok(evidence.with(&voter_processes(ctx).await?))
 }
 
 /// Starts a server that unseals itself, and ends the outage when it leads.

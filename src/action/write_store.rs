@@ -54,11 +54,8 @@ impl Action for WriteStore {
         // Only a whole store that was compared gets in place, and a server may have started on it.
         let is_written = ctx.find::<RestoredVoters>().is_some()
             || ctx.earlier_intents() > 0 && is_serving(ctx).await?;
-        Ok(if is_written {
-            Observation::Done(describe_new_store(ctx, WRITTEN)?)
-        } else {
-            Observation::Pending
-        })
+        let evidence = is_written.then(|| describe_new_store(ctx, WRITTEN));
+        Ok(Observation::from_evidence(evidence.transpose()?))
     }
 
     fn estimate(&self, estimate: &mut EstimateBuilder) {

@@ -35,22 +35,16 @@ impl AutoSeal {
     /// `has` tells whether its runbook has a kind of action.
     pub(crate) fn describe_left_out(state: &State, has: impl Fn(&str) -> bool) -> Option<String> {
         fact::<Self>(state)?;
-        let left_out = [
-            (
-                fact::<TrialResult>(state).is_some_and(|it| it.decrypted == 0),
-                "the decryption of each entry in the trial (it needs a root token)",
-            ),
-            (
-                has("compare-configuration") && fact::<MatchingConfiguration>(state).is_none(),
-                "mounts, auth methods, policies and audit devices, as the API shows them",
-            ),
-            (
-                has("compare-entries") && fact::<EntryComparison>(state).is_none(),
-                "the entries of each member after its start, and the list of voters",
-            ),
-        ];
-        let names = left_out.into_iter().filter(|it| it.0).map(|it| it.1);
-        let names: Vec<&str> = names.collect();
+        let mut names = Vec::new();
+        if fact::<TrialResult>(state).is_some_and(|it| it.decrypted == 0) {
+            names.push("the decryption of each entry in the trial (it needs a root token)");
+        }
+        if has("compare-configuration") && fact::<MatchingConfiguration>(state).is_none() {
+            names.push("mounts, auth methods, policies and audit devices, as the API shows them");
+        }
+        if has("compare-entries") && fact::<EntryComparison>(state).is_none() {
+            names.push("the entries of each member after its start, and the list of voters");
+        }
         (!names.is_empty()).then(|| names.join("; "))
     }
 }

@@ -7,9 +7,8 @@ pub use crate::model::ClusterAddress;
 impl ClusterAddress {
     /// Returns a client for the member. It trusts the certificate for any name.
     pub fn connect(&self) -> Result<HttpNode> {
-        let certificate = self.certificate.as_ref().map(|it| it.clone().into_bytes());
         let transport = Transport {
-            certificate,
+            certificate: self.certificate.clone().map(String::into_bytes),
             ..Transport::default()
         };
         Ok(HttpNode::over(&self.api, &self.api, &transport)?)

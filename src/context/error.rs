@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use itertools::Itertools;
+
 use crate::model::Finding;
 
 /// The result of an action or a check.
@@ -40,7 +42,7 @@ pub enum Error {
         why: String,
     },
     /// Preflight checks failed, and nothing was changed.
-    #[error("{} of {of} checks failed: {}", failed.len(), ids(failed))]
+    #[error("{} of {of} checks failed: {}", failed.len(), failed.iter().map(|it| &it.id).join(", "))]
     Preflight {
         /// The failed checks.
         failed: Vec<Finding>,
@@ -100,11 +102,6 @@ pub enum Error {
     /// The journal could not be written.
     #[error("{0}")]
     Journal(String),
-}
-
-fn ids(findings: &[Finding]) -> String {
-    let ids: Vec<&str> = findings.iter().map(|finding| finding.id.as_str()).collect();
-    ids.join(", ")
 }
 
 impl Error {

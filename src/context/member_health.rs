@@ -27,18 +27,13 @@ pub async fn observe_member_health(
     leaving: &[String],
 ) -> Result<MemberHealth> {
     let read = async || {
-        let mut health = MemberHealth::default();
+        let (mut up, mut down) = (Vec::new(), Vec::new());
         for state in node.autopilot_state(token).await?.into_values() {
             if !leaving.contains(&state.id) {
-                let group = if state.healthy {
-                    &mut health.up
-                } else {
-                    &mut health.down
-                };
-                group.push(state.id);
+                if state.healthy { &mut up } else { &mut down }.push(state.id);
             }
         }
-        Ok(health)
+        Ok(MemberHealth { up, down })
     };
     let all_up = async || {
         let health = read().await?;

@@ -80,8 +80,7 @@ impl Diagnosis {
              8201 between them. To give up the data of some, add --gone NAME,NAME",
             newest.peers.len()
         );
-        let peers = newest.peers.iter().map(String::as_str);
-        let mut others: Vec<&str> = peers.collect();
+        let mut others: Vec<&str> = newest.peers.iter().map(String::as_str).collect();
         others.retain(|it| !self.members.iter().chain(gone).any(|name| name == it));
         ensure!(
             others.is_empty(),

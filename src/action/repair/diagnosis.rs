@@ -31,10 +31,8 @@ pub(super) async fn find_leader(ctx: &Context) -> Result<Option<Arc<dyn Node>>> 
     };
     let token = Keys::find_old(ctx).await?.token;
     // A standby forwards calls only a moment after the election.
-    let is_reached = !matches!(
-        node.autopilot_state(&token).await,
-        Err(bao::Error::Redirected { .. })
-    );
+    let state = node.autopilot_state(&token).await;
+    let is_reached = !matches!(state, Err(bao::Error::Redirected { .. }));
     Ok((is_reached && has_quorum(node.as_ref(), &token).await).then_some(node))
 }
 
@@ -66,15 +64,11 @@ pub(super) async fn open_members(
     let (is_ordered, mut broken) = (platform.has_ordered_start().await?, BTreeMap::new());
     for member in platform.members() {
         let open = async {
-            ensure!(
-                !gone.contains(&platform.node_id(&member)?),
-                "--gone names it"
-            );
+            let name = platform.node_id(&member)?;
+            ensure!(!gone.contains(&name), "--gone names it");
             if platform.instance(&member).await?.is_none() {
-                ensure!(
-                    !is_ordered || broken.is_empty(),
-                    "it cannot start before those ahead of it"
-                );
+                let can_start = !is_ordered || broken.is_empty();
+                ensure!(can_start, "it cannot start before those ahead of it");
                 ensure!(
                     platform.has_controller() || platform.volume(&member).await?.raft_files,
                     "it has no store"
@@ -115,10 +109,8 @@ async fn check_peers(ctx: &Context, leader: &dyn Node) -> Result<()> {
     let (keys, gone) = (Keys::find_old(ctx).await?, ctx.list_gone());
     let peers = leader.raft_configuration(&keys.token).await?.servers;
     for member in &ctx.platform.members() {
-        let (id, name) = (
-            read_raft_id(ctx, member).await?,
-            ctx.platform.node_id(member)?,
-        );
+        let id = read_raft_id(ctx, member).await?;
+        let name = ctx.platform.node_id(member)?;
         ensure!(
             peers.iter().any(|it| it.node_id == id)
                 || gone.contains(&name)
@@ -137,14 +129,11 @@ async fn examine_followers(ctx: &Context, leader: &dyn Node, found: &mut Diagnos
     let keys = Keys::find_old(ctx).await?;
     let known = Vec::from_iter(found.broken.keys().cloned());
     let health = observe_member_health(ctx, leader, &keys.token, &known).await?;
-    check_gone(ctx, found, |it| {
-        health.up.contains(it) || health.down.contains(it)
-    })?;
+    let is_peer = |it: &String| health.up.contains(it) || health.down.contains(it);
+    check_gone(ctx, found, is_peer)?;
     for name in list_lost_machines(ctx, found) {
-        ensure!(
-            !health.up.contains(&name),
-            "{name} is not gone: it follows the leader"
-        );
+        let is_up = health.up.contains(&name);
+        ensure!(!is_up, "{name} is not gone: it follows the leader");
     }
     for (member, name) in ctx.platform.members().iter().zip(&found.members) {
         let (id, leads) = (read_raft_id(ctx, member).await?, member == leader.name());
@@ -159,13 +148,12 @@ async fn examine_followers(ctx: &Context, leader: &dyn Node, found: &mut Diagnos
         } else {
             Some("it does not follow the leader".to_owned())
         };
-        if let Some(fault) = &fault {
-            ensure!(
-                !leads,
-                "the others would get their data from {name}, but {fault}. `bao operator step-down` lets another member lead"
-            );
-        }
-        found.broken.extend(fault.map(|it| (name.clone(), it)));
+        let Some(fault) = fault else { continue };
+        ensure!(
+            !leads,
+            "the others would get their data from {name}, but {fault}. `bao operator step-down` lets another member lead"
+        );
+        found.broken.insert(name.clone(), fault);
     }
     Ok(remove_file(&ctx.file(CLUSTER_SNAPSHOT))?)
 }
@@ -207,15 +195,12 @@ pub(super) async fn examine_members(ctx: &Context, armed: &Armed) -> Result<Outc
         found.has_leader = true;
         check_peers(ctx, leader.as_ref()).await?;
         examine_followers(ctx, leader.as_ref(), &mut found).await?;
-        format!(
-            "there is a leader, and {} broken member(s)",
-            found.broken.len()
-        )
+        let broken = found.broken.len();
+        format!("there is a leader, and {broken} broken member(s)")
     } else {
         found.stores = read_stores(ctx).await?;
-        check_gone(ctx, &found, |name| {
-            found.stores.iter().any(|it| it.peers.contains(name))
-        })?;
+        let is_peer = |name: &String| found.stores.iter().any(|it| it.peers.contains(name));
+        check_gone(ctx, &found, is_peer)?;
         // A member that is unsealed now may never be again (trap 71).
         if let Some(newest) = found.find_newest().filter(|_| ctx.auto_seal().is_some()) {
             let snapshot = read_file(ctx, ctx.file(&newest.file)).await?.to_snapshot();

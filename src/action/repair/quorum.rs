@@ -26,9 +26,8 @@ pub(super) async fn save_stores(ctx: &Context, armed: &Armed) -> Result<Outcome>
     );
     if let Some(leader) = leader {
         let (keys, file) = (Keys::find_old(ctx).await?, ctx.file(BACKUP_SNAPSHOT));
-        leader
-            .save_snapshot(&keys.token, &file, ctx.meter.as_ref())
-            .await?;
+        let meter = ctx.meter.as_ref();
+        leader.save_snapshot(&keys.token, &file, meter).await?;
         let summary = format!("the leader's snapshot is {}", file.display());
         if let Some(flaw) = read_file(ctx, file).await?.find_flaw(&keys)? {
             bail!("{summary}, but {flaw}");
@@ -87,11 +86,8 @@ pub(super) async fn place_store(ctx: &Context, armed: &Armed) -> Result<Outcome>
         }
     }
     let (snapshot, store) = (ctx.file(&chosen.file), ctx.file(WRITTEN_STORE));
-    ensure!(
-        snapshot.is_file(),
-        "this machine lacks {}. {REPAIR_AGAIN}",
-        snapshot.display()
-    );
+    let (exists, path) = (snapshot.is_file(), snapshot.display());
+    ensure!(exists, "this machine lacks {path}. {REPAIR_AGAIN}");
     let (voter, out) = (platform.identify_voter(&first).await?, store.clone());
     blocking(move || write_recovered_store(&snapshot, voter, index, &out)).await?;
     let (members, label) = (platform.members(), broken_label(ctx));
@@ -113,19 +109,13 @@ pub(super) async fn return_stores(ctx: &Context, armed: &Armed) -> Result<String
         return kept();
     }
     ctx.stop_members(armed).await?;
-    let (written, found) = (
-        find_chosen(ctx)?.index + INDEX_GAP,
-        read_index(ctx, &first).await?,
-    );
+    let written = find_chosen(ctx)?.index + INDEX_GAP;
+    let found = read_index(ctx, &first).await?;
     // A store that a server has got and that is unreadable now may have writes too.
     let was_started = ctx.state.count_intents("rejoin-members") > 0;
     let label = rollback_label(ctx);
-    let is_returning = platform
-        .volume(&first)
-        .await?
-        .raft_aside
-        .iter()
-        .any(|it| it.contains(&label));
+    let aside = platform.volume(&first).await?.raft_aside;
+    let is_returning = aside.iter().any(|it| it.contains(&label));
     if found == written {
         platform
             .stop_and_move_raft_aside(&platform.members(), &label, armed)
@@ -134,10 +124,9 @@ pub(super) async fn return_stores(ctx: &Context, armed: &Armed) -> Result<String
         return kept();
     }
     platform.discard_migration(&first, armed).await?;
+    let broken = broken_label(ctx);
     for member in platform.members() {
-        platform
-            .return_raft_files(&member, &broken_label(ctx), armed)
-            .await?;
+        platform.return_raft_files(&member, &broken, armed).await?;
     }
     Ok("each member has its own Raft files again".to_owned())
 }

@@ -14,10 +14,8 @@ const RETRY_JOIN: Duration = Duration::from_secs(15);
 const VOTE_LIMIT: Duration = Duration::from_mins(5);
 
 async fn is_peer(ctx: &Context, id: &str, keys: &Keys) -> Result<bool> {
-    let peers = await_leader(ctx)
-        .await?
-        .raft_configuration(&keys.token)
-        .await?;
+    let leader = await_leader(ctx).await?;
+    let peers = leader.raft_configuration(&keys.token).await?;
     Ok(peers.servers.iter().any(|it| it.node_id == id))
 }
 
@@ -39,23 +37,17 @@ async fn join(ctx: &Context, member: &str, keys: &Keys, armed: &Armed) -> Result
     let limit = named
         .as_ref()
         .map_or(RETRY_JOIN, |_| Duration::from_secs(1));
-    if await_status(ctx, node, &what, limit, |it| it.initialized)
-        .await
-        .is_ok()
-    {
+    let joined = await_status(ctx, node, &what, limit, |it| it.initialized).await;
+    if joined.is_ok() {
         unseal_node(ctx, node, keys, armed).await?;
     } else {
-        let own = ClusterAddress::new(
-            await_leader(ctx).await?.leader().await?.leader_address,
-            None,
-        );
+        let address = await_leader(ctx).await?.leader().await?.leader_address;
+        let own = ClusterAddress::new(address, None);
         join_and_unseal(ctx, node, &named.unwrap_or(own), keys, armed).await?;
     }
     let id = read_raft_id(ctx, member).await?;
-    ensure!(
-        is_peer(ctx, &id, keys).await?,
-        "{member} is unsealed, and no peer of the leader"
-    );
+    let is_peer = is_peer(ctx, &id, keys).await?;
+    ensure!(is_peer, "{member} is unsealed, and no peer of the leader");
     Ok(())
 }
 
@@ -113,15 +105,12 @@ pub(super) async fn rejoin_members(ctx: &Context, armed: &Armed) -> Result<Outco
         let all = voters.len();
         voters.retain(|it| it.voter && health.get(&it.node_id).is_some_and(|it| it.healthy));
         let seen = format!("{} of {all} peer(s) are healthy voters", voters.len());
-        let holds = ids
-            .iter()
-            .all(|id| voters.iter().any(|it| it.node_id == *id));
+        let votes = |id: &String| voters.iter().any(|it| it.node_id == *id);
+        let holds = ids.iter().all(votes);
         Ok(Readiness::ready_if(holds, (leader, seen.clone()), seen))
     };
-    let pause = Duration::from_secs(1);
-    let (leader, seen) = ctx
-        .wait_for("the members to vote", VOTE_LIMIT, pause, observe)
-        .await?;
+    let (what, pause) = ("the members to vote", Duration::from_secs(1));
+    let (leader, seen) = ctx.wait_for(what, VOTE_LIMIT, pause, observe).await?;
     let mut source: Source = ctx.fact()?;
     source.cluster_id = leader.seal_status().await?.cluster_id.unwrap_or_default();
     let result = Achievement(format!("{seen}; {joined} joined again"));

@@ -17,11 +17,10 @@ pub(super) async fn read_store(
         return Ok(None);
     }
     let path = ctx.file(file);
-    let saved = match platform
-        .save_moved_store(member, ".", &path, ctx.meter.as_ref())
-        .await
-    {
-        Err(Storage(StorageError::RaftStore { .. })) => None,
+    let saved = platform.save_moved_store(member, ".", &path, ctx.meter.as_ref());
+    let mut saved = match saved.await {
+        Ok(Some(saved)) => saved,
+        Ok(None) | Err(Storage(StorageError::RaftStore { .. })) => return Ok(None),
         // It may have the last writes.
         Err(error) if !error.is_transient() => {
             let flag = format_gone(&ctx.list_gone(), &[&name]);
@@ -29,25 +28,19 @@ pub(super) async fn read_store(
                 "cannot read the store of {name}: {error}. To continue without its writes, add {flag}"
             )
         }
-        saved => saved?,
-    };
-    let Some(saved) = saved else {
-        return Ok(None);
+        Err(error) => return Err(error.into()),
     };
     // Pods without `setNodeId` have random ids, which are lost with their volumes.
-    let are_pods = platform.has_controller() && saved.members.len() == platform.members().len();
+    if platform.has_controller() && saved.members.len() == platform.members().len() {
+        saved.members = platform.members();
+    }
+    let snapshot = read_file(ctx, path).await?;
     Ok(Some(MemberStore {
         member: name,
         file: file.to_owned(),
         index: saved.index,
-        peers: if are_pods {
-            platform.members()
-        } else {
-            saved.members
-        },
-        flaw: read_file(ctx, path)
-            .await?
-            .find_flaw(&Keys::find_old(ctx).await?)?,
+        peers: saved.members,
+        flaw: snapshot.find_flaw(&Keys::find_old(ctx).await?)?,
     }))
 }
 

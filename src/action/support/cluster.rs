@@ -84,6 +84,16 @@ pub async fn await_status(
     ctx.wait_for(what, limit, pause, observe).await
 }
 
+/// Waits until a member answers, and returns its status.
+pub(crate) async fn await_answer(
+    ctx: &Context,
+    member: &str,
+    limit: Duration,
+) -> Result<SealStatus> {
+    let (node, what) = (ctx.node(member)?, format!("{member} to answer"));
+    await_status(ctx, node.as_ref(), &what, limit, |_| true).await
+}
+
 /// Waits until a member reports the source's `cluster_id`: neither health nor a 200 shows that.
 pub async fn await_cluster_id(ctx: &Context, member: &str, cluster_id: &str) -> Result<()> {
     let node = ctx.node(member)?;
@@ -294,20 +304,20 @@ pub(super) async fn give_shares(
         node.reset_unseal(armed).await?;
     }
     let needed = status.t.max(1);
-    let shares = keys.split_into(needed).ok_or_else(|| Error::WrongKey {
+    let wrong_key = |why| Error::WrongKey {
         member: node.name().to_owned(),
-        why: "the shares do not belong together".to_owned(),
-    })?;
-    for (given, share) in shares.iter().enumerate() {
-        let taken = given + 1;
+        why,
+    };
+    let shares = keys.split_into(needed);
+    let shares = shares.ok_or_else(|| wrong_key("the shares do not belong together".to_owned()))?;
+    for (taken, share) in (1..).zip(&shares) {
         ctx.meter
             .waiting(&format!("{} takes share {taken} of {needed}", node.name()));
         let answer = if status.migration {
             node.unseal_to_migrate(share, armed).await
         } else {
-            node.unseal(share, Duration::from_mins(1), armed)
-                .await
-                .map(drop)
+            let limit = Duration::from_mins(1);
+            node.unseal(share, limit, armed).await.map(drop)
         };
         if let Err(error) = answer {
             // Source: `getRecoveryKeyInternal` of OpenBao. The recovery keys were not compared yet.
@@ -318,10 +328,7 @@ pub(super) async fn give_shares(
                 node.name()
             );
             if let Some(400) = error.status() {
-                return Err(Error::WrongKey {
-                    member: node.name().to_owned(),
-                    why: error.to_string(),
-                });
+                return Err(wrong_key(error.to_string()));
             }
             // The last share of a joining follower blocks until the join is complete: the status
             // that the caller waits for tells the outcome.
@@ -376,9 +383,8 @@ pub async fn observe_client_writes(ctx: &Context) -> Result<Option<String>> {
         return Ok(None);
     }
     // A store that cannot be read must not keep the source from serving. It is moved aside, and stays.
-    Ok(super::parity::exact::find_served_store(ctx)
-        .await
-        .unwrap_or_default())
+    let served = super::parity::exact::find_served_store(ctx).await;
+    Ok(served.unwrap_or_default())
 }
 
 /// Refuses a member whose volume has Raft files: a server on Raft would use them.
@@ -465,8 +471,7 @@ pub async fn clear_followers(ctx: &Context, followers: &[String], armed: &Armed)
             Ok(Readiness::Ready(moved.map_err(|_| Error::refused(why))??))
         };
         let (what, pause) = (format!("the volume of {member}"), Duration::from_secs(1));
-        let cleared = ctx.wait_for(&what, CLEAR_LIMIT, pause, observe).await;
-        if let Err(error) = cleared {
+        if let Err(error) = ctx.wait_for(&what, CLEAR_LIMIT, pause, observe).await {
             note_raft_files(ctx, member, &error);
         }
     };

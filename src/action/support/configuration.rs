@@ -46,13 +46,9 @@ fn compare_rows<T: PartialEq + Debug>(
     found: &BTreeMap<String, T>,
     differences: &mut Vec<String>,
 ) {
-    for (path, row) in expected {
-        match found.get(path) {
-            None => differences.push(format!("{kind} {path} is missing")),
-            Some(other) if other != row => {
-                differences.push(format!("{kind} {path} is {other:?}, was {row:?}"));
-            }
-            Some(_) => {}
-        }
-    }
+    let compare = |(path, row): (&String, &T)| match found.get(path) {
+        None => Some(format!("{kind} {path} is missing")),
+        Some(other) => (other != row).then(|| format!("{kind} {path} is {other:?}, was {row:?}")),
+    };
+    differences.extend(expected.iter().filter_map(compare));
 }

@@ -1,6 +1,6 @@
 //! Observes whether the new cluster serves clients, could do so, or never has.
 
-use super::cluster::{active_member, await_status, voter_processes};
+use super::cluster::{active_member, await_answer, voter_processes};
 use super::parity::exact::find_served_store;
 use crate::action::prelude::*;
 
@@ -25,9 +25,7 @@ pub(crate) async fn is_stopped(ctx: &Context) -> Result<bool> {
     }
     for member in ctx.running().await? {
         // A source that has just started does not answer yet.
-        let (node, what) = (ctx.node(&member)?, format!("{member} to answer"));
-        let limit = Duration::from_secs(15);
-        let status = await_status(ctx, node.as_ref(), &what, limit, |_| true).await?;
+        let status = await_answer(ctx, &member, Duration::from_secs(15)).await?;
         if status.initialized && status.storage_type == StorageKind::Raft.name() {
             return Ok(false);
         }

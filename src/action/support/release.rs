@@ -1,5 +1,7 @@
 //! The release: its switch to Raft, and the automation that may change it.
 
+use itertools::Itertools;
+
 use crate::action::prelude::*;
 use crate::context::ADD_MEMBERS;
 use crate::journal::ActionState;
@@ -86,18 +88,14 @@ pub async fn route_clients(ctx: &Context, member: Option<String>, armed: &Armed)
 
 /// Says where Services send clients.
 pub fn describe_routes(services: &[ClientService], member: Option<String>) -> String {
-    let names: Vec<&str> = services.iter().map(|it| it.name.as_str()).collect();
-    let to = member.map_or_else(
-        || "to every member".to_owned(),
-        |it| format!("only to {it}"),
-    );
-    format!("these Services send clients {to}: {}", names.join(", "))
+    let names = services.iter().map(|it| &it.name).join(", ");
+    let to = member.map_or("to every member".to_owned(), |it| format!("only to {it}"));
+    format!("these Services send clients {to}: {names}")
 }
 
 /// Joins the names of automation for a message.
 pub fn join_names<'a>(automation: impl IntoIterator<Item = &'a Automation>) -> String {
-    let names: Vec<String> = automation.into_iter().map(Automation::to_string).collect();
-    names.join(", ")
+    automation.into_iter().join(", ")
 }
 
 /// Refuses to continue while automation may change the release.

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::auto_unseal::await_own_unseal;
@@ -17,6 +17,7 @@ use crate::action::prelude::*;
 use crate::action::{JOIN_CLUSTER, RollTo};
 use crate::bao::{self, Node};
 use crate::files::{read_if_exists, remove_file, write_private};
+use crate::platform::ServerChange;
 
 /// The file with the name of a pass, and the servers that ran when it began.
 pub const OUTDATED: &str = "outdated.json";
@@ -165,9 +166,8 @@ pub async fn await_write(
             written => Ok(written.map(|()| Readiness::Ready(node))?),
         }
     };
-    let node = ctx
-        .wait_for("the cluster to take a write", LIMIT, PAUSE, write)
-        .await?;
+    let what = "the cluster to take a write";
+    let node = ctx.wait_for(what, LIMIT, PAUSE, write).await?;
     let index = node.leader().await?.raft_applied_index;
     for member in members {
         await_applied_index(ctx, ctx.node(member)?.as_ref(), index).await?;
@@ -191,10 +191,8 @@ pub async fn await_caught_up(ctx: &Context, members: &[String], armed: &Armed) -
         let voters = read_voters(ctx, node.as_ref()).await?;
         let last = |it: &Value| it["last_index"].as_u64().unwrap_or_default();
         let needed = *needed.get_or_insert_with(|| voters.iter().map(last).fold(index, u64::max));
-        let Some(late) = voters
-            .iter()
-            .find(|it| it["healthy"] != true || last(it) < needed)
-        else {
+        let is_late = |it: &&Value| it["healthy"] != true || last(it) < needed;
+        let Some(late) = voters.iter().find(is_late) else {
             return Ok(());
         };
         ensure!(
@@ -220,10 +218,10 @@ pub async fn open_server(
         return Ok(());
     }
     let status = node.seal_status().await?;
+    let name = node.name();
     ensure!(
         status.initialized,
-        "{} has no data, and is no member of the cluster",
-        node.name()
+        "{name} has no data, and is no member of the cluster"
     );
     if status.recovery_seal && !status.migration && !is_migrating {
         return await_own_unseal(ctx, node).await;
@@ -233,13 +231,11 @@ pub async fn open_server(
     if given.is_err() && node.leader().await.is_err() {
         return given;
     }
-    let observe = async || {
-        Ok(node.leader().await.map_or_else(
-            |it| Readiness::NotYet(it.to_string()),
-            |_| Readiness::Ready(()),
-        ))
+    let observe = async || match node.leader().await {
+        Ok(_) => Ok(Readiness::Ready(())),
+        Err(error) => Ok(Readiness::NotYet(error.to_string())),
     };
-    let what = format!("{} to be unsealed", node.name());
+    let what = format!("{name} to be unsealed");
     ctx.wait_for(&what, LIMIT, PAUSE, observe).await
 }
 
@@ -259,36 +255,29 @@ pub struct Pass<'a> {
     ctx: &'a Context,
     /// The id of each server that ran when the pass began, by member.
     outdated: BTreeMap<String, String>,
-    /// The version that the members get, if it changes.
-    version: Option<&'a str>,
-    is_migrating: bool,
+    /// The version or the seal that the members get.
+    change: &'a ServerChange,
 }
 
 impl<'a> Pass<'a> {
     /// Continues the pass of this name, or begins it. Without its file, each member restarts once more.
-    pub async fn open(
-        ctx: &'a Context,
-        name: &str,
-        change: &'a crate::platform::ServerChange,
-    ) -> Result<Self> {
+    pub async fn open(ctx: &'a Context, name: &str, change: &'a ServerChange) -> Result<Self> {
         let (file, name) = (ctx.file(OUTDATED), format!("{} {name}", ctx.run));
         let kept =
             read_if_exists(&file)?.and_then(|it| serde_json::from_slice::<(String, _)>(&it).ok());
-        let mut pass = Self {
-            ctx,
-            outdated: BTreeMap::new(),
-            version: change.version.as_deref(),
-            is_migrating: change.is_migrating(),
+        let outdated = if let Some((_, outdated)) = kept.filter(|it| it.0 == name) {
+            outdated
+        } else {
+            let running = voter_processes(ctx).await?.instances.into_iter();
+            let outdated: BTreeMap<_, _> = running.map(|(member, it)| (member, it.id)).collect();
+            write_private(&file, json!((name, &outdated)).to_string().as_bytes())?;
+            outdated
         };
-        if let Some((_, outdated)) = kept.filter(|it| it.0 == name) {
-            pass.outdated = outdated;
-            return Ok(pass);
-        }
-        let running = voter_processes(ctx).await?.instances.into_iter();
-        pass.outdated = running.map(|(member, it)| (member, it.id)).collect();
-        let text = serde_json::json!((name, &pass.outdated)).to_string();
-        write_private(&file, text.as_bytes())?;
-        Ok(pass)
+        Ok(Self {
+            ctx,
+            outdated,
+            change,
+        })
     }
 
     /// Forgets the last pass, before the release changes.
@@ -300,7 +289,7 @@ impl<'a> Pass<'a> {
         let Some(instance) = self.ctx.platform.instance(member).await? else {
             return Ok(true);
         };
-        Ok(match self.version {
+        Ok(match self.change.version.as_deref() {
             Some(version) => self.ctx.node(member)?.seal_status().await?.version != version,
             None => self.outdated.get(member) == Some(&instance.id),
         })
@@ -311,41 +300,34 @@ impl<'a> Pass<'a> {
         let observe = async || {
             let mut members = Vec::new();
             for member in self.ctx.platform.members() {
-                match observe_role(self.ctx, &member).await {
-                    Ok(role) => {
-                        members.push((role, member.clone(), self.is_outdated(&member).await?));
-                    }
+                let role = match observe_role(self.ctx, &member).await {
                     // It is being unsealed.
                     Err(error) if matches!(error.status(), Some(500 | 503)) => {
                         return Ok(Readiness::NotYet(error.to_string()));
                     }
-                    Err(error) => return Err(error),
-                }
+                    role => role?,
+                };
+                members.push((role, member.clone(), self.is_outdated(&member).await?));
             }
             members.sort();
             Ok(Readiness::Ready(members))
         };
-        self.ctx
-            .wait_for("each member to answer", LIMIT, PAUSE, observe)
-            .await
+        let what = "each member to answer";
+        self.ctx.wait_for(what, LIMIT, PAUSE, observe).await
     }
 
     /// Restarts outdated members until the pass has reached `to`. Returns those that it restarted.
     pub async fn run(&self, to: RollTo, armed: &Armed) -> Result<Vec<String>> {
         let (ctx, mut restarted) = (self.ctx, Vec::new());
-        let (keys, voters) = (
-            Keys::find_old(ctx).await?,
-            ctx.fact::<CheckedCluster>()?.voters,
-        );
+        let keys = Keys::find_old(ctx).await?;
+        let voters = ctx.fact::<CheckedCluster>()?.voters;
         let mut has_stepped_down = false;
         // The trial has tested the shares, but they may have changed since its process ended.
         let mut are_tested = !ctx.state.was_done_earlier("try-change");
         loop {
             let members = self.observe().await?;
             // Clients need a majority, so those that do not serve come first.
-            if let Some((_, member, is_outdated)) =
-                members.first().filter(|it| it.0 <= Role::Sealed)
-            {
+            if let Some((Role::Down | Role::Sealed, member, is_outdated)) = members.first() {
                 restarted.extend(is_outdated.then(|| member.clone()));
                 self.open_member(member, *is_outdated, &keys, armed).await?;
                 continue;
@@ -406,30 +388,27 @@ impl<'a> Pass<'a> {
             ctx.platform.restart_server(member, armed).await?;
             // The kubelet may report a server after it has answered.
             let observe = async || {
-                Ok(if self.is_outdated(member).await? {
-                    let hint = ctx.platform.diagnosis_hint(member);
-                    Readiness::NotYet(format!(
-                        "it has restarted, but something sets them back; {hint}"
-                    ))
-                } else {
-                    Readiness::Ready(())
-                })
+                if !self.is_outdated(member).await? {
+                    return Ok(Readiness::Ready(()));
+                }
+                let hint = ctx.platform.diagnosis_hint(member);
+                let seen = format!("it has restarted, but something sets them back; {hint}");
+                Ok(Readiness::NotYet(seen))
             };
             let what = format!("{member} to run with the new settings");
             ctx.wait_for(&what, LIMIT, PAUSE, observe).await?;
         }
         let node = ctx.node(member)?;
-        open_server(ctx, node.as_ref(), keys, self.is_migrating, armed).await
+        open_server(ctx, node.as_ref(), keys, self.change.is_migrating(), armed).await
     }
 
     async fn step_down(&self, leader: &str, keys: &Keys, armed: &Armed) -> Result<()> {
         let (ctx, node) = (self.ctx, self.ctx.node(leader)?);
-        if let Some(version) = self.version.filter(|_| has_remote_voters(ctx)) {
+        let version = self.change.version.as_deref();
+        if let Some(version) = version.filter(|_| has_remote_voters(ctx)) {
             let voters = read_voters(ctx, node.as_ref()).await?;
-            if let Some(old) = voters
-                .iter()
-                .find(|it| it["status"] != "leader" && it["version"] != version)
-            {
+            let is_old = |it: &&Value| it["status"] != "leader" && it["version"] != version;
+            if let Some(old) = voters.iter().find(is_old) {
                 bail!(
                     "{leader} leads, and is the last to restart: give {} OpenBao {version} first, then resume",
                     old["id"]

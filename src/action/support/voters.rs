@@ -55,16 +55,13 @@ async fn observe_indexes(
     leader: &str,
     expected: u32,
 ) -> Result<Readiness<Evidence>> {
-    let (index, source) = (
-        ctx.node(leader)?.leader().await?.raft_applied_index,
-        ctx.fact::<Source>()?,
-    );
+    let index = ctx.node(leader)?.leader().await?.raft_applied_index;
+    let source: Source = ctx.fact()?;
     for member in ctx.platform.members().iter().take(expected as usize) {
         let node = ctx.node(member)?;
         if node.seal_status().await?.cluster_id.as_ref() != Some(&source.cluster_id) {
-            return Ok(Readiness::NotYet(format!(
-                "{member} is not in the source's cluster"
-            )));
+            let seen = format!("{member} is not in the source's cluster");
+            return Ok(Readiness::NotYet(seen));
         }
         await_applied_index(ctx, node.as_ref(), index).await?;
     }
@@ -77,8 +74,7 @@ async fn observe_indexes(
 ///
 /// It answers for the cluster as well.
 async fn has_leader_elsewhere(ctx: &Context) -> bool {
-    let members = ctx.platform.members();
-    let [only] = &members[..] else {
+    let [only] = &ctx.platform.members()[..] else {
         return false;
     };
     let observe = async { Ok::<_, Error>(ctx.node(only)?.leader().await?.leader_address) };
