@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use indicatif::HumanBytes;
 
-use super::{Findings, other_cluster, plan_repository};
+use super::{Findings, RETIRED_KEY, other_cluster, plan_repository};
 use crate::bao::{SealStatus, read_shares};
 use crate::context::{Context, Result, blocking};
 use crate::event::Fanout;
@@ -64,11 +64,8 @@ impl HealthCheck<'_> {
         if let Err(error) = ctx.platform.volume(&ctx.first()?).await {
             let why =
                 format!("not checked if a volume has data that has not moved to Raft: {error}");
-            found.warn(
-                "data-left-behind",
-                why,
-                "if secrets are missing: `baoctl docs rescue`",
-            );
+            let hint = "if secrets are missing: `baoctl docs rescue`";
+            found.warn("data-left-behind", why, hint);
         }
         let Some((_, status)) = serving.first() else {
             return Ok((found.list, Vec::new()));
@@ -90,11 +87,10 @@ impl HealthCheck<'_> {
             None if ctx.platform.stops_sealed_source() => {
                 found.add(check_timer(&ctx.first()?, &schedule));
             }
-            None => found.warn(
-                "raft-backup",
-                "local servers have no schedule",
-                format!("`{}`", (self.command)("backup")),
-            ),
+            None => {
+                let hint = self.suggest("backup");
+                found.warn("raft-backup", "local servers have no schedule", hint);
+            }
         }
         for (member, _) in &serving {
             let volume = ctx.platform.volume(member).await.map_err(Into::into);
@@ -104,18 +100,17 @@ impl HealthCheck<'_> {
         }
         self.check_repository(&mut found).await?;
         let mut next = self.list_improvements(status, voters);
-        if found
-            .list
-            .iter()
-            .any(|it| it.message == super::RETIRED_KEY[0])
-        {
-            next = vec![(
-                "before any other change",
-                (self.command)("rotate-keys --shares N --threshold N"),
-            )];
+        if found.list.iter().any(|it| it.message == RETIRED_KEY[0]) {
+            let rotate = (self.command)("rotate-keys --shares N --threshold N");
+            next = vec![("before any other change", rotate)];
         }
         next.retain(|_| found.list.iter().all(|it| it.status != CheckStatus::Fail));
         Ok((found.list, next))
+    }
+
+    /// Returns a command on this target, as a hint shows it.
+    fn suggest(&self, command: &str) -> String {
+        format!("`{}`", (self.command)(command))
     }
 
     async fn check_unsealer(&self, status: &SealStatus, found: &mut Findings) {
@@ -148,18 +143,14 @@ impl HealthCheck<'_> {
             return Ok(());
         };
         let id = "repository-change";
-        let land = format!(
-            "land --repo {}",
-            crate::model::quote(&plan.root.to_string_lossy())
-        );
-        let hint = format!("`{}`", (self.command)(&land));
+        let root = crate::model::quote(&plan.root.to_string_lossy());
+        let hint = self.suggest(&format!("land --repo {root}"));
         match found.or_unknown(id, blocking(move || plan.prepare()).await) {
             Some(change) if change.is_empty() => found.pass(id, change.describe_empty()),
-            Some(change) => found.warn(
-                id,
-                format!("Git lacks: {}", change.titles.join("; ")),
-                &hint,
-            ),
+            Some(change) => {
+                let why = format!("Git lacks: {}", change.titles.join("; "));
+                found.warn(id, why, &hint);
+            }
             None => {}
         }
         if let Err(error) = super::compare_unseal_key(self.ctx).await {
@@ -169,25 +160,18 @@ impl HealthCheck<'_> {
     }
 
     fn list_improvements(&self, status: &SealStatus, voters: Option<usize>) -> Vec<NextStep> {
-        let is_host = self.ctx.platform.stops_sealed_source();
-        let steps = [
-            (voters == Some(1) && !is_host, "for three voters", "scale"),
-            (
-                !status.recovery_seal,
-                "for auto-unseal",
-                "migrate-seal --seal FILE",
-            ),
-            (
-                parse_version(&status.version) < vec![2, 7],
-                "for OpenBao 2.7",
-                "upgrade --to VERSION",
-            ),
-        ];
+        let mut steps = Vec::new();
+        if voters == Some(1) && !self.ctx.platform.stops_sealed_source() {
+            steps.push(("for three voters", (self.command)("scale")));
+        }
+        if !status.recovery_seal {
+            let command = (self.command)("migrate-seal --seal FILE");
+            steps.push(("for auto-unseal", command));
+        }
+        if parse_version(&status.version) < vec![2, 7] {
+            steps.push(("for OpenBao 2.7", (self.command)("upgrade --to VERSION")));
+        }
         steps
-            .iter()
-            .filter(|it| it.0)
-            .map(|it| (it.1, (self.command)(it.2)))
-            .collect()
     }
 }
 
@@ -195,32 +179,23 @@ impl Findings {
     /// Returns the value of a result, or warns that the check was not made.
     fn or_unknown<T>(&mut self, id: &str, result: Result<T>) -> Option<T> {
         let hint = "repeat the command. `baoctl docs policy` and `baoctl docs rbac` have the rights that it needs";
-        result
-            .map_err(|it| self.warn(id, format!("not checked: {it}"), hint))
-            .ok()
+        let warn = |it| self.warn(id, format!("not checked: {it}"), hint);
+        result.map_err(warn).ok()
     }
 }
 
 fn judge_space(member: &str, free: u64, data: u64) -> Finding {
-    let (id, hint) = (
-        "space-volumes",
-        "free some space there, or use a larger volume",
-    );
+    let id = "space-volumes";
+    let hint = "free some space there, or use a larger volume";
     let found = format!("{member} has {} free", HumanBytes(free));
     if free < SPARE_BYTES {
         Finding::fail(id, found, hint)
     } else if free < SPARE_BYTES + 2 * data {
-        Finding::warn(
-            id,
-            found + ", too little for a snapshot from the leader",
-            hint,
-        )
+        let why = found + ", too little for a snapshot from the leader";
+        Finding::warn(id, why, hint)
     } else if data == 0 {
-        Finding::warn(
-            id,
-            found + ", and the size of its data is unknown",
-            "give a token that may read snapshots",
-        )
+        let why = found + ", and the size of its data is unknown";
+        Finding::warn(id, why, "give a token that may read snapshots")
     } else {
         Finding::pass(id, found)
     }

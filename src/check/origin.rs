@@ -74,16 +74,11 @@ impl Origin {
     /// Refuses data of the Enterprise edition, and warns of entries that stay behind.
     pub(super) fn check(&self, findings: &mut Findings) {
         if let Some(key) = &self.enterprise {
-            findings.fail(
-                "data-edition",
-                format!("written by HashiCorp Vault Enterprise: it has the entry {key}"),
-                ENTERPRISE,
-            );
+            let found = format!("written by HashiCorp Vault Enterprise: it has the entry {key}");
+            findings.fail("data-edition", found, ENTERPRISE);
         } else if self.is_vault() {
-            findings.pass(
-                "data-edition",
-                "written by the community edition of HashiCorp Vault",
-            );
+            let found = "written by the community edition of HashiCorp Vault";
+            findings.pass("data-edition", found);
         }
         if self.plugins > 0 && self.is_vault() {
             findings.warn(
@@ -117,9 +112,8 @@ const ENTERPRISE: &str = "OpenBao cannot read its seal wrap, its replication and
 fn is_of_enterprise(key: &str) -> bool {
     let version = key.strip_prefix(VERSIONS);
     // OpenBao names its namespaces by UUIDs.
-    let namespace = key
-        .strip_prefix("namespaces/")
-        .and_then(|rest| rest.split_once('/'));
+    let below = key.strip_prefix("namespaces/");
+    let namespace = below.and_then(|rest| rest.split_once('/'));
     version.is_some_and(|version| version.contains(EDITION))
         || namespace.is_some_and(|(id, _)| uuid::Uuid::try_parse(id).is_err())
         || key == "core/license"

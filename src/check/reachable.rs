@@ -16,12 +16,10 @@ pub(super) fn pass(server: &str, label: &str, status: &SealStatus, findings: &mu
 pub(super) async fn fail(ctx: &Context, member: &str, error: &Error, findings: &mut Findings) {
     let log = ctx.read_log(member, 3).await;
     let (why, log) = (error.to_string(), log.join(" | "));
+    let alerts = ["CertificateRequired", "BadCertificate", "UnknownCA"];
     let hint = if why.contains("_CLIENT_") {
         "then repeat the command".to_owned()
-    } else if ["CertificateRequired", "BadCertificate", "UnknownCA"]
-        .iter()
-        .any(|it| why.contains(it))
-    {
+    } else if alerts.iter().any(|it| why.contains(it)) {
         bao::CLIENT_CERTIFICATE_HINT.to_owned()
     } else {
         format!("start {member} and unseal it. The end of its log: {log}")

@@ -1,7 +1,5 @@
 //! Checks before a repair. A member's fault is a warning here: it is the reason for the run.
 
-use secrecy::ExposeSecret;
-
 use super::{Findings, SnapshotFile, keys, release};
 use crate::context::{Context, Keys, Result, Source, token};
 use crate::model::StorageKind;
@@ -14,11 +12,8 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Opti
     }
     if release.find_stanza("initialize").is_some() {
         let hint = "remove it: each empty member would become a cluster of its own";
-        findings.fail(
-            "release-stanzas",
-            "the configuration has `initialize`",
-            hint,
-        );
+        let why = "the configuration has `initialize`";
+        findings.fail("release-stanzas", why, hint);
     }
     ctx.observe_auto_seal().await;
     let (id, mut threshold, mut leader) = ("server-reachable", 0, None);
@@ -47,17 +42,10 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Opti
     }
     let keys = keys::check_shares(ctx, findings, threshold).await?;
     // No login works without a leader, so this must not keep the run from making one.
-    if leader.is_none()
-        && keys
-            .as_ref()
-            .is_some_and(|it| it.token.expose_secret().is_empty())
-    {
+    if leader.is_none() && keys.as_ref().is_some_and(|it| !it.has_token()) {
         let why = "there is no token: the run will stop as soon as one member serves";
-        findings.warn(
-            "keys-token",
-            why,
-            "add --keys-file FILE, or log in then and resume",
-        );
+        let hint = "add --keys-file FILE, or log in then and resume";
+        findings.warn("keys-token", why, hint);
     }
     if let Some((leader, keys)) = leader.zip(keys) {
         findings.pass("raft-leader", format!("{} leads", leader.name()));

@@ -56,12 +56,8 @@ impl OutputArgs {
 
     /// Opens an output that also lists the checks that pass, unless it is quiet.
     pub(super) fn open_in_detail(&self) -> Output {
-        Output::detect(
-            self.json,
-            self.quiet,
-            (!self.quiet).into(),
-            ui::system_clock(),
-        )
+        let verbose = (!self.quiet).into();
+        Output::detect(self.json, self.quiet, verbose, ui::system_clock())
     }
 
     fn open_with(&self, clock: Clock) -> Output {
@@ -81,8 +77,7 @@ impl OutputArgs {
             Host::in_process(self.viewer())
         };
         let result = run(&host).await;
-        let exit_code = result.as_ref().ok().map(|exit| exit.code());
-        host.finish(exit_code);
+        host.finish(result.as_ref().ok().map(|exit| exit.code()));
         result
     }
 }
@@ -294,7 +289,9 @@ impl SnapshotArgs {
         let default = snapshot.map_or(RunKind::Migrate, |_| RunKind::Restore);
         let loaded = load_runbook(name_or_file.unwrap_or(default.default_runbook()))?;
         let name = &loaded.runbook.name;
-        let (why, next) = match RunKind::of(&loaded.runbook) {
+        let kind = RunKind::of(&loaded.runbook);
+        let command = kind.details();
+        let (why, next) = match kind {
             RunKind::Restore if snapshot.is_some() => return Ok(loaded),
             RunKind::Migrate | RunKind::Reseed | RunKind::Scale if snapshot.is_none() => {
                 return Ok(loaded);
@@ -315,13 +312,9 @@ impl SnapshotArgs {
                 "needs a cluster on another machine",
                 "baoctl join ADDRESS --dry-run",
             ),
-            kind @ (RunKind::MigrateSeal | RunKind::RotateKeys | RunKind::Upgrade) => (
+            RunKind::MigrateSeal | RunKind::RotateKeys | RunKind::Upgrade => (
                 "needs the arguments of its command",
-                &*format!(
-                    "baoctl {}{} --dry-run",
-                    kind.details().name,
-                    kind.details().arguments
-                ),
+                &*format!("baoctl {}{} --dry-run", command.name, command.arguments),
             ),
         };
         Exit::Usage.refuse(format!("the runbook `{name}` {why}"), next)

@@ -23,6 +23,7 @@ use crate::session::{
 use crate::ui;
 
 const STAGING: &str = ".baoctl-backup.part";
+const DRY_RUN: &str = "dry run: nothing was changed";
 
 /// Save and verify a snapshot of a cluster on Raft, now or on a schedule
 ///
@@ -130,12 +131,11 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
         target.error(Exit::Preflight, why, &["check"])
     })?;
     let id = status.cluster_id.unwrap_or_default();
-    let id = id.chars().filter(char::is_ascii_hexdigit).take(8).collect();
     let source = BackupSource {
         health,
         member,
         keys,
-        id,
+        id: id.chars().filter(char::is_ascii_hexdigit).take(8).collect(),
     };
     match &args.schedule {
         Some(when) => Box::pin(schedule::run(&args, when, target, &source, &output)).await,
@@ -154,11 +154,6 @@ fn describe_error(error: impl Into<context::Error>) -> CommandError {
 impl Args {
     /// Prints the result: as a sentence, or as the last line of JSON.
     fn finish(&self, text: &str, mut result: Value) -> Exit {
-        let text = if self.dry_run {
-            "dry run: nothing was changed"
-        } else {
-            text
-        };
         if self.output.json {
             result["result"] = json!(text);
             ui::print_json(&json!({"version": 1, "event": "backup", "backup": result}));
@@ -225,7 +220,7 @@ impl BackupSource<'_> {
         let plan = format!("save a snapshot of {member} in {shown}, and keep the newest {keep}");
         ctx.note(Level::Info, &plan);
         if args.dry_run {
-            return Ok(args.finish("", json!({"changes": [plan]})));
+            return Ok(args.finish(DRY_RUN, json!({"changes": [plan]})));
         }
         let (_lock, staging) = create_staging(directory)?;
         let (node, part) = (ctx.node(member)?, staging.path().join("part"));

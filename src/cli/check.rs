@@ -85,10 +85,8 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
         return Box::pin(check_health(&args.target, &session.target, ctx)).await;
     }
     let all = StepRange::default();
-    session.runbook = args
-        .runbook
-        .choose_route(runbook, &session.target, &all)
-        .await?;
+    let chosen = args.runbook.choose_route(runbook, &session.target, &all);
+    session.runbook = chosen.await?;
     let output = args.output.open();
     let ctx = session.context(output.observer());
     ctx.observe_auto_seal().await;
@@ -116,16 +114,10 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
 /// Checks a cluster on Raft, and ends with the commands that apply to it.
 async fn check_health(flags: &TargetArgs, first: &OpenTarget, ctx: Context) -> Result<Exit> {
     let failed = |error| describe_error(first, error);
-    let replicas = ctx
-        .platform
-        .release()
-        .await
-        .map_err(|it| failed(it.into()))?
-        .replicas
-        .max(1);
-    let (target, chain) = flags
-        .open_with(true, blocks_new_run, Some(replicas))
-        .await?;
+    let release = ctx.platform.release().await;
+    let replicas = release.map_err(|it| failed(it.into()))?.replicas.max(1);
+    let opened = flags.open_with(true, blocks_new_run, Some(replicas));
+    let (target, chain) = opened.await?;
     let ctx = &Context {
         platform: target.platform.clone(),
         replicas,
@@ -133,18 +125,17 @@ async fn check_health(flags: &TargetArgs, first: &OpenTarget, ctx: Context) -> R
         planned_origin: DataOrigin::Cluster,
         ..ctx
     };
-    let (kubernetes, command) = (target.kubernetes.as_deref(), &|it: &str| target.command(it));
     let health = HealthCheck {
         ctx,
-        kubernetes,
-        command,
+        kubernetes: target.kubernetes.as_deref(),
+        command: &|it| target.command(it),
     };
     let (findings, mut next) = health.run().await.map_err(failed)?;
     let (level, counts, exit) = judge(&findings);
     if chain.find_unfinished().is_some() {
-        next = vec![("for the unfinished run", command("status"))];
+        next = vec![("for the unfinished run", target.command("status"))];
     } else if exit == Exit::Done && chain.list_uncleaned().any(ChainRun::has_finished) {
-        next.push(("when you need no rollback", command("cleanup --all")));
+        next.push(("when you need no rollback", target.command("cleanup --all")));
     }
     let not = if exit == Exit::Done { "" } else { "not " };
     ctx.note(level, format!("the cluster is {not}healthy: {counts}"));

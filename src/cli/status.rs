@@ -56,16 +56,15 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
     args.target.accepts_set_back = true;
     args.target.choice.name = args.run;
     let (target, chain) = args.target.open_run(true, blocks_new_run).await?;
-    let (state, journal_error) = match journal::read(&target.journal) {
+    let (state, mut journal_error) = match journal::read(&target.journal) {
         Ok(state) => (Some(state), None),
         Err(journal::Error::Missing { .. } | journal::Error::Empty { .. }) => (None, None),
         Err(error) => (None, Some(error.to_string())),
     };
-    let state = chain.selected().map(|it| it.state.clone()).or(state);
-    let (state, journal_error) = match state.as_ref().map(check_facts) {
-        Some(Err(error)) => (None, Some(error.to_string())),
-        _ => (state, journal_error),
-    };
+    let mut state = chain.selected().map(|it| it.state.clone()).or(state);
+    if let Some(Err(error)) = state.as_ref().map(check_facts) {
+        (state, journal_error) = (None, Some(error.to_string()));
+    }
     if let Some(why) = &journal_error {
         ui::print_note(&format!("warning: {why}"));
     }
@@ -115,9 +114,8 @@ pub(super) async fn find_lock_holder(target: &OpenTarget) -> Option<String> {
 /// Shows a progress line if the work takes longer than a moment.
 async fn show_long_work<T>(title: &str, work: impl Future<Output = T>) -> T {
     tokio::pin!(work);
-    tokio::select! {
-        done = &mut work => return done,
-        () = tokio::time::sleep(MOMENT) => {}
+    if let Ok(done) = tokio::time::timeout(MOMENT, &mut work).await {
+        return done;
     }
     let _shown = ui::Progress::new(title);
     work.await
@@ -128,13 +126,11 @@ async fn show_long_work<T>(title: &str, work: impl Future<Output = T>) -> T {
 /// If its end was not observed, the second value is the least number.
 fn measure_outage(state: &State, members: &[MemberStatus]) -> Option<(f64, Option<f64>)> {
     let least = state.outage_at_least();
-    Some(match state.ongoing_outage() {
-        Some(lasted) => (
-            lasted.as_secs_f64(),
-            least.filter(|_| find_serving(state, members).is_some()),
-        ),
-        None => (state.outage_seconds()?, least),
-    })
+    let Some(lasted) = state.ongoing_outage() else {
+        return Some((state.outage_seconds()?, least));
+    };
+    let least = least.filter(|_| find_serving(state, members).is_some());
+    Some((lasted.as_secs_f64(), least))
 }
 
 /// True if a finished rehearsal has stopped its servers on purpose. `run_dir` has the file [`KEEP`] if it kept them.
@@ -182,23 +178,18 @@ fn describe_progress(target: &OpenTarget, status: &Status, state: &State) -> Vec
 
 /// Says how far the run is, with the command that continues it.
 fn describe_phase(target: &OpenTarget, status: &Status, state: &State) -> String {
-    let stopped = |during: &str, next: &str| {
-        let next = target.command(next);
-        format!("stopped{during}; next: `{next}`")
+    let (during, next) = match state.ended_at() {
+        Some(_) if state.is_cleaning_up() => return "ended and cleaned up".to_owned(),
+        Some(_) if state.is_rolling_back() => return "rolled back".to_owned(),
+        Some(_) => return "finished".to_owned(),
+        None if status.locked_by.is_some() => return "running".to_owned(),
+        None if state.is_cleaning_up() => (" during the cleanup", "cleanup"),
+        None if state.is_rolling_back() => (" during the rollback", "rollback"),
+        None if state.is_refused() => (" by its checks, and blocks no other command", "resume"),
+        None if is_source_unsealed(state, &status.members) => ("", "rollback"),
+        None => ("", "resume"),
     };
-    match state.ended_at() {
-        Some(_) if state.is_cleaning_up() => "ended and cleaned up".to_owned(),
-        Some(_) if state.is_rolling_back() => "rolled back".to_owned(),
-        Some(_) => "finished".to_owned(),
-        None if status.locked_by.is_some() => "running".to_owned(),
-        None if state.is_cleaning_up() => stopped(" during the cleanup", "cleanup"),
-        None if state.is_rolling_back() => stopped(" during the rollback", "rollback"),
-        None if state.is_refused() => {
-            stopped(" by its checks, and blocks no other command", "resume")
-        }
-        None if is_source_unsealed(state, &status.members) => stopped("", "rollback"),
-        None => stopped("", "resume"),
-    }
+    format!("stopped{during}; next: `{}`", target.command(next))
 }
 
 /// True if something else has unsealed the source that the run sealed: the run cannot continue.
@@ -259,14 +250,11 @@ fn print_text(target: &OpenTarget, status: &Status) {
     };
     print_row(["MEMBER", "STORAGE", "SEALED", "ROLE", "CLUSTER"]);
     for member in &status.members {
-        let (storage, sealed, cluster) = match &member.seal_status {
-            None => ("-", "-", "-"),
-            Some(status) => (
-                status.storage_type.as_str(),
-                if status.sealed { "sealed" } else { "no" },
-                status.cluster_id.as_deref().unwrap_or("-"),
-            ),
-        };
+        let status = member.seal_status.as_ref();
+        let storage = status.map_or("-", |it| &it.storage_type);
+        let sealed = status.map_or("-", |it| if it.sealed { "sealed" } else { "no" });
+        let cluster = status.and_then(|it| it.cluster_id.as_deref());
+        let cluster = cluster.unwrap_or("-");
         let is_stopped = member.process == STOPPED;
         let role = if is_stopped { STOPPED } else { &member.role };
         print_row([&member.member, storage, sealed, role, cluster]);
@@ -302,12 +290,11 @@ fn print_json(target: &OpenTarget, status: &Status) {
             "max_outage_seconds": state.max_outage().map(|most| most.as_secs_f64()),
         }))
     });
-    let members = status.members.iter();
-    let members = members.map(|it| {
+    let members = status.members.iter().map(|it| {
         json!({"member": it.member, "process": it.process, "role": it.role, "seal_status": it.seal_status})
     });
     let address = target.platform.cluster_address();
-    let status = json!({
+    ui::print_json(&json!({
         "version": 1,
         "target": target.platform.target(),
         "run": run,
@@ -316,8 +303,7 @@ fn print_json(target: &OpenTarget, status: &Status) {
         "members": members.collect::<Vec<_>>(),
         "cluster_address": address.as_ref().ok(),
         "cluster_address_error": address.as_ref().err().map(ToString::to_string),
-    });
-    ui::print_json(&status);
+    }));
 }
 
 #[cfg(test)]

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use itertools::Itertools;
+
 use super::HealthCheck;
 use crate::bao::{SealStatus, VoterState};
 use crate::check::Findings;
@@ -31,21 +33,16 @@ impl HealthCheck<'_> {
             }
             let problem = match (node.seal_status().await, node.leader().await) {
                 (Ok(status), _) if status.sealed && status.initialized => {
-                    hint = format!(
-                        "{}; or `{repair}`",
-                        describe_unseal(platform, &member, &status)?
-                    );
+                    let unseal = describe_unseal(platform, &member, &status)?;
+                    hint = format!("{unseal}; or `{repair}`");
                     "is sealed".to_owned()
                 }
                 (Ok(status), _) if status.sealed => "is empty: it has joined no cluster".to_owned(),
                 (Err(error), _) | (_, Err(error)) => format!("does not answer: {error}"),
                 (_, Ok(leader)) if leader.leader_address.is_empty() => "has no leader".to_owned(),
                 (Ok(status), Ok(leader)) => {
-                    let (role, at) = if leader.is_self {
-                        ("leads", 0)
-                    } else {
-                        ("follows", serving.len())
-                    };
+                    let role = if leader.is_self { "leads" } else { "follows" };
+                    let at = if leader.is_self { 0 } else { serving.len() };
                     found.pass(id, format!("{member} {role}, OpenBao {}", status.version));
                     serving.insert(at, (member, status));
                     continue;
@@ -58,10 +55,8 @@ impl HealthCheck<'_> {
             found.fail("raft-leader", NO_LEADER, format!("`{repair}`"));
         } else if clusters.len() > 1 {
             let why = format!("the members serve {} different clusters", clusters.len());
-            let hint = format!(
-                "stop those with the wrong data: `{}` shows them",
-                (self.command)("status")
-            );
+            let status = self.suggest("status");
+            let hint = format!("stop those with the wrong data: {status} shows them");
             found.fail("raft-leader", why, hint);
         }
         let wanted = platform.release().await?.version;
@@ -71,15 +66,12 @@ impl HealthCheck<'_> {
         if let Some((member, now)) = versions.find(|it| !parse_version(it.1).starts_with(&numbers))
         {
             let why = format!("{member} runs OpenBao {now}, and a restart would start {wanted}");
-            let to = if numbers.len() == 3 {
-                quote(&wanted)
-            } else {
-                "VERSION".to_owned()
-            };
-            let hint = if parse_version(now) < numbers {
-                format!("`{}`", (self.command)(&format!("upgrade --to {to}")))
-            } else {
+            let hint = if parse_version(now) >= numbers {
                 format!("do not restart it: return the release to {now} first")
+            } else if numbers.len() == 3 {
+                self.suggest(&format!("upgrade --to {}", quote(&wanted)))
+            } else {
+                self.suggest("upgrade --to VERSION")
             };
             found.warn("server-version", why, hint);
         }
@@ -90,12 +82,9 @@ impl HealthCheck<'_> {
         if self.ctx.platform.stops_sealed_source() {
             return "baoctl repair --host MACHINE,MACHINE,MACHINE --keys-file FILE".to_owned();
         }
-        let file = self
-            .ctx
-            .keys_file
-            .as_ref()
-            .map(|it| quote(&it.to_string_lossy()));
-        (self.command)("repair") + &file.map_or_else(String::new, |it| format!(" --keys-file {it}"))
+        let file = self.ctx.keys_file.as_ref();
+        let flag = file.map(|it| format!(" --keys-file {}", quote(&it.to_string_lossy())));
+        (self.command)("repair") + &flag.unwrap_or_default()
     }
 
     /// Checks all peers, also those on other machines. Returns the number of voters.
@@ -115,11 +104,8 @@ impl HealthCheck<'_> {
             (self.command)("scale")
         };
         if !has_quorum(node.as_ref(), &keys.token).await {
-            found.fail(
-                "raft-leader",
-                NO_LEADER,
-                format!("`{}`", self.repair_command()),
-            );
+            let hint = format!("`{}`", self.repair_command());
+            found.fail("raft-leader", NO_LEADER, hint);
         }
         found.add(judge_voters(&peers, &add));
         found.add(judge_lag(&peers));
@@ -134,25 +120,15 @@ fn is_voter(peer: &VoterState) -> bool {
 /// Judges how many voters may fail. `add` is the command for more of them.
 fn judge_voters(peers: &BTreeMap<String, VoterState>, add: &str) -> Finding {
     let voters: Vec<_> = peers.values().filter(|it| is_voter(it)).collect();
-    let (id, all, up) = (
-        "raft-voters",
-        voters.len(),
-        voters.iter().filter(|it| it.healthy).count(),
-    );
+    let (id, all) = ("raft-voters", voters.len());
+    let up = voters.iter().filter(|it| it.healthy).count();
     let tolerance = up.saturating_sub(all / 2 + 1);
     let found = format!("{up} of {all} voter(s) are healthy, and {tolerance} may fail");
-    let down: Vec<&str> = peers
-        .values()
-        .filter(|it| !it.healthy)
-        .map(|it| &*it.id)
-        .collect();
+    let down: Vec<_> = peers.values().filter(|it| !it.healthy).collect();
     if !down.is_empty() {
+        let down = down.iter().map(|it| &it.id).join(", ");
         let hint = "`baoctl repair` brings it back, and with `--gone NAME` removes a lost machine";
-        Finding::fail(
-            id,
-            format!("{found}; not healthy: {}", down.join(", ")),
-            hint,
-        )
+        Finding::fail(id, format!("{found}; not healthy: {down}"), hint)
     } else if tolerance == 0 {
         Finding::warn(id, found, format!("add voters: `{add}`"))
     } else {
@@ -162,19 +138,15 @@ fn judge_voters(peers: &BTreeMap<String, VoterState>, add: &str) -> Finding {
 
 fn judge_lag(peers: &BTreeMap<String, VoterState>) -> Finding {
     let newest = peers.values().map(|it| it.last_index).max().unwrap_or(0);
-    let lags = peers
-        .values()
-        .filter(|it| it.healthy)
-        .map(|it| (newest - it.last_index, &*it.id));
+    let healthy = peers.values().filter(|it| it.healthy);
+    let lags = healthy.map(|it| (newest - it.last_index, &*it.id));
     let (lag, last) = lags.max().unwrap_or_default();
     if lag > MAX_LAG {
         let hint = "check its disk and its network: `bao operator raft autopilot state` shows if it catches up";
         return Finding::warn("raft-lag", format!("{last} is {lag} entries behind"), hint);
     }
-    Finding::pass(
-        "raft-lag",
-        format!("healthy members are at most {lag} entries behind"),
-    )
+    let found = format!("healthy members are at most {lag} entries behind");
+    Finding::pass("raft-lag", found)
 }
 
 #[cfg(test)]

@@ -30,12 +30,7 @@ impl HealthCheck<'_> {
 
     /// Judges a saved snapshot of a member.
     pub(crate) fn judge_backup(&self, member: &str, file: &SnapshotFile, keys: &Keys) -> Finding {
-        judge_snapshot(
-            member,
-            file,
-            keys,
-            &format!("`{}`", (self.command)("check")),
-        )
+        judge_snapshot(member, file, keys, &self.suggest("check"))
     }
 
     /// Returns keys with a token that the member accepts. They may have no shares.
@@ -78,11 +73,8 @@ impl HealthCheck<'_> {
         let saved = node.save_snapshot(&keys.token, &path, &SilentMeter).await;
         if let Err(bao::Error::Redirected { .. }) = saved {
             let hint = "a standby gives none before OpenBao 2.5, or with `disable_standby_reads`: save those of the leader";
-            found.warn(
-                KEYS_SNAPSHOT,
-                format!("not checked: {member} gives no snapshot"),
-                hint,
-            );
+            let why = format!("not checked: {member} gives no snapshot");
+            found.warn(KEYS_SNAPSHOT, why, hint);
             return Ok(0);
         }
         let read = match saved {
@@ -98,9 +90,8 @@ impl HealthCheck<'_> {
         found.add(judge_snapshot(member, &file, keys, &hint));
         let secret = self.ctx.platform.secret(SecretName::Unseal).await?;
         let mut of_secret = keys.clone();
-        of_secret
-            .shares
-            .splice(..0, read_shares(&secret.unwrap_or_default()));
+        let shares = read_shares(&secret.unwrap_or_default());
+        of_secret.shares.splice(..0, shares);
         if file.open(keys).is_ok() && file.open(&of_secret).is_err() {
             let why = format!("the shares in the unseal Secret would not unseal {member}");
             found.fail("keys-unseal-secret", why, "write today's shares into it");
@@ -111,17 +102,11 @@ impl HealthCheck<'_> {
 
 /// Judges a snapshot whose checksums match. `diagnosis` leads to the member's log.
 fn judge_snapshot(member: &str, file: &SnapshotFile, keys: &Keys, diagnosis: &str) -> Finding {
-    let (id, name, seal) = (
-        KEYS_SNAPSHOT,
-        format!("the snapshot of {member}"),
-        file.seal(),
-    );
+    let (id, seal) = (KEYS_SNAPSHOT, file.seal());
+    let name = format!("the snapshot of {member}");
     if file.sealed_sums.is_empty() {
-        return Finding::fail(
-            id,
-            format!("{name} is not whole: its seal does not work"),
-            diagnosis,
-        );
+        let why = format!("{name} is not whole: its seal does not work");
+        return Finding::fail(id, why, diagnosis);
     }
     if seal.as_ref().is_some_and(|it| !it.is_shamir()) {
         return Finding::pass(
@@ -132,27 +117,22 @@ fn judge_snapshot(member: &str, file: &SnapshotFile, keys: &Keys, diagnosis: &st
     let needed = seal.map_or(1, |it| it.secret_threshold);
     if keys.count_distinct_shares() < needed as usize {
         let hint = "give them with --keys-file, --keys-command or --ask-keys";
-        return Finding::warn(
-            id,
-            format!("not checked: it takes {needed} share(s) to open {name}"),
-            hint,
-        );
+        let why = format!("not checked: it takes {needed} share(s) to open {name}");
+        return Finding::warn(id, why, hint);
     }
     match file.open(keys).map(|it| (it.has_retired_key, it.sums)) {
-        Err(error) => Finding::fail(
-            id,
-            format!("{error} in {name}"),
-            "restart no member until you have found today's shares: `baoctl docs keys`",
-        ),
+        Err(error) => {
+            let hint = "restart no member until you have found today's shares: `baoctl docs keys`";
+            Finding::fail(id, format!("{error} in {name}"), hint)
+        }
         Ok((_, SealedSums::Wrong(why))) => {
             Finding::fail(id, format!("{name} is not whole: {why}"), diagnosis)
         }
         Ok((true, _)) => Finding::warn(id, RETIRED_KEY[0], RETIRED_KEY[1]),
         Ok((_, SealedSums::Match)) => Finding::pass(id, format!("today's shares open {name}")),
-        Ok(_) => Finding::warn(
-            id,
-            format!("retired shares seal the checksums of {name}"),
-            format!("restart and unseal {member}"),
-        ),
+        Ok(_) => {
+            let why = format!("retired shares seal the checksums of {name}");
+            Finding::warn(id, why, format!("restart and unseal {member}"))
+        }
     }
 }

@@ -5,7 +5,7 @@ use std::io::IsTerminal;
 
 use serde_json::json;
 
-use super::{Args, BackupSource, create_staging, describe_error};
+use super::{Args, BackupSource, DRY_RUN, create_staging, describe_error};
 use crate::check::wanted_release;
 use crate::cli::args::absolute;
 use crate::event::{Answer, Confirmation, Level, Question};
@@ -57,10 +57,8 @@ async fn confirm(output: &Output, changes: &[String]) -> Result<()> {
     } else if let Answer::Approved(_) = output.prompt().ask(&question).await {
         return Ok(());
     }
-    Exit::Declined.refuse(
-        "the schedule needs your consent; nothing was changed",
-        "the same command with --yes",
-    )
+    let why = "the schedule needs your consent; nothing was changed";
+    Exit::Declined.refuse(why, "the same command with --yes")
 }
 
 pub(super) async fn run(
@@ -112,7 +110,7 @@ pub(super) async fn run(
     }
     let mut result = json!({"changes": changes, "verified": false});
     if args.dry_run {
-        return Ok(args.finish("", result));
+        return Ok(args.finish(DRY_RUN, result));
     }
 
     let armed = &Armed::for_backup();

@@ -32,9 +32,8 @@ impl Hosts<'_> {
         let is_foreign = |it: &&String| !self.shared.contains(it) && !it.starts_with("--gone=");
         if let Some(flag) = self.flags.iter().find(is_foreign) {
             let why = format!("{flag} is not for a repair of several machines");
-            return Exit::Usage
-                .refuse(why, "the same command without it")
-                .map_err(Stop::Failed);
+            let next = "the same command without it";
+            return Exit::Usage.refuse(why, next).map_err(Stop::Failed);
         }
         let all = self.order()?;
         if all.iter().filter(|it| it.1.leads()).count() > 1 {
@@ -57,11 +56,10 @@ impl Hosts<'_> {
         let (source, status, found) = self.find_source(&gone)?;
         let (has_leader, members) = (found.has_leader, found.members);
         let others = || self.machines.iter().filter(|it| *it != source);
-        let address = others()
-            .next()
-            .map(|_| join_command(&status, source))
-            .transpose()?;
-        let address = address.as_ref().map_or(&[][..], |it| &it[1..]);
+        let address = match others().next() {
+            Some(_) => &join_command(&status, source)?[1..],
+            None => &[],
+        };
         let is_first = !has_leader || is_under_way(&status);
         if !has_leader {
             others().try_for_each(|it| self.repair_one(it, address, &gone, Some("save")))?;
@@ -81,10 +79,8 @@ impl Hosts<'_> {
             }
             self.repair_one(source, &[], &gone, None)?;
         }
-        ui::print_note(&format!(
-            "each machine is a voter; next: {}",
-            self.again("check")
-        ));
+        let next = self.again("check");
+        ui::print_note(&format!("each machine is a voter; next: {next}"));
         Ok(())
     }
 
@@ -99,17 +95,14 @@ impl Hosts<'_> {
         }
         // A server may have been elected since its own diagnosis, which a later one has seen.
         let is_elected = all.iter().any(|it| diagnosis_of(it).has_leader);
-        let mut at = all
-            .iter()
-            .position(|it| leads(it) || it.leads() && is_elected);
+        let is_leader = |it: &Status| leads(it) || it.leads() && is_elected;
+        let mut at = all.iter().position(is_leader);
         found.has_leader = at.is_some();
         if at.is_none() {
-            let store = found
-                .choose_store(gone)
-                .or_exit(Exit::Preflight, &[&self.again("repair")])?;
-            at = all
-                .iter()
-                .position(|it| diagnosis_of(it).members.contains(&store.member));
+            let store = found.choose_store(gone);
+            let store = store.or_exit(Exit::Preflight, &[&self.again("repair")])?;
+            let has_store = |it: &Status| diagnosis_of(it).members.contains(&store.member);
+            at = all.iter().position(has_store);
         }
         let at = at.unwrap_or_default();
         let own = diagnosis_of(&all[at]).members;

@@ -20,11 +20,8 @@ const ROUNDS: [(&str, [Option<&str>; 3]); 2] = [
 impl Hosts<'_> {
     /// Returns the command that is given, or that a machine has a run of, if it works in rounds.
     pub(super) fn find_rolling(&self) -> Result<Option<&'static str>> {
-        let find = |name: &str| {
-            ["upgrade", "migrate-seal", "repair"]
-                .into_iter()
-                .find(|it| *it == name)
-        };
+        let commands = ["upgrade", "migrate-seal", "repair"];
+        let find = |name: &str| commands.into_iter().find(|it| *it == name);
         if !["resume", "rollback"].contains(&self.command) {
             return Ok(find(self.command));
         }
@@ -74,33 +71,24 @@ impl Hosts<'_> {
         if self.is_dry_run() {
             return self.in_order(|_| Ok(Some(start.clone())));
         }
-        let rounds = ROUNDS
-            .into_iter()
-            .filter(|it| it.0 == name)
-            .flat_map(|it| it.1);
-        let is_under_way = self
-            .order()?
-            .iter()
-            .any(|it| has_run(&it.1) && it.1.run.as_ref().is_some_and(|it| !it.finished));
-        for (round, until) in rounds.enumerate() {
+        let rounds = ROUNDS.into_iter().filter(|it| it.0 == name);
+        let is_open = |it: &Status| has_run(it) && it.run.as_ref().is_some_and(|it| !it.finished);
+        let is_under_way = self.order()?.iter().any(|it| is_open(&it.1));
+        for (round, until) in rounds.flat_map(|it| it.1).enumerate() {
             self.in_order(|status| {
+                let continues = round > 0 || self.command != name;
+                let has_changes = status.run.as_ref().is_some_and(|it| it.has_changes);
                 let mut words = match status.next() {
                     Next::FinishRollback => {
                         return self.refuse("a server is being rolled back", "rollback");
                     }
                     // A run that its checks have refused has nothing to keep, and may have other arguments.
                     Next::Resume | Next::Attach
-                        if has_run(status)
-                            && (round > 0
-                                || self.command != name
-                                || status.run.as_ref().is_some_and(|it| it.has_changes)) =>
+                        if has_run(status) && (continues || has_changes) =>
                     {
                         vec!["resume".to_owned()]
                     }
-                    Next::Nothing
-                        if has_run(status)
-                            && (is_under_way || round > 0 || self.command != name) =>
-                    {
+                    Next::Nothing if has_run(status) && (is_under_way || continues) => {
                         return Ok(None);
                     }
                     _ if self.command == name => start.clone(),

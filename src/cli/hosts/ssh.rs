@@ -106,12 +106,9 @@ impl Machine {
     }
 
     fn run(&self, script: &str, input: &[u8]) -> Result<Output> {
-        let mut child = self
-            .ssh(false, script)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .spawn()
-            .or_exit(Exit::Usage, &NO_SSH)?;
+        let mut command = self.ssh(false, script);
+        command.stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut child = command.spawn().or_exit(Exit::Usage, &NO_SSH)?;
         if let Some(mut stdin) = child.stdin.take() {
             // A command that failed reads nothing. Its exit code tells.
             let _ = stdin.write_all(input);
@@ -124,28 +121,23 @@ impl Machine {
         let script = format!("sh -c {}", quote(script));
         let script = format!("if [ $(id -u) = 0 ]; then exec {script}; fi; exec sudo -n {script}");
         let mut command = Command::new("ssh");
-        if at_terminal {
-            command.arg("-t");
-        }
+        command.args(at_terminal.then_some("-t"));
         let command_line = format!("sh -c {}", quote(&script));
         command.args(["--", &self.0, &command_line]);
         command
     }
 
     fn check(&self, output: &Output, why: &str) -> Result<String> {
-        match output.status.code() {
-            Some(0) => Ok(String::from_utf8_lossy(&output.stdout).into_owned()),
-            Some(NOT_CONNECTED) | None => Err(self.lost("cannot connect")),
-            Some(_) => Err(self.lost(why)),
-        }
-    }
-
-    fn lost(&self, why: &str) -> CommandError {
+        let why = match output.status.code() {
+            Some(0) => return Ok(String::from_utf8_lossy(&output.stdout).into_owned()),
+            Some(NOT_CONNECTED) | None => "cannot connect",
+            Some(_) => why,
+        };
         let next = format!(
             "ssh {} sudo -n true    # must work: log in as root, or as a user whose sudo asks for no password",
             quote(&self.0)
         );
-        CommandError::new(Exit::Failed, format!("{}: {why}", self.0)).hint(next)
+        Exit::Failed.refuse(format!("{}: {why}", self.0), next)
     }
 }
 
