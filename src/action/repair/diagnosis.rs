@@ -127,7 +127,7 @@ async fn check_peers(ctx: &Context, leader: &dyn Node) -> Result<()> {
 /// Adds the members that run, and yet do not follow the leader or have damaged entries.
 async fn examine_followers(ctx: &Context, leader: &dyn Node, found: &mut Diagnosis) -> Result<()> {
     let keys = Keys::find_old(ctx).await?;
-    let known = Vec::from_iter(found.broken.keys().cloned());
+    let known: Vec<_> = found.broken.keys().cloned().collect();
     let health = observe_member_health(ctx, leader, &keys.token, &known).await?;
     let is_peer = |it: &String| health.up.contains(it) || health.down.contains(it);
     check_gone(ctx, found, is_peer)?;

@@ -105,8 +105,8 @@ pub(super) async fn rejoin_members(ctx: &Context, armed: &Armed) -> Result<Outco
         let all = voters.len();
         voters.retain(|it| it.voter && health.get(&it.node_id).is_some_and(|it| it.healthy));
         let seen = format!("{} of {all} peer(s) are healthy voters", voters.len());
-        let votes = |id: &String| voters.iter().any(|it| it.node_id == *id);
-        let holds = ids.iter().all(votes);
+        let is_voter = |id: &String| voters.iter().any(|it| it.node_id == *id);
+        let holds = ids.iter().all(is_voter);
         Ok(Readiness::ready_if(holds, (leader, seen.clone()), seen))
     };
     let (what, pause) = ("the members to vote", Duration::from_secs(1));

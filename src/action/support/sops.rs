@@ -44,7 +44,8 @@ fn run_sops(file: &Path, text: &[u8]) -> Result<Vec<u8>> {
 ///
 /// The file appears whole or not at all.
 pub async fn store_keys(file: &Path, keys: &Keys) -> Result<()> {
-    let shares = Vec::from_iter(keys.shares.iter().map(ExposeSecret::expose_secret));
+    let shares = keys.shares.iter().map(ExposeSecret::expose_secret);
+    let shares: Vec<&str> = shares.collect();
     let token = keys.token.expose_secret();
     let text = json!({"unseal_keys_b64": shares, "root_token": token}).to_string();
     let encrypted = encrypt(file, text.into_bytes()).await?;
