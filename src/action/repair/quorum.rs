@@ -1,6 +1,6 @@
 //! Makes a cluster of one voter from the most advanced store, and returns the old stores.
 //!
-//! The first member gets it, whoever had it: a StatefulSet may start no other pod before that one.
+//! The first member always gets it: a StatefulSet may start no other pod before that one.
 
 use super::diagnosis::find_leader;
 use super::stores::{describe_stores, read_store, read_stores};

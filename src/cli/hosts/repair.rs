@@ -25,7 +25,7 @@ fn leads(status: &Status) -> bool {
 }
 
 impl Hosts<'_> {
-    /// Does what is missing of a repair. Any number of its runs may have begun.
+    /// Does what is missing of a repair. Any number of its runs may have started.
     pub(super) fn repair(&self, given: &ArgMatches) -> Outcome {
         let gone = given.try_get_many::<String>(GONE).ok().flatten();
         let mut gone: Vec<String> = gone.into_iter().flatten().cloned().collect();
