@@ -44,15 +44,7 @@ pub(super) async fn check(
     while let Some(digest) = entries.next_digest(&mut key)? {
         // The file holds base64 within a few bytes of JSON.
         statistics.add(&key, digest.bytes, digest.bytes / 4 * 3);
-        stray = stray.or_else(|| {
-            find_stray_directory(&key).map(|it| {
-                format!("the directory {it} in the data directory has files like entries")
-            })
-        });
-        stray = stray.or_else(|| {
-            find_stray_file(&key)
-                .map(|it| format!("the file {it} in the data directory looks like an entry"))
-        });
+        stray = stray.or_else(|| describe_stray(&key));
     }
     if let Some(what) = stray {
         findings.fail(
@@ -66,11 +58,8 @@ pub(super) async fn check(
     } else if has_keyring {
         findings.pass("data-entries", statistics.describe());
     } else {
-        findings.fail(
-            "data-entries",
-            StorageError::NoKeyring.to_string(),
-            "check that this is the server's volume",
-        );
+        let hint = "check that this is the server's volume";
+        findings.fail("data-entries", StorageError::NoKeyring.to_string(), hint);
     }
     check_other_files(ctx, &first, findings).await?;
     check_namespaces(ctx, server, &statistics, findings).await?;
@@ -84,16 +73,18 @@ pub(super) async fn check(
         } else {
             ctx.platform.release().await?.storage
         };
-        findings.fail(
-            "data-migration-lock",
-            format!(
-                "the data directory has the migration lock `{}`",
-                migration_lock::KEY
-            ),
-            migration_lock_hint(storage),
-        );
+        let key = migration_lock::KEY;
+        let found = format!("the data directory has the migration lock `{key}`");
+        findings.fail("data-migration-lock", found, migration_lock_hint(storage));
     }
     Ok(statistics.check_sizes(findings))
+}
+
+fn describe_stray(key: &str) -> Option<String> {
+    let directory = |it| format!("the directory {it} in the data directory has files like entries");
+    let file = |it| format!("the file {it} in the data directory looks like an entry");
+    let found = find_stray_directory(key).map(directory);
+    found.or_else(|| find_stray_file(key).map(file))
 }
 
 /// Warns of files that no server wrote. An audit log among them can fill the volume of the data.
@@ -196,11 +187,8 @@ impl EntryStatistics {
             findings.pass("data-entry-sizes", "every value fits Raft's entry size");
         }
         if self.leases > 0 {
-            findings.warn(
-                "data-leases",
-                format!("{} lease(s)", self.leases),
-                "the server revokes those that have expired at the first unseal",
-            );
+            let hint = "the server revokes those that have expired at the first unseal";
+            findings.warn("data-leases", format!("{} lease(s)", self.leases), hint);
         }
         Source {
             max_entry_size,

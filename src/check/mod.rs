@@ -166,12 +166,8 @@ pub async fn run_checks(ctx: &Context) -> Result<Checked> {
                 }
                 let (found, cluster) = Box::pin(request::check(ctx, findings)).await?.unzip();
                 source = found;
-                ctx.add_facts(
-                    cluster
-                        .map(|it| (CheckedCluster::NAME.to_owned(), json!(it)))
-                        .into_iter()
-                        .collect(),
-                );
+                let fact = cluster.map(|it| (CheckedCluster::NAME.to_owned(), json!(it)));
+                ctx.add_facts(fact.into_iter().collect());
             }
             CheckGroup::Snapshot => {
                 let checked = snapshot::check(ctx, ctx.given_snapshot()?, findings).await?;
@@ -196,11 +192,9 @@ async fn check_source(ctx: &Context, findings: &mut Findings) -> Result<Option<S
     let server = server::check(ctx, other_cluster, findings).await?;
     let data = match data::check(ctx, server.as_ref(), findings).await {
         Err(Error::Platform(platform::Error::NotInDryRun(why))) => {
-            findings.warn(
-                "data-entries",
-                why,
-                "a run checks the data, and tests the keys on it, before it changes anything",
-            );
+            let hint =
+                "a run checks the data, and tests the keys on it, before it changes anything";
+            findings.warn("data-entries", why, hint);
             return Ok(None);
         }
         checked => checked?,

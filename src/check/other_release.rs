@@ -104,11 +104,8 @@ async fn check_raft(
     } else {
         format!("does not serve: {}", away.join(", "))
     };
-    findings.fail(
-        id,
-        found,
-        "start and unseal every member first: a rollback needs all of them",
-    );
+    let hint = "start and unseal every member first: a rollback needs all of them";
+    findings.fail(id, found, hint);
     Ok(None)
 }
 
@@ -164,10 +161,8 @@ async fn check_services(ctx: &Context, source: &Context, findings: &mut Findings
             "leave out --take-services, and change the addresses of the clients",
         );
     } else {
-        findings.pass(
-            id,
-            format!("can lead to the new cluster: {}", names.join(", ")),
-        );
+        let names = names.join(", ");
+        findings.pass(id, format!("can lead to the new cluster: {names}"));
     }
     Ok(())
 }

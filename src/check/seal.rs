@@ -106,10 +106,7 @@ pub(super) fn check_plugin_at(
             format!("install openbao-plugin-kms-{seal} (github.com/openbao/openbao-plugins) and add its stanza, or use OpenBao 2.6"),
         );
     } else {
-        findings.warn(
-            id,
-            found,
-            "OpenBao 2.6 does not need it. Add it before you upgrade",
-        );
+        let hint = "OpenBao 2.6 does not need it. Add it before you upgrade";
+        findings.warn(id, found, hint);
     }
 }

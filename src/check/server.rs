@@ -63,18 +63,12 @@ pub(super) async fn check_version(
     status: &SealStatus,
 ) -> Result<()> {
     let release = ctx.platform.release().await?;
-    let configured = &release.version;
-    if status.version == *configured {
-        findings.pass(
-            "server-version",
-            format!("runs the configured version {configured}"),
-        );
+    let (id, running, configured) = ("server-version", &status.version, &release.version);
+    if running == configured {
+        findings.pass(id, format!("runs the configured version {configured}"));
     } else {
-        findings.fail(
-            "server-version",
-            format!("runs {}, but {configured} is configured", status.version),
-            release.describe_version_change(&status.version),
-        );
+        let found = format!("runs {running}, but {configured} is configured");
+        findings.fail(id, found, release.describe_version_change(running));
     }
     Ok(())
 }

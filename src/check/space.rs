@@ -25,10 +25,8 @@ pub(super) async fn check(
             continue;
         };
         if !volume.exists && volume.free_bytes == 0 {
-            findings.pass(
-                "space-volumes",
-                format!("{member} has no volume yet; the run creates it"),
-            );
+            let found = format!("{member} has no volume yet; the run creates it");
+            findings.pass("space-volumes", found);
             continue;
         }
         let (free, needed) = (volume.free_bytes, bytes * RAFT_FACTOR + MINIMUM);
@@ -42,11 +40,8 @@ pub(super) async fn check(
 }
 
 fn compare(findings: &mut Findings, id: &str, name: &str, free: u64, needed: u64) {
-    let found = format!(
-        "{name} has {} free, {} are needed",
-        HumanBytes(free),
-        HumanBytes(needed)
-    );
+    let [free, needed] = [free, needed].map(HumanBytes);
+    let found = format!("{name} has {free} free, {needed} are needed");
     let hint = "free some space there, or use a larger volume";
-    findings.require(id, free >= needed, found, hint);
+    findings.require(id, free.0 >= needed.0, found, hint);
 }

@@ -26,13 +26,8 @@ impl Target {
     pub fn is_same(&self, other: &Self) -> bool {
         let cluster = self.platform == "kubernetes";
         (cluster || self.context == other.context)
-            && (&self.platform, &self.namespace, &self.release, &self.uid)
-                == (
-                    &other.platform,
-                    &other.namespace,
-                    &other.release,
-                    &other.uid,
-                )
+            && (&self.platform, &self.namespace) == (&other.platform, &other.namespace)
+            && (&self.release, &self.uid) == (&other.release, &other.uid)
     }
 }
 

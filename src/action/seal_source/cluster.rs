@@ -15,11 +15,8 @@ use crate::check::find_source_reconcilers;
 pub(super) struct StopCluster;
 
 async fn describe_stopped(ctx: &Context) -> Result<Evidence> {
-    evidence(
-        ctx,
-        format!("stopped: {}", ctx.platform.members().join(", ")),
-    )
-    .await
+    let members = ctx.platform.members().join(", ");
+    evidence(ctx, format!("stopped: {members}")).await
 }
 
 #[async_trait]

@@ -31,10 +31,8 @@ pub(super) async fn evidence(ctx: &Context, summary: String) -> Result<Evidence>
 /// Adds the call that stops the source, on a platform that does so.
 pub(super) fn with_stop(ctx: &Context, mut calls: Vec<String>) -> Result<Vec<String>> {
     if ctx.platform.stops_sealed_source() {
-        calls.push(format!(
-            "{}: stop, so that nothing unseals it",
-            ctx.first()?
-        ));
+        let first = ctx.first()?;
+        calls.push(format!("{first}: stop, so that nothing unseals it"));
     }
     Ok(calls)
 }
@@ -185,10 +183,8 @@ fn check_free_space(ctx: &Context, members: u64) -> Result<()> {
 /// Refuses to seal if the source's volume has filled up since the checks.
 async fn check_room_for_store(ctx: &Context) -> Result<()> {
     let first = ctx.first()?;
-    let (free, needed) = (
-        ctx.platform.volume(&first).await?.free_bytes,
-        ctx.fact::<Source>()?.bytes * COPIES + RAFT_LOG,
-    );
+    let free = ctx.platform.volume(&first).await?.free_bytes;
+    let needed = ctx.fact::<Source>()?.bytes * COPIES + RAFT_LOG;
     ensure!(
         free >= needed,
         "the volume of {first} has {} free, and Raft needs {}: free some space there and resume (nothing was sealed)",

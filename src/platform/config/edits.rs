@@ -6,12 +6,12 @@ use serde_json::{Map, Value};
 
 use super::hcl::{Block, Object, is_json};
 use super::quote;
-use crate::platform::{Error, Result};
+use crate::platform::{Result, refused};
 
 /// Changes a configuration in JSON, and formats all of it again.
 pub(super) fn edit_json(text: &str, edit: impl FnOnce(&mut Map<String, Value>)) -> Result<String> {
     let mut config: Map<String, Value> = serde_json::from_str(text)
-        .map_err(|_| Error::Refused("cannot parse the server's configuration".to_owned()))?;
+        .map_err(|_| refused!("cannot parse the server's configuration"))?;
     edit(&mut config);
     Ok(format!("{:#}\n", Value::Object(config)))
 }

@@ -5,7 +5,7 @@
 
 use std::ops::Range;
 
-use crate::platform::{Error, Result};
+use crate::platform::{Result, refused};
 
 /// Levels of blocks and lists within each other.
 const MAX_DEPTH: usize = 64;
@@ -60,9 +60,7 @@ impl Object {
             } else {
                 String::new()
             };
-            Error::Refused(format!(
-                "cannot parse the server's configuration at line {line} column {column}{why}"
-            ))
+            refused!("cannot parse the server's configuration at line {line} column {column}{why}")
         })
     }
 

@@ -17,7 +17,7 @@ pub(crate) use self::new_seal::{SHAMIR, change_seals, has_raw_endpoint, list_sea
 pub(crate) use self::seal::{have_same_seals, is_reference};
 use crate::bao::AuditDevice;
 use crate::model::StorageKind;
-use crate::platform::{AUTOPILOT_INTERVAL, Error, RaftSwitch, Result};
+use crate::platform::{AUTOPILOT_INTERVAL, Error, RaftSwitch, Result, refused};
 
 /// The port of a listener that names none.
 const API_PORT: u16 = 8200;
@@ -144,9 +144,9 @@ impl ServerConfig {
             "file" => Ok(StorageKind::File),
             "pebbledb" => Ok(StorageKind::Pebbledb),
             "raft" => Ok(StorageKind::Raft),
-            other => Err(Error::Refused(format!(
+            other => Err(refused!(
                 "the release uses {other:?} storage; only `file` and `pebbledb` can be migrated to Raft"
-            ))),
+            )),
         }
     }
 }
@@ -184,9 +184,10 @@ pub(crate) fn switch_to_raft(text: &str, switch: &RaftSwitch, peers: &RaftPeers)
     if is_on_raft && (has_option("retry_join") || peers.addresses.is_empty() || is_json(text)) {
         return Ok(text.to_owned());
     }
-    let path = storage.object.text("path").ok_or_else(|| {
-        Error::Refused("the storage stanza of the server's configuration has no path".to_owned())
-    })?;
+    let path = storage
+        .object
+        .text("path")
+        .ok_or_else(|| refused!("the storage stanza of the server's configuration has no path"))?;
     let registers = peers.register && body.blocks(&["service_registration"]).next().is_none();
     if is_json(text) {
         return switch_json(text, &raft_options(path, switch, peers), peers, registers);
@@ -309,11 +310,9 @@ fn find_storage(body: &Object) -> Result<Block<'_>> {
     let mut found = body.blocks(&STORAGE);
     match (found.next(), found.next()) {
         (Some(storage), None) => Ok(storage),
-        (None, _) => Err(Error::Refused(
-            "the server's configuration has no storage stanza".to_owned(),
-        )),
-        (Some(_), Some(_)) => Err(Error::Refused(
-            "the server's configuration has more than one storage stanza".to_owned(),
+        (None, _) => Err(refused!("the server's configuration has no storage stanza")),
+        (Some(_), Some(_)) => Err(refused!(
+            "the server's configuration has more than one storage stanza"
         )),
     }
 }

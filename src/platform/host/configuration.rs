@@ -12,7 +12,7 @@ use crate::platform::config::hcl::Object;
 use crate::platform::config::{self, RaftPeers, ServerConfig};
 use crate::platform::local::{NODE_ID, RaftMember};
 use crate::platform::settings::name_of;
-use crate::platform::{Error, RaftSwitch, Result};
+use crate::platform::{Error, RaftSwitch, Result, bail, refused};
 
 /// The file of OpenBao's images with the text of `BAO_LOCAL_CONFIG`.
 const INLINE_FILE: &str = "local.json";
@@ -48,12 +48,12 @@ impl Configuration {
             let object = parse(&text, &path.display().to_string())?;
             if config::has_storage(&object) {
                 if let Some((earlier, ..)) = storage.replace((path.clone(), text, object)) {
-                    return Err(Error::Refused(format!(
+                    bail!(
                         "both {} and {} have a storage stanza: remove the one that the server does \
                          not use",
                         earlier.display(),
                         path.display()
-                    )));
+                    );
                 }
             } else {
                 others.push(object);
@@ -114,9 +114,7 @@ impl Configuration {
         let parsed = self.parsed.clone();
         let (Some(node_id), Some(cluster_address)) = (parsed.node_id, parsed.cluster_addr) else {
             let file = self.file.display();
-            return Err(Error::Refused(format!(
-                "{file} names no `node_id` or no `cluster_addr`, which {member} needs on Raft"
-            )));
+            bail!("{file} names no `node_id` or no `cluster_addr`, which {member} needs on Raft");
         };
         Ok(RaftMember {
             node_id,
@@ -143,11 +141,11 @@ impl Configuration {
         let names = ["//127.", "//localhost", "//[::1]", "//0.0.0.0", "//[::]"];
         let is_local = |address: &&String| names.iter().any(|name| address.contains(name));
         if let Some(address) = [&api, &cluster].into_iter().find(is_local) {
-            return Err(Error::Refused(format!(
+            bail!(
                 "{} names {address}, which other machines cannot reach: write a name or an address \
                  of this machine there, in `api_addr` and `cluster_addr`",
                 self.file.display()
-            )));
+            );
         }
         let pem = self.read_certificate(installation)?;
         let pem = pem.as_deref().map(String::from_utf8_lossy);
@@ -199,11 +197,11 @@ impl Configuration {
         if problems.is_empty() {
             return Ok(text);
         }
-        Err(Error::Refused(format!(
+        bail!(
             "cannot switch {} to Raft: {}",
             self.file.display(),
             problems.join("; ")
-        )))
+        )
     }
 }
 
@@ -212,10 +210,10 @@ fn ensure_no_initialize(text: &str, origin: &str) -> Result<()> {
     if !parse(text, origin)?.has_item(config::seal::INITIALIZE) {
         return Ok(());
     }
-    Err(Error::Refused(format!(
+    bail!(
         "{origin} has `initialize`, by which an empty server on Raft becomes a cluster of its own. Remove those stanzas \
          for good: a server with data ignores them, and needs no restart"
-    )))
+    )
 }
 
 fn merge(storage: &Object, others: &[Object]) -> Result<ServerConfig> {
@@ -231,7 +229,7 @@ fn join(storage: &Object, others: &[Object]) -> Object {
 }
 
 fn parse(text: &str, origin: &str) -> Result<Object> {
-    Object::parse(text).map_err(|error| Error::Refused(format!("{origin}: {error}")))
+    Object::parse(text).map_err(|error| refused!("{origin}: {error}"))
 }
 
 /// Returns the error of a server without a file to change.
@@ -243,12 +241,12 @@ fn no_storage(installation: &Installation, others: &[Object]) -> Error {
             Some(file) => format!("The image has written its text to {}. Keep that file", file.display()),
             None => "Write its text to a file `openbao.json`, mount that as /openbao/config/openbao.json".to_owned(),
         };
-        return Error::Refused(format!(
+        return refused!(
             "the storage stanza of {name} is in its variable BAO_LOCAL_CONFIG, which baoctl cannot \
              change: the container keeps it for ever. {first}, remove the variable and create the \
              container again, for example with `docker compose up -d`. If the server runs then, \
              unseal it. Then repeat this command"
-        ));
+        );
     }
     let paths = installation.setup.process.config();
     if let Runner::Container(container) = &installation.runner {
@@ -258,11 +256,11 @@ fn no_storage(installation: &Installation, others: &[Object]) -> Error {
         }
     }
     let places: Vec<String> = paths.iter().map(|it| it.display().to_string()).collect();
-    Error::Refused(format!(
+    refused!(
         "there is no storage stanza in the configuration of {name} ({}): mount the file that has \
          it into the container, or name it in `-config`",
         places.join(", ")
-    ))
+    )
 }
 
 /// Lists the server's configuration files on this machine, in the order that it reads them.

@@ -19,7 +19,7 @@ use crate::model::{ClusterAddress, Finding, Target};
 use crate::platform::local::{
     Machine, Member, NodeFiles, RaftMember, SCRATCH, Service, version_of,
 };
-use crate::platform::{Backups, Clients, Error, Jobs, Network, Platform, Result, ScratchServer};
+use crate::platform::{Backups, Clients, Jobs, Network, Platform, Result, ScratchServer, bail};
 
 /// The directory for the runs' files, below which each server has its own.
 const WORK: &str = "/var/lib/baoctl";
@@ -146,9 +146,9 @@ impl Machine for HostPlatform {
     fn connect(&self, member: &str) -> Result<HttpNode> {
         let config = self.configuration()?;
         if config.parsed.needs_client_certificate && !has_client_certificate() {
-            return Err(Error::Refused(format!(
+            bail!(
                 "the listener of {member} has `tls_require_and_verify_client_cert`: {CLIENT_CERTIFICATE_HINT}"
-            )));
+            );
         }
         let transport = Transport {
             certificate: config.read_certificate(&self.installation)?,

@@ -17,7 +17,8 @@ use crate::model::{Meter, StorageKind, quote};
 use crate::platform::local::Machine;
 use crate::platform::prelude::*;
 use crate::platform::{
-    Error, PreviousRelease, RaftSwitch, Release, ReleaseChange, Result, ServerSettings, SwitchPlan,
+    PreviousRelease, RaftSwitch, Release, ReleaseChange, Result, ServerSettings, SwitchPlan, bail,
+    refused,
 };
 
 /// The beginning of the names of replaced configuration files.
@@ -72,9 +73,7 @@ impl ReleaseControl for HostPlatform {
         let text = self.edit(&config, switch)?;
         if text != config.text && !self.can_keep_edit(&config.file)? {
             let why = self.describe_overwrite(&config.file);
-            return Err(Error::Refused(format!(
-                "{why}. If the step is gone, or keeps the storage stanza, `touch` the file"
-            )));
+            bail!("{why}. If the step is gone, or keeps the storage stanza, `touch` the file");
         }
         let file = config.file.display().to_string();
         let calls = self.switch_calls(switch).await?;
@@ -110,10 +109,10 @@ impl ReleaseControl for HostPlatform {
         if StorageKind::File.is_served_by(version) {
             return Ok(());
         }
-        Err(Error::Refused(format!(
+        bail!(
             "{name} would start as OpenBao {version}, and from 2.7 on there is no file storage. \
              Return to the package or image of 2.6, unseal the server, then roll back again"
-        )))
+        )
     }
 
     async fn manual_instructions(
@@ -199,12 +198,12 @@ impl HostPlatform {
         }
         let saved = self.saved(&previous.revision);
         let Some(old) = files::read_if_exists(&saved)? else {
-            return Err(Error::Refused(format!(
+            bail!(
                 "{} is gone, the copy of {} before the switch: write the file with its old storage \
                  stanza there, then roll back again",
                 saved.display(),
                 config.file.display()
-            )));
+            );
         };
         let old = config.with_text(String::from_utf8_lossy(&old).into_owned())?;
         let switch = RaftSwitch::new(1, config.parsed.max_entry_size);
@@ -305,29 +304,29 @@ impl HostPlatform {
     /// Returns the configuration file on Raft; refuses what would not work.
     fn edit(&self, config: &Configuration, switch: &RaftSwitch) -> Result<String> {
         if switch.replicas != 1 {
-            return Err(Error::Refused(format!(
+            bail!(
                 "{} voters need as many machines: `baoctl migrate-raft --host MACHINE,MACHINE,MACHINE --keys-file FILE`",
                 switch.replicas
-            )));
+            );
         }
         let is_overruled = |name: &&String| {
             let name = name.strip_prefix("BAO_").or(name.strip_prefix("VAULT_"));
             name.is_some_and(|name| VARIABLES.contains(&name))
         };
         if let Some(name) = self.installation.setup.variables.iter().find(is_overruled) {
-            return Err(Error::Refused(format!(
+            bail!(
                 "the server's variable {name} would overrule its configuration on Raft: remove it"
-            )));
+            );
         }
         if kind_of(config)? == StorageKind::Raft {
             // Someone has written that, perhaps for a server that never started.
             let size = self.raft_member(&self.installation.name)?.max_entry_size;
             if let Some(needed) = switch.max_entry_size.filter(|it| Some(*it) > size) {
-                return Err(Error::Refused(format!(
+                bail!(
                     "the data has larger values than Raft takes by default: write \
                      `max_entry_size = \"{needed}\"` into the storage stanza of {}",
                     config.file.display()
-                )));
+                );
             }
         }
         config.on_raft(switch, &self.installation)
@@ -336,10 +335,9 @@ impl HostPlatform {
 
 fn kind_of(config: &Configuration) -> Result<StorageKind> {
     match config.parsed.kind()? {
-        StorageKind::Pebbledb => Err(Error::Refused(
+        StorageKind::Pebbledb => Err(refused!(
             "baoctl migrates a server of this machine from `file` storage only, and this one uses \
              `pebbledb`"
-                .to_owned(),
         )),
         kind => Ok(kind),
     }

@@ -32,7 +32,7 @@ use crate::files::{self, create_private_directory, file_error};
 use crate::journal::Armed;
 use crate::model::{Finding, StorageKind, Target};
 use crate::platform::config::ServerConfig;
-use crate::platform::{Error, LEAST_PEERS, Platform, Result, ScratchServer, Servers};
+use crate::platform::{LEAST_PEERS, Platform, Result, ScratchServer, Servers, refused};
 use crate::storage::DigestList;
 
 /// How to find a release, and what to use on it.
@@ -282,12 +282,8 @@ impl KubernetesPlatform {
         if let Some(text) = self.layout.inline_config.clone() {
             return Ok(text);
         }
-        String::from_utf8(read_key(&self.cluster, source).await?).map_err(|_| {
-            Error::Refused(format!(
-                "{} of {} is not UTF-8 text",
-                source.key, source.object
-            ))
-        })
+        String::from_utf8(read_key(&self.cluster, source).await?)
+            .map_err(|_| refused!("{} of {} is not UTF-8 text", source.key, source.object))
     }
 
     /// Reads the server's configuration.
@@ -456,11 +452,11 @@ async fn find_config(cluster: &Cluster, layout: &ServerLayout) -> Result<(Config
         Some((_, source, text)) if certain => Ok((source, text)),
         _ => {
             let maps = layout.config_maps.iter().map(|(map, _)| map.as_str());
-            Err(Error::Refused(format!(
+            Err(refused!(
                 "cannot find the server's configuration: StatefulSet {} has to mount one ConfigMap with it (it mounts: {})",
                 layout.set,
                 maps.collect::<Vec<_>>().join(", ")
-            )))
+            ))
         }
     }
 }
@@ -491,5 +487,5 @@ async fn read_key(cluster: &Cluster, source: &ConfigKey) -> Result<Vec<u8>> {
         let value = map.data.unwrap_or_default().remove(&source.key);
         value.map(String::into_bytes)
     };
-    value.ok_or_else(|| Error::Refused(format!("{name} has no key {}", source.key)))
+    value.ok_or_else(|| refused!("{name} has no key {}", source.key))
 }

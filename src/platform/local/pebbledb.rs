@@ -22,7 +22,7 @@ use crate::files::{self, file_error};
 use crate::model::{Meter, StorageKind, Unit};
 use crate::platform::pebbledb::{LOCK, LOG, PEBBLEDB_LOCK, is_pebbledb_file};
 use crate::platform::prelude::*;
-use crate::platform::{Error, Result};
+use crate::platform::{Result, bail};
 use crate::storage::barrier::offline::EntryEdits;
 use crate::storage::data_dir::encode;
 use crate::storage::{Digest, DigestList};
@@ -135,10 +135,10 @@ fn check_file_count(converted: &Path, entries: u64, relay: &Relay) -> Result<()>
     if files == entries {
         return Ok(());
     }
-    Err(Error::Refused(format!(
+    bail!(
         "the conversion read {entries} entries of the store, but left {files} files. The store is unchanged: \
          repeat the command"
-    )))
+    )
 }
 
 /// Returns the file of an entry. In a store only the migration lock has one.
@@ -146,9 +146,7 @@ pub(super) fn entry_file(node: &NodeFiles, key: &str) -> Result<PathBuf> {
     if key == MIGRATION_LOCK {
         return Ok(node.store().join(PEBBLEDB_LOCK));
     }
-    Err(Error::Refused(format!(
-        "the entry {key} of a pebbledb store has no file of its own"
-    )))
+    bail!("the entry {key} of a pebbledb store has no file of its own")
 }
 
 /// Copies a store that a server may be writing to, in a state that a crash could leave.
@@ -161,10 +159,10 @@ pub(super) fn copy(store: &Path, to: &Path, relay: &Relay) -> Result<DigestList>
         }
         std::thread::sleep(RETRY_INTERVAL);
     }
-    Err(Error::Refused(format!(
+    bail!(
         "{} changes faster than it can be copied; try again when there are fewer writes",
         store.display()
-    )))
+    )
 }
 
 /// Hashes a store's files, and copies them if `to` is given; `None` if they changed meanwhile.

@@ -130,15 +130,11 @@ fn check_data_volume(platform: &KubernetesPlatform, pods: usize) -> Option<Findi
              there: `baoctl migrate-vault --vault {release} --release NEW`"
         )
     };
+    let found = format!("the data is on the PVC {pvc}");
     Some(if pods > 1 {
-        fail(
-            format!("the data is on the PVC {pvc}, which {pods} servers would share"),
-            hint,
-        )
+        fail(format!("{found}, which {pods} servers would share"), hint)
     } else {
-        pass(format!(
-            "the data is on the PVC {pvc}, which one server has"
-        ))
+        pass(format!("{found}, which one server has"))
     })
 }
 

@@ -57,11 +57,9 @@ pub(crate) fn check_retention(set: &StatefulSet) -> Finding {
     if deletes.is_empty() {
         return pass("PVCs are retained");
     }
+    let deletes = deletes.join(", ");
     fail(
-        format!(
-            "persistentVolumeClaimRetentionPolicy deletes PVCs ({})",
-            deletes.join(", ")
-        ),
+        format!("persistentVolumeClaimRetentionPolicy deletes PVCs ({deletes})"),
         "set both to Retain first: scaling down would delete the data",
     )
 }
@@ -155,11 +153,8 @@ pub(crate) fn check_tmp(set: &StatefulSet) -> Finding {
             "/tmp is in memory: an unpacked snapshot counts against the memory limit",
             "move it to disk, or raise the limit by the size of the data",
         ),
-        Some(empty) if empty.size_limit.is_some() => warn(
-            format!(
-                "/tmp may hold {}",
-                empty.size_limit.as_ref().map_or("", |it| it.0.as_str())
-            ),
+        Some(empty) if let Some(limit) = &empty.size_limit => warn(
+            format!("/tmp may hold {}", limit.0),
             "a snapshot is unpacked there: the limit has to be larger than the data",
         ),
         _ => pass("/tmp is a volume without a limit"),
@@ -182,13 +177,8 @@ pub(crate) fn check_initialiser(set: &StatefulSet, members: usize) -> Option<Fin
     let is_sure = members > 1 && Use::of(&script.replace("sys/init", "")) == Use::Initialises;
     let found = format!("a hook or a sidecar of the members {SECOND_CLUSTER}");
     let hint = "remove that step from the release first. If it leaves new members alone, annotate the StatefulSet with baoctl/initialises=false";
-    (Use::of(&script) == Use::Initialises).then(|| {
-        if is_sure {
-            fail(found, hint)
-        } else {
-            warn(found, hint)
-        }
-    })
+    let report = if is_sure { fail } else { warn };
+    (Use::of(&script) == Use::Initialises).then(|| report(found, hint))
 }
 
 /// Checks what beside the run may unseal the servers.

@@ -10,7 +10,7 @@ use crate::journal::Armed;
 use crate::platform::kubernetes::api::apply::patch_params;
 use crate::platform::kubernetes::api::client::{Cluster, call, ignore_missing};
 use crate::platform::kubernetes::api::objects::from_json;
-use crate::platform::{Error, Result};
+use crate::platform::{Error, Result, refused};
 
 /// The field manager of `helm`. With another one, its server-side apply would meet conflicts later.
 const MANAGER: &str = "helm";
@@ -41,7 +41,7 @@ impl<'a> ChartObject<'a> {
         let name = manifest["metadata"]["name"].as_str().unwrap_or_default();
         let title = format!("{kind} {name}");
         let kind = GroupVersionKind::try_from(TypeMeta { api_version, kind })
-            .map_err(|error| Error::Refused(format!("{title}: {error}")))?;
+            .map_err(|error| refused!("{title}: {error}"))?;
         let client = cluster.client();
         let found = discovery::pinned_kind(&client, &kind);
         let (resource, capabilities) = call(format!("looking for {title}"), found).await?;

@@ -12,7 +12,7 @@ use super::helm::Rendered;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::client::{call, ignore_existing, ignore_missing};
 use crate::platform::kubernetes::pods::members::wanted_replicas;
-use crate::platform::{Error, Result};
+use crate::platform::{Result, bail, refused};
 
 impl KubernetesPlatform {
     /// Tries what `helm upgrade` sends for the objects and hooks of a chart.
@@ -25,11 +25,11 @@ impl KubernetesPlatform {
                 && manifest["metadata"]["namespace"].is_null()
                 && record != cluster.namespace()
             {
-                return Err(Error::Refused(format!(
+                bail!(
                     "`helm` would create {} in namespace {record}, where Flux keeps its record of the release: the \
                      chart names no namespace. Use --driver manifests",
                     object.title
-                )));
+                );
             }
             // Not found: a RoleBinding whose Role is new in the same upgrade.
             answers.push(ignore_missing(object.write(installed, None).await).map(drop));
@@ -76,7 +76,7 @@ async fn try_delete<K: kube::Resource + Clone>(
     title: &str,
 ) -> Result<()> {
     let doing = format!("deleting {title}");
-    let invalid = || Error::Refused(format!("{doing}: its name is not valid"));
+    let invalid = || refused!("{doing}: its name is not valid");
     let request = Request::new(api.resource_url()).delete(name, &DeleteParams::default().dry_run());
     let mut request = request.map_err(|_| invalid())?;
     // The API server reads the option in the body, but its audit log shows only the address.
@@ -98,9 +98,9 @@ pub(super) fn check_answers(consequence: &str, answers: Vec<Result<()>>) -> Resu
     if refused.is_empty() {
         return Ok(());
     }
-    Err(Error::Refused(format!(
+    bail!(
         "{consequence}: {}. Nothing was changed. Grant the missing permissions (see `baoctl docs rbac`), exempt the \
          release from the policy or correct the values, then try again",
         refused.join("; ")
-    )))
+    )
 }

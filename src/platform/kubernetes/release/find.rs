@@ -5,7 +5,7 @@ use kube::ResourceExt;
 
 use super::layout::server_in;
 use crate::platform::kubernetes::{Cluster, Options};
-use crate::platform::{Error, Result};
+use crate::platform::{Error, Result, bail};
 
 /// Finds the release's StatefulSet. A source may have a Deployment, which the returned cluster knows.
 pub(crate) async fn find_workload(
@@ -24,11 +24,11 @@ pub(crate) async fn find_workload(
             continue;
         };
         if !options.is_source {
-            return Err(Error::Refused(format!(
+            bail!(
                 "the Deployment {name} runs the server, and a member of Raft needs a StatefulSet. Install OpenBao's chart beside \
                  it as another release, and do not initialise that. Then `baoctl migrate-vault --vault {name} --release NEW \
                  --take-services` moves the data and the clients there"
-            )));
+            );
         }
         let cluster = cluster.with_deployment(&deployment)?;
         let set = cluster.workload(&name).await?;
@@ -65,10 +65,10 @@ fn choose_stateful_set(
     let (labelled, others): (Vec<_>, Vec<_>) =
         all.into_iter().partition(|set| is_server_set(set, release));
     if labelled.len() > 1 {
-        return Err(Error::Refused(format!(
+        bail!(
             "release {release} has more than one StatefulSet of servers in namespace {namespace}: {}",
             names(&labelled)
-        )));
+        );
     }
     let usual = [release.to_owned(), format!("{release}-openbao")];
     let others = others.into_iter().filter(|set| usual.contains(&name(set)));

@@ -23,7 +23,7 @@ use crate::journal::Armed;
 use crate::model::quote;
 use crate::platform::kubernetes::Options;
 use crate::platform::kubernetes::api::exec::last_lines;
-use crate::platform::{Error, Result};
+use crate::platform::{Error, Result, bail, refused};
 
 /// The variable with the path of `helm`, if that is not in the PATH.
 const PROGRAM: &str = "BAOCTL_HELM";
@@ -94,10 +94,10 @@ impl History {
         if self.0.iter().any(|it| it.number.to_string() == revision) {
             return Ok(());
         }
-        Err(Error::Refused(format!(
+        bail!(
             "helm no longer has revision {revision}, the release before the migration: `helm` keeps the last 10, and Flux \
              the last 5 (`maxHistory`). `baoctl docs roll-back-by-hand` says how to return without it"
-        )))
+        )
     }
 
     /// Returns the revision of an operation that has not ended.
@@ -247,9 +247,8 @@ impl Helm {
 
     /// Returns the release's revisions.
     pub(crate) async fn history(&self) -> Result<History> {
-        Ok(History::new(
-            self.query("history", &["--max", "256"]).await?,
-        ))
+        let revisions = self.query("history", &["--max", "256"]).await?;
+        Ok(History::new(revisions))
     }
 
     /// Returns the objects of a revision.
@@ -346,9 +345,8 @@ impl Helm {
     pub(crate) async fn rollback(&self, revision: u64, _: &Armed) -> Result<()> {
         let mut command = self.changing_command("rollback").await?;
         command.arg(revision.to_string());
-        self.run("rollback", command, None, UPGRADE_TIMEOUT)
-            .await
-            .map(drop)
+        self.run("rollback", command, None, UPGRADE_TIMEOUT).await?;
+        Ok(())
     }
 
     /// Returns the command line of a rollback.
@@ -377,10 +375,8 @@ impl Helm {
             Ok(_) => String::new(),
             Err(_) => format!(" (helm 4 needs {CLIENT_SIDE})"),
         };
-        format!(
-            "run `{}`{hint} before the next `helm upgrade` or migration",
-            self.rollback_command(revision)
-        )
+        let command = self.rollback_command(revision);
+        format!("run `{command}`{hint} before the next `helm upgrade` or migration")
     }
 
     /// Returns the upgrade's command line.
@@ -468,15 +464,9 @@ impl Helm {
             }
             child.wait_with_output().await
         };
-        let output = timeout(deadline, run)
-            .await
-            .map_err(|_| {
-                Error::Refused(format!(
-                    "`helm {name}` did not end within {} s",
-                    deadline.as_secs()
-                ))
-            })?
-            .map_err(file_error("run", &self.program))?;
+        let late = |_| refused!("`helm {name}` did not end within {} s", deadline.as_secs());
+        let output = timeout(deadline, run).await.map_err(late)?;
+        let output = output.map_err(file_error("run", &self.program))?;
         if output.status.success() {
             return Ok(output.stdout);
         }
@@ -488,7 +478,7 @@ impl Helm {
         } else {
             ""
         };
-        Err(Error::Refused(format!("`helm {name}` failed: {why}{hint}")))
+        bail!("`helm {name}` failed: {why}{hint}")
     }
 }
 
@@ -504,11 +494,8 @@ fn write_temporary(content: &[u8]) -> Result<TempPath> {
 fn parse<T: DeserializeOwned>(name: &str, output: &[u8]) -> Result<T> {
     serde_json::from_slice(output).map_err(|error| {
         // The parser's message may quote a value.
-        Error::Refused(format!(
-            "cannot parse the output of `helm {name}` (line {} column {})",
-            error.line(),
-            error.column()
-        ))
+        let (line, column) = (error.line(), error.column());
+        refused!("cannot parse the output of `helm {name}` (line {line} column {column})")
     })
 }
 
@@ -518,10 +505,8 @@ pub(super) fn parse_manifest(manifest: &str) -> Result<Vec<Value>> {
         legacy_octal_numbers: true,
         duplicate_keys: serde_saphyr::DuplicateKeyPolicy::LastWins,
     };
-    let all: Vec<Value> =
-        serde_saphyr::from_multiple_with_options(manifest, options).map_err(|_| {
-            Error::Refused("cannot parse the YAML that `helm` renders from the chart".to_owned())
-        })?;
+    let all: Vec<Value> = serde_saphyr::from_multiple_with_options(manifest, options)
+        .map_err(|_| refused!("cannot parse the YAML that `helm` renders from the chart"))?;
     Ok(all.into_iter().filter(Value::is_object).collect())
 }
 

@@ -19,7 +19,9 @@ use crate::journal::Armed;
 use crate::platform::config::ServerConfig;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::pods::members::spec_replicas;
-use crate::platform::{AutomationControl, Error, RaftSwitch, Result, ServerChange, Servers};
+use crate::platform::{
+    AutomationControl, RaftSwitch, Result, ServerChange, Servers, bail, refused,
+};
 
 /// An upgrade of the installed chart to other values, with the objects that it makes.
 pub(crate) struct UpgradePlan {
@@ -69,10 +71,7 @@ impl KubernetesPlatform {
         let values = self.helm.values().await?;
         // With its templates: what is rendered already must not be rendered again.
         let text = find_config(&values["server"]).ok_or_else(|| {
-            Error::Refused(
-                "the release's values have no server configuration (server.standalone.config); provide the values for Raft with --values"
-                    .to_owned(),
-            )
+            refused!("the release's values have no server configuration (server.standalone.config); provide the values for Raft with --values")
         })?;
         let ha = &values["server"]["ha"];
         let is_off = ha["enabled"] == true
@@ -126,10 +125,8 @@ impl KubernetesPlatform {
             |it| record::pack_chart(&it),
         );
         chart.map(ChartSource::Installed).map_err(|why| {
-            Error::Refused(format!(
-                "{why}. Name the chart with --chart: a directory, REPO/NAME or oci://…, in the installed version, {} {}",
-                installed.name, installed.version
-            ))
+            refused!("{why}. Name the chart with --chart: a directory, REPO/NAME or oci://…, in the installed version, {} {}",
+                installed.name, installed.version)
         })
     }
 
@@ -211,21 +208,22 @@ impl KubernetesPlatform {
     ) -> Result<(ReleaseSpec, TriedUpgrade)> {
         let history = self.list_revisions().await?;
         if let Some(pending) = history.pending() {
-            return Err(Error::Refused(format!(
-                "revision {} of the release is {}: another `helm` is running or was interrupted; see `{}`",
-                pending.number,
-                pending.status,
-                self.helm.history_command()
-            )));
+            let (number, status) = (pending.number, &pending.status);
+            let history = self.helm.history_command();
+            bail!(
+                "revision {number} of the release is {status}: another `helm` is running or was interrupted; see `{history}`"
+            );
         }
         let plan = self.plan_switch(switch).await?;
         let (chart, installed) = (&plan.rendered.chart, &plan.installed);
         if self.published(chart) != self.published(installed) {
-            return Err(Error::Refused(format!(
-                "the chart {} is {} {}, but {} {} is installed. The migration must not change the version: name the installed chart \
-                 with --chart",
-                plan.upgrade.chart, chart.name, chart.version, installed.name, installed.version
-            )));
+            let [chart, installed] =
+                [chart, installed].map(|it| format!("{} {}", it.name, it.version));
+            bail!(
+                "the chart {} is {chart}, but {installed} is installed. The migration must not change the version: name the \
+                 installed chart with --chart",
+                plan.upgrade.chart
+            );
         }
         let spec = self.release_in(&plan.rendered.objects)?.spec();
         let wanted = WantedServers::Switched(switch.clone());
@@ -257,10 +255,8 @@ impl KubernetesPlatform {
             return Ok(vec!["the pods would get an unseal hook".to_owned()]);
         }
         let fields = self.changes_of_pods(&rendered.set).await?;
-        let fields = fields.into_iter();
-        Ok(fields
-            .map(|it| format!("{it} of the pods would change"))
-            .collect())
+        let describe = |it| format!("{it} of the pods would change");
+        Ok(fields.iter().map(describe).collect())
     }
 
     /// Returns the calls of an upgrade, and tries it unless an earlier try still fits.
@@ -307,9 +303,8 @@ impl KubernetesPlatform {
         }
         self.prepare_upgrade(wanted).await?;
         let tried = self.tried_upgrade.lock().await.take();
-        let tried = tried.ok_or_else(|| {
-            Error::Refused("the upgrade was not tried; run the command again".to_owned())
-        })?;
+        let tried =
+            tried.ok_or_else(|| refused!("the upgrade was not tried; run the command again"))?;
         let webhooks = list_webhooks(&tried.plan.rendered.objects);
         let upgrade = self.helm.upgrade(&tried.plan.upgrade, armed);
         keep_ca_bundles(&self.cluster, &webhooks, upgrade, armed).await
@@ -330,5 +325,5 @@ fn find_object<'a>(objects: &'a [Value], kind: &str, name: &str) -> Result<&'a V
     let found = objects
         .iter()
         .find(|it| it["kind"] == kind && it["metadata"]["name"] == name);
-    found.ok_or_else(|| Error::Refused(format!("the chart renders no {kind} {name}")))
+    found.ok_or_else(|| refused!("the chart renders no {kind} {name}"))
 }

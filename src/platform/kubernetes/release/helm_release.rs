@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::target_path::set_at_path;
 use crate::platform::kubernetes::KubernetesPlatform;
-use crate::platform::{Error, Result};
+use crate::platform::{Result, refused};
 
 impl KubernetesPlatform {
     /// Returns the values of a `HelmRelease`: those of `valuesFrom`, its own, each `targetPath`.
@@ -38,17 +38,15 @@ impl KubernetesPlatform {
                 targeted.push((text("targetPath"), found, from["literal"] == true, source));
                 continue;
             }
-            let unreadable = |_| Error::Refused(format!("{key} of {kind} {name} is no YAML"));
+            let unreadable = |_| refused!("{key} of {kind} {name} is no YAML");
             let value: Value = serde_saphyr::from_str(&found).map_err(unreadable)?;
             merge(&mut values, &value);
         }
         merge(&mut values, &spec["values"]);
         for (path, text, is_literal, source) in targeted {
             set_at_path(&mut values, path, &text, is_literal).ok_or_else(|| {
-                Error::Refused(format!(
-                    "{source} cannot be set at the targetPath {path:?}, which has the syntax of `helm --set`: correct \
-                     the path, or add `literal: true`"
-                ))
+                refused!("{source} cannot be set at the targetPath {path:?}, which has the syntax of `helm --set`: correct \
+                     the path, or add `literal: true`")
             })?;
         }
         Ok(values)

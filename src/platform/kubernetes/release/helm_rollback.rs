@@ -12,7 +12,7 @@ use crate::journal::Armed;
 use crate::model::StorageKind;
 use crate::platform::config::ServerConfig;
 use crate::platform::kubernetes::KubernetesPlatform;
-use crate::platform::{Error, Result};
+use crate::platform::{Result, bail, refused};
 
 impl KubernetesPlatform {
     /// Writes the objects of this revision again, as far as servers and clients need them.
@@ -63,7 +63,7 @@ impl KubernetesPlatform {
         if live.kind()? != StorageKind::Raft
             && (&recorded.storage, &recorded.path) != (&live.storage, &live.path)
         {
-            return Err(Error::Refused(format!(
+            bail!(
                 "a rollback would fail: the server has {} storage in {}, but helm's revision {revision} has {} storage \
                  in {}. Find the revision that runs with `{}`, then run `{}`",
                 live.storage,
@@ -72,7 +72,7 @@ impl KubernetesPlatform {
                 recorded.path,
                 self.helm.history_command(),
                 self.helm.rollback_command("REVISION")
-            )));
+            );
         }
         let mut answers = Vec::new();
         for manifest in [self.config_map_in(&objects)?, self.set_in(&objects)?] {
@@ -103,7 +103,7 @@ impl KubernetesPlatform {
 
 pub(super) fn parse_revision(revision: &str) -> Result<u64> {
     let number = revision.trim().parse();
-    number.map_err(|_| Error::Refused(format!("{revision:?} is not a revision of a helm release")))
+    number.map_err(|_| refused!("{revision:?} is not a revision of a helm release"))
 }
 
 /// True if later revisions removed the object, or changed what it does.

@@ -9,7 +9,7 @@ use std::fmt::Write;
 use std::ops::Range;
 
 use crate::platform::config::hcl::{Object, Value, is_json};
-use crate::platform::{Error, Result};
+use crate::platform::{Result, bail};
 
 const INSTEAD: &str = " /* until the child namespaces are moved, instead of ";
 const END: &str = " */";
@@ -25,10 +25,9 @@ pub(crate) fn is_isolated(text: &str) -> bool {
 /// Returns the configuration with its server out of clients' reach.
 pub(crate) fn isolate(text: &str) -> Result<String> {
     if is_json(text) {
-        return Err(Error::Refused(
+        bail!(
             "a configuration in JSON has no comments to keep the old values in: write it as HCL to move child namespaces"
-                .to_owned(),
-        ));
+        );
     }
     let body = Object::parse(text)?;
     let mut changes: Vec<(Range<usize>, String)> = Vec::new();

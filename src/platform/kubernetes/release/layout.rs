@@ -3,12 +3,13 @@
 
 use std::collections::BTreeMap;
 
+use itertools::Itertools;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{Container, EnvVar, PodSpec, PodTemplateSpec, Volume};
 
 use crate::platform::config::ServerConfig;
 use crate::platform::kubernetes::api::fields::{pod_of, pvc_templates};
-use crate::platform::{Error, Result};
+use crate::platform::{Result, bail, refused};
 
 /// Variables with the CA of the server's certificate.
 const CA_FILE: [&str; 2] = ["BAO_CACERT", "VAULT_CACERT"];
@@ -66,16 +67,16 @@ impl ServerLayout {
     /// Reads a StatefulSet.
     pub(crate) fn new(set: &StatefulSet) -> Result<Self> {
         let name = set.metadata.name.clone().unwrap_or_default();
-        let missing = |what| Error::Refused(format!("StatefulSet {name} has no {what}"));
+        let missing = |what| refused!("StatefulSet {name} has no {what}");
         let spec = set.spec.as_ref().ok_or_else(|| missing("spec"))?;
         let pod = spec.template.spec.as_ref();
         let pod = pod.ok_or_else(|| missing("pod template"))?;
         let container = server_container(pod).ok_or_else(|| missing("container"))?;
         let service = spec.service_name.clone().unwrap_or_default();
         if service.is_empty() {
-            return Err(Error::Refused(format!(
+            bail!(
                 "StatefulSet {name} names no headless Service (serviceName), so its members cannot find each other"
-            )));
+            );
         }
         let templates: Vec<&str> = pvc_templates(set)
             .filter_map(|template| template.metadata.name.as_deref())
@@ -110,7 +111,7 @@ impl ServerLayout {
                 .collect(),
             existing_pvcs,
             inline_config: inline_config.filter(|it| ServerConfig::parse(it).is_ok()),
-            command: command.flatten().cloned().collect::<Vec<_>>().join(" "),
+            command: command.flatten().join(" "),
             ca_file: first_env(container, &CA_FILE),
             host: own_address.as_deref().and_then(named_host),
             set: name,
@@ -154,28 +155,23 @@ impl ServerLayout {
         member
             .strip_prefix(&format!("{set}-"))
             .and_then(|ordinal| ordinal.parse().ok())
-            .ok_or_else(|| Error::Refused(format!("{member} is not a member of StatefulSet {set}")))
+            .ok_or_else(|| refused!("{member} is not a member of StatefulSet {set}"))
     }
 
     /// Returns the volume claim template that holds `path`, and where it is mounted.
     pub(crate) fn pvc_template_of(&self, path: &str) -> Result<(&str, &str)> {
-        self.pvc_templates
-            .iter()
-            .filter(|(_, mount)| strip_directory(path, mount).is_some())
-            .max_by_key(|(_, mount)| mount.len())
-            .map(|(template, mount)| (template.as_str(), mount.as_str()))
-            .ok_or_else(|| {
-                let known: Vec<String> = self
-                    .pvc_templates
-                    .iter()
-                    .map(|(template, mount)| format!("{template} at {mount}"))
-                    .collect();
-                Error::Refused(format!(
-                    "the data directory {path} is on no PVC of StatefulSet {} (it has: {}), so the data would not outlive its pod",
-                    self.set,
-                    known.join(", ")
-                ))
-            })
+        let all = self.pvc_templates.iter();
+        let above = all
+            .clone()
+            .filter(|it| strip_directory(path, &it.1).is_some());
+        let Some((template, mount)) = above.max_by_key(|it| it.1.len()) else {
+            let mut known = all.map(|(template, mount)| format!("{template} at {mount}"));
+            let (set, known) = (&self.set, known.join(", "));
+            bail!(
+                "the data directory {path} is on no PVC of StatefulSet {set} (it has: {known}), so the data would not outlive its pod"
+            );
+        };
+        Ok((template, mount))
     }
 }
 
@@ -233,11 +229,7 @@ fn volume<'pod>(pod: &'pod PodSpec, name: &str) -> Option<&'pod Volume> {
 /// Returns the rest of a path below a directory; `None` if it is elsewhere.
 fn strip_directory<'path>(path: &'path str, directory: &str) -> Option<&'path str> {
     let rest = path.strip_prefix(directory.trim_end_matches('/'))?;
-    if rest.is_empty() {
-        Some(rest)
-    } else {
-        rest.strip_prefix('/')
-    }
+    rest.strip_prefix('/').or(rest.is_empty().then_some(rest))
 }
 
 /// Returns the `ConfigMap` or Secret that is mounted as a file of the server's container.

@@ -11,7 +11,7 @@ use crate::platform::config::seal;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::wait::{tolerate_transient, wait_for};
 use crate::platform::kubernetes::pods::members::spec_replicas;
-use crate::platform::{Error, RaftSwitch, ReleaseChange, Result};
+use crate::platform::{RaftSwitch, ReleaseChange, Result, refused};
 
 /// Time for the operator, while clients may be waiting.
 const MANUAL_TIMEOUT: Duration = Duration::from_mins(30);
@@ -114,11 +114,9 @@ where
     };
     let last = wait_for(MANUAL_TIMEOUT, POLL_INTERVAL, || missing().map(report)).await?;
     last.map_err(|last| {
-        Error::Refused(format!(
-            "{what} was not made within {} minutes; still missing: {last}. `baoctl {command}` repeats the instructions and waits \
+        refused!("{what} was not made within {} minutes; still missing: {last}. `baoctl {command}` repeats the instructions and waits \
              again",
-            MANUAL_TIMEOUT.as_secs() / 60
-        ))
+            MANUAL_TIMEOUT.as_secs() / 60)
     })
 }
 

@@ -15,7 +15,7 @@ use super::record;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::client::call;
 use crate::platform::kubernetes::api::wait::wait_for;
-use crate::platform::{Error, Result};
+use crate::platform::{Result, refused};
 
 /// Time for an earlier operation to end: its program may still run.
 const PENDING_TIMEOUT: Duration = Duration::from_secs(10);
@@ -62,11 +62,11 @@ impl KubernetesPlatform {
 
     pub(super) fn deployed_in(&self, history: &History) -> Result<u64> {
         history.deployed().ok_or_else(|| {
-            Error::Refused(format!(
+            refused!(
                 "release {} has no deployed revision; see `{}`",
                 self.options.release,
                 self.helm.history_command()
-            ))
+            )
         })
     }
 

@@ -10,7 +10,7 @@ use crate::platform::config::{ServerConfig, change_seals, has_raw_endpoint, list
 use crate::platform::image::{change_image, is_image, split_image, tag_of_version};
 use crate::platform::kubernetes::api::fields::list;
 use crate::platform::kubernetes::pods::builder::secret_variable;
-use crate::platform::{Error, Result, ServerChange};
+use crate::platform::{Result, ServerChange, refused};
 
 /// Answers 200 on every unsealed member, while `sys/health` and `bao status` fail in a migration.
 const UNSEALED: &str = "/v1/sys/leader";
@@ -150,9 +150,7 @@ pub(crate) fn change_values(
         return Ok(values);
     };
     let before = find_config(server).ok_or_else(|| {
-        Error::Refused(
-            "the release's values have no server configuration (server.ha.raft.config)".to_owned(),
-        )
+        refused!("the release's values have no server configuration (server.ha.raft.config)")
     })?;
     let config = change_seals(&before, &before, change)?;
     let is_ha = is_on(&server["ha"]["enabled"]) && is_on(&server["ha"]["raft"]["enabled"]);

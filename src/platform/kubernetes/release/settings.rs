@@ -32,8 +32,8 @@ use crate::platform::kubernetes::pods::scratch;
 use crate::platform::next_start::{FIND_UNWRITABLE, check_audit, list_written, read_audit};
 use crate::platform::settings::{keep, name_of, recall};
 use crate::platform::{
-    Error, NewSeal, Platform, Result, ScratchOptions, ServerChange, ServerSettings, SwitchPlan,
-    TransitAccess,
+    NewSeal, Platform, Result, ScratchOptions, ServerChange, ServerSettings, SwitchPlan,
+    TransitAccess, bail, refused,
 };
 
 const READ_AT_TRANSIT: &str = include_str!("read_at_transit.sh");
@@ -56,9 +56,7 @@ impl PlannedChange {
 impl ServerSettings for KubernetesPlatform {
     async fn name_settings(&self) -> Result<String> {
         if self.options.values.is_some() {
-            return Err(Error::Refused(
-                "--values is only for the switch to Raft: leave it out".to_owned(),
-            ));
+            bail!("--values is only for the switch to Raft: leave it out");
         }
         if self.driver.uses_helm() {
             return Ok(self.deployed_revision().await?.to_string());
@@ -172,8 +170,7 @@ impl ServerSettings for KubernetesPlatform {
             path,
         ];
         let answer = zeroize::Zeroizing::new(shell.run(READ_AT_TRANSIT, &arguments).await?);
-        serde_json::from_slice(&answer)
-            .map_err(|_| Error::Refused("its answer is no JSON".to_owned()))
+        serde_json::from_slice(&answer).map_err(|_| refused!("its answer is no JSON"))
     }
 }
 
@@ -186,9 +183,8 @@ impl KubernetesPlatform {
             self.release_in(&objects)?.settings()
         } else {
             let kept = recall(self.run_dir(), before, &json!(now.settings()).to_string())?;
-            serde_json::from_str(&kept).map_err(|_| {
-                Error::Refused("cannot read the kept settings of the servers".to_owned())
-            })?
+            serde_json::from_str(&kept)
+                .map_err(|_| refused!("cannot read the kept settings of the servers"))?
         };
         let then = before.change(&now.settings(), change)?;
         Ok(PlannedChange { before, now, then })
@@ -212,11 +208,11 @@ impl KubernetesPlatform {
         let [now, then] = [&plan.now.set, &after.set].map(wanted_replicas);
         problems.extend((now != then).then(|| format!("replicas: {now}, in place of {then}")));
         if !problems.is_empty() {
-            return Err(Error::Refused(format!(
+            bail!(
                 "the chart does not make this of its values: {}. Bring the values in line with what runs, or use \
                  --driver manifests or manual",
                 problems.join("; ")
-            )));
+            );
         }
         Ok(upgrade)
     }

@@ -15,7 +15,7 @@ use crate::platform::config::{ServerConfig, have_same_seals, seal};
 use crate::platform::image::image_of_version;
 use crate::platform::kubernetes::api::fields::pvc_templates;
 use crate::platform::kubernetes::pods::members::wanted_replicas;
-use crate::platform::{Error, PreviousRelease, RaftSwitch, ReleaseChange, Result};
+use crate::platform::{PreviousRelease, RaftSwitch, ReleaseChange, Result, refused};
 
 /// A release as it was, as it is, or as a change would make it.
 ///
@@ -62,11 +62,9 @@ impl ReleaseSpec {
         let Some(content) = previous.content.clone() else {
             return Ok(None);
         };
-        serde_json::from_value(content).map(Some).map_err(|error| {
-            Error::Refused(format!(
-                "cannot read the previous release in the journal: {error}"
-            ))
-        })
+        serde_json::from_value(content)
+            .map(Some)
+            .map_err(|error| refused!("cannot read the previous release in the journal: {error}"))
     }
 
     /// Returns the journal's record of it, named after its contents. It has no credentials.

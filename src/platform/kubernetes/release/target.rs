@@ -9,7 +9,7 @@ use super::server_change::PodSettings;
 use super::spec::ReleaseSpec;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::pods::probe::server_of;
-use crate::platform::{Error, RaftSwitch, Result};
+use crate::platform::{RaftSwitch, Result, refused};
 
 /// All that the servers start with: storage, members, version and seal. It may hold credentials.
 #[derive(Clone)]
@@ -63,16 +63,12 @@ impl KubernetesPlatform {
 
     /// Returns the release as the objects of a chart make it.
     pub(super) fn release_in(&self, objects: &[Value]) -> Result<ReleaseState> {
-        let set = serde_json::from_value(self.set_in(objects)?.clone()).map_err(|error| {
-            Error::Refused(format!("cannot parse the rendered StatefulSet: {error}"))
-        })?;
+        let set = serde_json::from_value(self.set_in(objects)?.clone())
+            .map_err(|error| refused!("cannot parse the rendered StatefulSet: {error}"))?;
         let ConfigKey { object, key, .. } = &self.config_source;
         let config = self.config_map_in(objects)?["data"][key].as_str();
-        let config = config.ok_or_else(|| {
-            Error::Refused(format!(
-                "the chart renders no ConfigMap {object} with {key}"
-            ))
-        })?;
+        let config =
+            config.ok_or_else(|| refused!("the chart renders no ConfigMap {object} with {key}"))?;
         Ok(ReleaseState {
             set,
             config: config.to_owned(),

@@ -8,7 +8,7 @@ use super::listing::MIGRATION_LOCK;
 use super::{convert_store, read_file, require_data};
 use crate::model::{Meter, StorageKind};
 use crate::platform::kubernetes::KubernetesPlatform;
-use crate::platform::{Error, Result, pebbledb::PEBBLEDB_LOCK};
+use crate::platform::{Result, bail, pebbledb::PEBBLEDB_LOCK};
 use crate::storage::key::key_to_path;
 
 impl KubernetesPlatform {
@@ -61,9 +61,7 @@ impl KubernetesPlatform {
         if key == MIGRATION_LOCK {
             return Ok(PEBBLEDB_LOCK.to_owned());
         }
-        Err(Error::Refused(format!(
-            "the entry {key} of a pebbledb store has no file of its own"
-        )))
+        bail!("the entry {key} of a pebbledb store has no file of its own")
     }
 }
 
