@@ -1,5 +1,5 @@
 # Two commands do all the set-up: `make rehearse` and `make test`.
-.PHONY: promtool bench-cluster api mutants explore myhostname encryption moto etcd postgresql conda kustomize helm install dist fuzz rehearse check nextest test test-full test-tools e2e-tools draw draw-e2e lint deny bench generated picture bao e2e e2e-full cluster-up cluster-down clean
+.PHONY: promtool bench-cluster api mutants explore myhostname encryption moto etcd postgresql consul conda kustomize helm install dist fuzz rehearse check nextest test test-full test-tools e2e-tools draw draw-e2e lint deny bench generated picture bao e2e e2e-full cluster-up cluster-down clean
 
 BAO := .cache/bao/2.6.2/bao
 # Serves from `pebbledb`, which 2.6 does not have, and not from `file`.
@@ -7,6 +7,7 @@ NEWER_BAO := .cache/bao/2.7.2/bao
 KUSTOMIZE := .cache/kustomize/5.8.1/bin/kustomize
 HELM := .cache/helm/3.19.0/bin/helm
 POSTGRESQL := .cache/postgresql/17/bin/postgres
+CONSUL := .cache/consul/1.7.3/bin/consul
 ETCD := .cache/etcd/3.4.16/bin/etcdctl
 MOTO := .cache/moto/5.2.7/moto
 ENCRYPTION := .cache/encryption/bin/age
@@ -136,7 +137,7 @@ SLICE = -E '$(LONG)' --partition slice:$(or $(PART),$(shell echo $$((($(BAOCTL_C
 
 # Another chart may give its objects outside the namespace the same names in each case. GOGC saves helm a quarter of its time.
 RUN_E2E = GOGC=400 BAOCTL_PROMTOOL=$(abspath $(PROMTOOL)) BAOCTL_HELM=$(abspath $(HELM)) $(RUN_TESTS) --profile e2e$(if $(BAOCTL_E2E_FULL),-full) $(if $(BAOCTL_E2E_CHART),-j1) --test e2e --test host --test kubernetes_lock
-e2e-tools: nextest bao helm myhostname promtool
+e2e-tools: nextest bao helm myhostname promtool postgresql
 	tests/host/image
 ifndef BAOCTL_E2E_KUBECONFIG
 	tests/cluster/cluster up
@@ -228,6 +229,11 @@ helm: $(HELM)
 postgresql: $(POSTGRESQL)
 .cache/postgresql/%/bin/postgres:
 	$(MAKE) --no-print-directory conda INTO=$(abspath .cache/postgresql/$*) PACKAGES=postgresql=$*
+
+## The storage of a Vault in one case, which gets it by itself.
+consul: $(CONSUL)
+.cache/consul/%/bin/consul:
+	$(MAKE) --no-print-directory conda INTO=.cache/consul/$* PACKAGES=consul==$*
 
 ## Its `snapshot status` runs bbolt's own check, on the Raft stores that baoctl writes.
 etcd: $(ETCD)

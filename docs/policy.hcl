@@ -55,6 +55,8 @@ path "sys/storage/raft/snapshot" { capabilities = ["read"] }
 # path "+/sys/mounts" { capabilities = ["read"] }
 # path "+/sys/auth" { capabilities = ["read"] }
 
+# A source on PostgreSQL or Consul also needs `read` on "sys/ha-status".
+
 # `baoctl rotate-keys` also needs `read`, `update` and `delete` on "sys/rotate/root/*", or with
 # auto-unseal on "sys/rotate/recovery/*".
 

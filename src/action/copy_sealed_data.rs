@@ -4,9 +4,10 @@ use super::prelude::*;
 use super::support::data_keys::is_keyring_resave;
 use super::support::run_files::SealedCopyFiles;
 use super::support::sealed_copy::{can_old_keys_open, changed_entries, make_sealed_copy};
-use super::support::source::{ROLLBACK_HINT, check_source_is_sealed};
+use super::support::source::{ROLLBACK_HINT, check_source_is_sealed, read_manifest};
 use super::support::trial::{TrialData, raft_tls_of, run_trial_restore};
 use crate::context::migration_lock::find_own_lock;
+use crate::storage::SourceState;
 
 /// See [`super::ActionSpec::CopySealedData`].
 pub struct CopySealedData {
@@ -62,6 +63,14 @@ impl Action for CopySealedData {
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
         check_source_is_sealed(ctx).await?;
         let (copied, seal_material) = make_sealed_copy(ctx, self.include_raft_tls, None).await?;
+        // A database can end a list early without an error. `write-store` copies again itself.
+        if ctx.has_external_storage() && !ctx.has_action("write-store") {
+            let second = read_manifest(ctx, SourceState::Sealed).await?;
+            ensure!(
+                Some(second.sha256()) == copied.manifest_digest,
+                "two copies of the storage differ: stop what writes to it, then resume. {ROLLBACK_HINT}"
+            );
+        }
         let trial: TrialResult = ctx.fact()?;
         let changed = changed_entries(&trial.seal_material, &seal_material);
         if changed.is_empty() {

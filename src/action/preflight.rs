@@ -36,6 +36,7 @@ impl Action for Preflight {
                 let size = (!ctx.is_repair()).then(|| format!("; {entries} entries, {bytes}"));
                 Evidence::new(passed + &size.unwrap_or_default())
                     .with(&source)
+                    .with_optional(ctx.find::<ExternalStorage>())
                     .with(&ctx.platform.release().await?)
                     .with_optional(ctx.find::<CheckedCluster>())
                     .with_optional(checked.snapshot)

@@ -16,6 +16,7 @@ const DRAIN: f64 = 0.2;
 /// Returns the action for the source. All its calls but `apply` get the context of the source.
 fn choose(ctx: &Context) -> &'static dyn Action {
     match ctx.origin() {
+        DataOrigin::OtherRelease if ctx.has_external_storage() => &cluster::StopCluster,
         DataOrigin::Server | DataOrigin::OtherRelease => &server::SealServer,
         DataOrigin::StoppedServer | DataOrigin::Snapshot => &stopped::KeepStopped,
         DataOrigin::RaftRelease | DataOrigin::Cluster => &cluster::StopCluster,

@@ -14,6 +14,10 @@ fn evidence() -> Evidence {
     Evidence::new(format!("{KEY} is in the data directory"))
 }
 
+fn describe_storage_lock(lock: &StorageLock) -> Evidence {
+    Evidence::new(format!("{KEY} is in the storage")).with(lock)
+}
+
 #[async_trait]
 impl Action for WriteMigrationLock {
     fn title(&self, _: &Context) -> String {
@@ -32,6 +36,9 @@ impl Action for WriteMigrationLock {
             let why = "a store on Raft has no such lock: all members of the source stay stopped";
             return Ok(Observation::NotApplicable(why.to_owned()));
         }
+        if ctx.has_external_storage() {
+            return Ok(Observation::of_fact(ctx, describe_storage_lock));
+        }
         Ok(match find_own_lock(ctx).await {
             Ok(lock) => Observation::from_evidence(lock.map(|_| evidence())),
             Err(Error::Refused { why }) => Observation::Conflict(why),
@@ -48,6 +55,9 @@ impl Action for WriteMigrationLock {
         let ctx = &ctx.of_source();
         let (first, lock) = (ctx.first()?, encode_lock(ctx));
         ctx.platform.write_entry(&first, KEY, &lock, &armed).await?;
+        if ctx.has_external_storage() {
+            return Ok(describe_storage_lock(&StorageLock {}).into());
+        }
         Ok(evidence().into())
     }
 
@@ -59,6 +69,12 @@ impl Action for WriteMigrationLock {
     }
 
     async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+        if ctx.has_external_storage() {
+            let ctx = ctx.of_source();
+            let first = ctx.first()?;
+            ctx.platform.remove_entry(&first, KEY, &armed).await?;
+            return Ok(format!("{KEY} is not in the storage"));
+        }
         remove_own_lock(ctx, &armed).await?;
         Ok(format!("{KEY} is not in the data directory"))
     }

@@ -12,6 +12,7 @@ use crate::context::{
 };
 use crate::model::{StorageKind, parse_version};
 use crate::platform::PEBBLEDB_LOCK;
+use crate::storage::barrier::offline::split_namespace;
 use crate::storage::barrier::{KEYRING, UNSEAL_KEYS};
 use crate::storage::data_dir::{find_stray_directory, find_stray_file};
 use crate::storage::key::{MAX_ENTRY_BYTES, split};
@@ -31,6 +32,14 @@ pub(super) async fn check(
     server: Option<&SealStatus>,
     findings: &mut Findings,
 ) -> Result<Source> {
+    let has_data = match server {
+        _ if !ctx.has_external_storage() => true,
+        Some(status) => super::external::check(ctx, status, findings).await?,
+        None => false,
+    };
+    if !has_data {
+        return Ok(Source::default());
+    }
     let first = ctx.first()?;
     let manifest = ctx
         .platform
@@ -141,6 +150,8 @@ pub(super) struct EntryStatistics {
     pub(super) namespaces: BTreeSet<String>,
     /// Child namespaces with a seal of their own.
     pub(super) sealed_namespaces: u64,
+    /// True if one entry has all mounts, as on file storage.
+    has_whole_table: bool,
     oversized: Vec<String>,
     largest: u64,
     leases: u64,
@@ -153,6 +164,7 @@ impl EntryStatistics {
         self.entries += 1;
         self.bytes += stored;
         self.origin.add(key);
+        self.has_whole_table |= split_namespace(key).1 == "core/mounts";
         if let Some(rest) = key.strip_prefix("namespaces/") {
             let id = rest.split('/').next().unwrap_or_default();
             self.namespaces.insert(id.to_owned());
@@ -230,6 +242,11 @@ async fn check_namespaces(
             "some have their own seal, and these keys cannot read their entries: move or remove them first"
                 .to_owned(),
         ),
+        // A storage with transactions has the tables as Raft has them.
+        Some(_) if ctx.has_external_storage() && ctx.auto_seal().is_none() && !statistics.has_whole_table => {
+            findings.pass(id, found);
+            return Ok(());
+        }
         Some(_) if ctx.auto_seal().is_some() && ctx.children != ChildNamespaces::LeftBehind => Some(
             "their tables have to be encrypted again, and baoctl has no key of this seal. Change to unseal shares for the \
              move: `baoctl docs auto-unseal`"

@@ -6,6 +6,7 @@
 mod cluster;
 mod data;
 mod engines;
+mod external;
 mod health;
 mod joining_server;
 mod keys;
@@ -187,6 +188,7 @@ pub async fn run_checks(ctx: &Context) -> Result<Checked> {
 }
 
 async fn check_source(ctx: &Context, findings: &mut Findings) -> Result<Option<Source>> {
+    external::observe(ctx).await?;
     let other_cluster = other_cluster::find(ctx, findings).await?;
     release::check(ctx, other_cluster, findings).await?;
     let server = server::check(ctx, other_cluster, findings).await?;

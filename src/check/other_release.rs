@@ -10,7 +10,7 @@ use super::snapshot::{check_namespaces, check_restored_audit, check_target};
 use super::{Findings, describe_source};
 use crate::bao::SealStatus;
 use crate::context::{Context, Keys, Result, Source, SourceServer, observe_source_server};
-use crate::model::StorageKind;
+use crate::model::{StorageKind, parse_version};
 use crate::platform::{Automation, RaftSwitch};
 
 pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Option<Source>> {
@@ -18,6 +18,7 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Opti
     super::release::check_leftovers(ctx, &release, findings).await?;
     let source = &ctx.of_source();
     findings.extend(source.platform.inspect().await?);
+    super::external::observe(source).await?;
     let first = source.first()?;
     let SourceServer::Serving(status) = observe_source_server(source).await? else {
         findings.fail(
@@ -30,8 +31,11 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Opti
     reachable::pass(&first, "version", &status, findings);
     check_edition(findings, &status.version);
     let on_raft = status.storage_type == StorageKind::Raft.name();
-    let serving = if on_raft {
-        check_raft(ctx, source, &status, findings).await?
+    if on_raft {
+        findings.pass("server-storage", "uses raft storage");
+    }
+    let serving = if on_raft || ctx.has_external_storage() {
+        check_members(ctx, source, &status, findings).await?
     } else {
         check_seal(source, findings, &status).await?;
         Some(first)
@@ -56,6 +60,14 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Opti
     } else {
         super::data::check(source, Some(&status), findings).await?
     };
+    if ctx.has_external_storage()
+        && data.entries > 0
+        && !data.of_vault
+        && parse_version(&status.version) > parse_version(&release.version)
+    {
+        let found = format!("the new release has the older version {}", release.version);
+        findings.fail("server-version", found, "give it that of the source");
+    }
     let devices = &configuration.audit;
     let audited = check_restored_audit(findings, devices, &release, data.of_vault);
     super::space::check(ctx, &ctx.platform.members(), data.bytes, findings).await?;
@@ -67,14 +79,13 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Opti
     }))
 }
 
-/// Returns the leader of a source on Raft, if all its members can be stopped and started again.
-async fn check_raft(
+/// Returns the leader of a source, if all its members can be stopped and started again.
+async fn check_members(
     ctx: &Context,
     source: &Context,
     status: &SealStatus,
     findings: &mut Findings,
 ) -> Result<Option<String>> {
-    findings.pass("server-storage", "uses raft storage");
     super::seal::check(source, status, findings).await?;
     let id = "release-automation";
     match find_source_reconcilers(ctx).await?.first() {

@@ -24,7 +24,7 @@ pub(super) async fn check(
             "release-storage",
             format!(
                 "configured for {} storage, {} replica(s)",
-                release.storage.name(),
+                release.storage_name(),
                 release.replicas
             ),
         );
@@ -50,7 +50,7 @@ pub(super) fn check_is_on_raft(release: &Release, findings: &mut Findings) -> bo
     if is_on_raft {
         findings.pass(id, "configured for Raft storage");
     } else {
-        let found = format!("configured for {} storage", release.storage.name());
+        let found = format!("configured for {} storage", release.storage_name());
         findings.fail(id, found, "move it to Raft first: `baoctl migrate-raft`");
     }
     is_on_raft

@@ -61,6 +61,7 @@ pub(super) fn check_stanzas(ctx: &Context, release: &Release, findings: &mut Fin
         release.foreign_stanzas.join(", ")
     );
     let seal = release.find_stanza("seal");
+    let moves_storage = ctx.has_external_storage() && ctx.has_action("write-store");
     if release.foreign_stanzas.is_empty() {
         findings.pass(id, "no `seal` and no `initialize` stanza");
     } else if release.find_stanza("ha_storage").is_some() {
@@ -69,6 +70,8 @@ pub(super) fn check_stanzas(ctx: &Context, release: &Release, findings: &mut Fin
             found,
             "remove `ha_storage`, and restart the server: Raft storage has no such stanza",
         );
+    } else if release.find_stanza("storage").is_some() && !moves_storage {
+        findings.fail(id, found, "only `baoctl migrate-raft`, with its default runbook, changes a server on that storage");
     } else if seal.is_some() && ctx.has_action("init") {
         findings.fail(id, found, NEEDS_SHARES);
     } else if release.find_stanza("initialize").is_some() {

@@ -81,8 +81,10 @@ pub(super) async fn check_seal(
     let storage = format!("uses {} storage", status.storage_type);
     let sources = [StorageKind::File, StorageKind::Pebbledb].map(StorageKind::name);
     let is_source = sources.contains(&&*status.storage_type);
-    let hint = "baoctl migrates from `file` and `pebbledb` storage only";
-    findings.require("server-storage", is_source, storage, hint);
+    let hint = "baoctl migrates from `file`, `pebbledb` and external storages only";
+    if !ctx.has_external_storage() {
+        findings.require("server-storage", is_source, storage, hint);
+    }
     if status.version.starts_with("2.5.0") {
         findings.fail(
             "server-supported",

@@ -29,7 +29,7 @@ pub(super) async fn check(
         _ => format!("{first} does not run"),
     };
     let is_left_behind = ctx.children == ChildNamespaces::LeftBehind;
-    if release.storage != StorageKind::File || is_left_behind {
+    if release.storage_name() != StorageKind::File.name() || is_left_behind {
         let hint = "start it and unseal it first: without it, baoctl moves only a data directory of `file` storage";
         findings.fail("server-unsealed", problem, hint);
         return Ok(None);

@@ -12,7 +12,7 @@ macro_rules! topics {
 }
 
 /// The pages by the names that messages use.
-const TOPICS: [(&str, &str); 36] = topics![
+const TOPICS: [(&str, &str); 37] = topics![
     "whole-way" "guide/whole-way.md",
     "platforms" "platforms.md",
     "rehearse" "guide/rehearse.md",
@@ -20,6 +20,7 @@ const TOPICS: [(&str, &str); 36] = topics![
     "hosts" "guide/migrate-on-a-host.md",
     "auto-unseal" "guide/auto-unseal.md",
     "vault" "guide/migrate-from-vault.md",
+    "other-storages" "guide/other-storages.md",
     "gitops" "guide/gitops.md",
     "rescue" "guide/rescue.md",
     "when-it-stops" "guide/when-it-stops.md",

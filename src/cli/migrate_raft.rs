@@ -3,7 +3,7 @@
 use super::args::RepositoryArgs;
 use super::earlier::MigrateArgs;
 use super::run::StartArgs;
-use crate::session::{Exit, Result, RunOptions};
+use crate::session::{Exit, Result, RunKind, RunOptions};
 
 /// Move a server from file storage to a Raft cluster
 ///
@@ -44,19 +44,29 @@ pub struct Args {
     /// Continue with the run's own backup alone, although Velero or a driver with VolumeSnapshots could make another
     #[arg(long)]
     accept_single_backup: bool,
+    /// Move this release, which is on PostgreSQL, to the empty release that --release names
+    #[arg(long, value_name = "RELEASE")]
+    #[arg(conflicts_with_all = ["repo", "from_snapshot", "lose_data", "sops_file"])]
+    source: Option<String>,
+    /// Let the Services of that release lead to the new one afterwards
+    #[arg(long, requires = "source")]
+    take_services: bool,
     #[command(flatten)]
     repository: RepositoryArgs,
     #[command(flatten)]
     earlier: MigrateArgs,
 }
 
-pub(super) async fn run(args: Args) -> Result<Exit> {
+pub(super) async fn run(mut args: Args) -> Result<Exit> {
     let has_runbook = args.start.runbook.runbook.is_some();
     let (kind, earlier) = args.earlier.translate(has_runbook)?;
     let options = RunOptions {
         repository: args.repository.source()?,
         single_backup: args.accept_single_backup,
+        take_services: args.take_services,
         ..earlier
     };
+    let kind = args.source.as_ref().map_or(kind, |_| RunKind::Vault);
+    args.start.target.vault = args.source;
     args.start.start(kind, options).await
 }

@@ -5,10 +5,10 @@ use crate::session::{Exit, Result, RunKind, RunOptions};
 
 /// Move a HashiCorp Vault to an empty release of OpenBao beside it
 ///
-/// Install the `openbao` chart in the namespace of the Vault first, and do not initialise it. While the Vault serves, on
-/// file storage or on Raft, baoctl tests your keys on a copy of its data and starts three empty members. Then it stops the
-/// Vault, copies its data, and opens the new cluster with the same keys. The Vault stays as it was: `baoctl rollback` starts
-/// it again.
+/// Install the `openbao` chart in the namespace of the Vault first, and do not initialise it. While
+/// the Vault serves, on any storage, baoctl tests your keys on a copy of its data and starts three
+/// empty members. Then it stops the Vault, copies its data, and opens the new cluster with the same
+/// keys. The Vault stays as it was: `baoctl rollback` starts it again.
 ///
 /// It also moves an OpenBao that cannot change in place, because a Deployment runs it.
 #[derive(Debug, clap::Args)]

@@ -157,7 +157,7 @@ impl TargetArgs {
 
     /// Returns the run directory and the flags of the target, without connecting to it.
     pub(super) fn find_run_dir(&self) -> Result<(PathBuf, TargetFlags)> {
-        if let Some((target, _)) = self.open_machine(None, true)? {
+        if let Some((target, _)) = self.open_machine(None, true, true)? {
             return Ok((target.platform.run_dir().to_owned(), target.flags));
         }
         Ok((self.run_dir()?, self.cluster_flags()?))
@@ -193,7 +193,7 @@ impl TargetArgs {
         wanted: impl Fn(&State) -> bool,
         voters: Option<u32>,
     ) -> Result<(OpenTarget, Chain)> {
-        match self.open_machine(voters, self.accepts_set_back)? {
+        match self.open_machine(voters, self.accepts_set_back, observe_only)? {
             Some(_) if self.vault.is_some() => {
                 let why = "baoctl finds a release of HashiCorp Vault only on Kubernetes";
                 Err(CommandError::new(Exit::Usage, why)
@@ -210,10 +210,13 @@ impl TargetArgs {
         &self,
         voters: Option<u32>,
         accepts_set_back: bool,
+        observe_only: bool,
     ) -> Result<Option<(OpenTarget, Chain)>> {
         Ok(match self.kind() {
             PlatformKind::Kubernetes => None,
-            PlatformKind::Host => Some(self.open_host(voters.is_some(), accepts_set_back)?),
+            PlatformKind::Host => {
+                Some(self.open_host(voters.is_some(), accepts_set_back, observe_only)?)
+            }
             PlatformKind::Local => Some(self.open_local(voters)?),
         })
     }

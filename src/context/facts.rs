@@ -7,6 +7,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::external::{ExternalStorage, StorageLock};
 use super::{
     Achievement, AutoSeal, AwaitedPromotion, CheckedCluster, ChosenStore, Diagnosis, Error,
     FormerImage, FormerShares, NewShares, RecoveredIndex, RestartFindings, Result, RetiredShares,
@@ -67,6 +68,8 @@ macro_rules! facts {
 facts! {
     Source: "source" from "preflight",
     AutoSeal: "auto-seal" from "preflight",
+    ExternalStorage: "external-storage" from "preflight",
+    StorageLock: "storage-lock" from "write-migration-lock",
     AwaitedPromotion: "awaited-promotion" from "await-voters",
     Snapshot: "snapshot" from "preflight",
     JoiningServer: "joining-server" from "preflight",

@@ -2,7 +2,7 @@
 
 use super::source::{self, SourceOperation};
 use super::{Command, OldData, Profile, RunKind};
-use crate::context::{CheckGroup, DataOrigin};
+use crate::context::{CheckGroup, DataOrigin, ExternalStorage, fact};
 use crate::journal::State;
 
 pub(super) const COMMAND: Command = Command {
@@ -38,7 +38,8 @@ pub(super) const MIGRATE: SourceOperation = SourceOperation {
 };
 
 fn list_leftovers(state: &State) -> Vec<String> {
-    let mut leftovers = vec![source::describe_old_data(state)];
+    let external = fact::<ExternalStorage>(state).map(|it| it.describe_leftover());
+    let mut leftovers = vec![external.unwrap_or_else(|| source::describe_old_data(state))];
     leftovers.extend(super::request::suggest_next(state));
     leftovers
 }

@@ -3,7 +3,7 @@
 use super::source::{self, SourceOperation};
 use super::{Command, Profile, RunKind, Service, migrate};
 use crate::action::STOP_SOURCE;
-use crate::context::{CheckGroup, DataOrigin, Source, fact};
+use crate::context::{CheckGroup, DataOrigin, ExternalStorage, Source, fact};
 use crate::journal::State;
 use crate::model::StorageKind;
 
@@ -39,7 +39,8 @@ fn list_leftovers(state: &State) -> Vec<String> {
     let stopped = "the old Vault, stopped, with its data: `baoctl rollback` starts it again. \
                    Uninstall its release when you need no rollback";
     let all = [stopped].into_iter().chain(lasting_task(state));
-    all.map(str::to_owned).collect()
+    let external = fact::<ExternalStorage>(state).map(|it| it.describe_leftover());
+    all.map(str::to_owned).chain(external).collect()
 }
 
 fn lasting_task(state: &State) -> Option<&'static str> {

@@ -5,6 +5,7 @@ mod backups;
 mod clients;
 pub(crate) mod config;
 mod error;
+mod external;
 pub mod host;
 pub(crate) mod image;
 pub mod kubernetes;

@@ -15,7 +15,7 @@ use crate::model::{Finding, Meter, StorageKind};
 /// The release as it is configured, which may differ from what runs (`OnDelete`).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Release {
-    /// The storage stanza.
+    /// The storage stanza. An external storage is read as files, and counts as `file`.
     pub storage: StorageKind,
     /// Members that should exist.
     pub replicas: u32,
@@ -27,6 +27,8 @@ pub struct Release {
     /// The audit stanzas, by path.
     pub audit: BTreeMap<String, AuditDevice>,
     /// The stanzas `seal`, `plugin "kms"`, `initialize` and `ha_storage` in force, with their labels.
+    ///
+    /// The stanza of an external storage is one too.
     pub foreign_stanzas: Vec<String>,
     /// A fingerprint of the servers' configuration. Empty where it follows from the other fields.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -44,9 +46,14 @@ impl Release {
         )
     }
 
+    /// Returns the name of its storage, also of an external one.
+    pub(crate) fn storage_name(&self) -> &str {
+        self.find_stanza("storage").unwrap_or(self.storage.name())
+    }
+
     /// Says what to do about a server that runs the version or image `running` and not this one.
     pub fn describe_version_change(&self, running: &str) -> String {
-        if self.storage.is_served_by(&self.version) {
+        if self.storage.is_served_by(&self.version) || self.find_stanza("storage").is_some() {
             return "restart it first, so that it runs the configured version: a migration must \
                     not change the version as well"
                 .to_owned();

@@ -110,6 +110,8 @@ pub const SHARED: &[Case] = cases![
     trial::full_trial_refuses_members_that_form_no_cluster,
     trial::full_unsealer_and_secret_without_the_key_are_refused_by_the_checks,
     trial::full_trial_refuses_a_missing_token_then_joins_by_the_service_name,
+    other_storages::full_two_servers_on_postgresql_move_and_roll_back,
+    other_storages::full_vault_on_consul_moves_and_rolls_back,
     vault::full_vault_moves_to_the_release_beside_it,
     vault::full_vault_on_raft_moves_to_the_release_beside_it,
     backup::full_schedule_with_tls_survives_kills_and_a_new_leader_and_goes_to_git,

@@ -13,6 +13,10 @@ pub struct Client<'a> {
 
 impl<'a> Client<'a> {
     pub fn start(release: &'a Release) -> Self {
+        Self::start_at(release, release.kind.fullname)
+    }
+
+    pub fn start_at(release: &'a Release, service: &str) -> Self {
         // A limit of its own, as busybox's own option for it crashes. A line for each write that was acknowledged and read back: its number and the machine's uptime.
         let script = r#"
             i=0
@@ -33,7 +37,7 @@ impl<'a> Client<'a> {
             "spec": {"terminationGracePeriodSeconds": 0, "containers": [{
                 "name": "client", "image": IMAGE, "command": ["/bin/sh", "-c", script],
                 "env": [
-                    {"name": "SERVICE", "value": release.kind.fullname},
+                    {"name": "SERVICE", "value": service},
                     {"name": "TOKEN", "value": release.token},
                 ],
             }]},

@@ -15,6 +15,7 @@ mod client;
 mod cluster;
 #[path = "../commands/mod.rs"]
 mod commands;
+mod databases;
 mod direct;
 mod drivers;
 mod faults;
@@ -30,6 +31,7 @@ mod migration;
 mod monitoring;
 mod namespaces;
 mod operator;
+mod other_storages;
 mod other_systems;
 mod own_volume;
 mod platform;

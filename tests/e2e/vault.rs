@@ -37,6 +37,7 @@ fn move_vault(case: &str, members: u32) -> Figures {
     start_vault(&namespace, members);
     let release = Release::fill(namespace, VAULT, kind);
     unseal_followers(&release, members);
+    await_voters(&release, members);
     let clients = Clients::add(&release);
 
     let output = release
@@ -90,17 +91,21 @@ fn move_vault(case: &str, members: u32) -> Figures {
     }
 }
 
-/// Starts a release as the chart `vault` makes it.
-fn start_vault(namespace: &str, members: u32) {
+/// Returns a release as the chart `vault` makes it.
+pub fn render_vault() -> String {
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/cluster");
     let output = Command::new(script).arg("vault").output().unwrap();
     let program = expect_success(&output, "cluster vault");
-    let mut manifest = include_str!("../cluster/vault.yaml").replace("PROGRAM", program.trim());
+    let manifest = include_str!("../cluster/vault.yaml").replace("PROGRAM", program.trim());
     let loaders = ["/lib64/ld-linux-x86-64.so.2", "/lib/ld-linux-aarch64.so.1"];
-    manifest = manifest.replace(
+    manifest.replace(
         "LOADER",
         loaders[usize::from(cfg!(target_arch = "aarch64"))],
-    );
+    )
+}
+
+fn start_vault(namespace: &str, members: u32) {
+    let mut manifest = render_vault();
     if members > 1 {
         let join = r#"storage "raft" {
       retry_join { leader_api_addr = "http://vault-0.vault-internal:8200" }"#;
@@ -110,8 +115,8 @@ fn start_vault(namespace: &str, members: u32) {
     cluster().apply(namespace, &manifest);
 }
 
-/// Unseals the other members of the Vault, and waits until they vote.
-fn unseal_followers(release: &Release, members: u32) {
+/// Unseals the other members of the Vault.
+pub fn unseal_followers(release: &Release, members: u32) {
     let template = r#"go-template={{index .data "unseal-key" | base64decode}}"#;
     let shares = release.kubectl(&["get", "secret", "openbao-unseal", "-o", template]);
     for ordinal in 1..members {
@@ -122,6 +127,9 @@ fn unseal_followers(release: &Release, members: u32) {
             api.put("sys/unseal", &json!({"key": share}));
         }
     }
+}
+
+fn await_voters(release: &Release, members: u32) {
     if members > 1 {
         wait_for("the members of the Vault to vote", || {
             let found = release.api(VAULT).get("sys/storage/raft/configuration").1;

@@ -14,6 +14,7 @@ mod docker;
 mod machine;
 mod next_start;
 mod package;
+mod postgresql;
 mod released;
 mod repair;
 mod rolling;

@@ -202,6 +202,12 @@ impl Action for RemoveSourceData {
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
+        if let Some(storage) = ctx.find::<ExternalStorage>() {
+            let kept = storage.describe_leftover();
+            // A cleanup shows only the actions that apply.
+            ctx.note(Level::Info, format!("keep {kept}"));
+            return Ok(Observation::NotApplicable(kept));
+        }
         if ctx.origin().is_other_release() {
             let why = "the source is another release: remove that yourself";
             return Ok(Observation::NotApplicable(why.to_owned()));

@@ -1,4 +1,4 @@
-//! A cluster on Raft in another release: all its members stop, and a rollback starts them.
+//! A cluster in another release: all its members stop, and a rollback starts them.
 
 use futures_util::future::join_all;
 
@@ -10,6 +10,7 @@ use crate::action::prelude::*;
 use crate::action::support::cluster::{
     active_member, await_active_member, call_each, outage_end_mark, unseal_node,
 };
+use crate::action::support::sealed_copy::copy_before_seal;
 use crate::check::find_source_reconcilers;
 
 pub(super) struct StopCluster;
@@ -74,14 +75,14 @@ impl Action for StopCluster {
         let leader = start_source_cluster(ctx, &armed).await?;
         end_outage(ctx, &leader, end, &armed).await?;
         Ok(format!(
-            "{leader} leads the source again, with its stores as they were"
+            "{leader} leads the source again, with its data as it was"
         ))
     }
 }
 
-/// Refuses to stop a source on Raft that something would start again, or of which a member would stay.
+/// Refuses to stop a source that something would start again, or of which a member would stay.
 async fn check_source_can_stop(ctx: &Context) -> Result<()> {
-    // It has no migration lock.
+    // On Raft it has no migration lock.
     if let Some(found) = find_source_reconcilers(ctx).await?.first() {
         bail!(
             "{found} would start the source again, beside the new cluster. Nothing was stopped: suspend it \
@@ -90,6 +91,9 @@ async fn check_source_can_stop(ctx: &Context) -> Result<()> {
         );
     }
     let ctx = &ctx.of_source();
+    if ctx.has_external_storage() {
+        return copy_before_seal(ctx).await;
+    }
     let (leader, token) = (
         await_active_member(ctx).await?,
         Keys::find_old(ctx).await?.token,

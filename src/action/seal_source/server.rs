@@ -113,7 +113,7 @@ impl Action for SealServer {
         prepare_source(ctx, &first, source.storage, &armed).await?;
         // A server on its old storage may have been unsealed and have written. Nothing was
         // restored, so its data is the newest there is.
-        let mut served = format!("{first} serves from {} storage", source.storage.name());
+        let mut served = format!("{first} serves from {} storage", ctx.source_storage()?);
         let end =
             outage_end_mark(ctx, std::slice::from_ref(&first), Some(&source.cluster_id)).await?;
         if ctx.platform.instance(&first).await?.is_none() {
@@ -151,7 +151,10 @@ pub(super) async fn prepare_source(
     storage: StorageKind,
     armed: &Armed,
 ) -> Result<()> {
-    let (status, name) = (ctx.node(first)?.seal_status().await.ok(), storage.name());
+    let (status, name) = (
+        ctx.node(first)?.seal_status().await.ok(),
+        ctx.source_storage()?,
+    );
     if status.as_ref().is_some_and(|it| it.storage_type == name) {
         return Ok(());
     }
@@ -181,7 +184,10 @@ async fn check_release_has_storage(ctx: &Context, storage: StorageKind) -> Resul
 ///
 /// `None` if the data was not copied yet, cannot be read, or was served since.
 async fn check_data_is_as_sealed(ctx: &Context, first: &str) -> Result<Option<u64>> {
-    let copied = ctx.find::<SealedCopy>();
+    // Another copy of an external storage could set its lock again.
+    let copied = ctx
+        .find::<SealedCopy>()
+        .filter(|_| !ctx.has_external_storage());
     let Some(copied) = copied.filter(|_| !ctx.state.is_source_serving_again()) else {
         return Ok(None);
     };

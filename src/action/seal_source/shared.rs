@@ -137,7 +137,7 @@ pub(super) async fn end_outage(
     );
     let (on, found) = (status.storage_type, status.cluster_id.unwrap_or_default());
     ensure!(
-        on == source.storage.name() && found == source.cluster_id,
+        on == ctx.source_storage()? && found == source.cluster_id,
         "{member} serves another cluster than the source's: {found}, on {on} storage"
     );
     ctx.end_outage(end).await?;

@@ -16,6 +16,10 @@ pub async fn copy_live_data(ctx: &Context, name: &str, write_values: bool) -> Re
     let (platform, first, meter) = (&ctx.platform, ctx.first()?, ctx.meter.clone());
     let tar = ctx.file(&format!("{name}.tar"));
     let again = ctx.file(&format!("{name}-again.tar"));
+    if ctx.has_external_storage() {
+        // It makes the copy that the archive reads.
+        read_manifest(ctx, SourceState::Live).await?;
+    }
     let mut timings = Timings::default();
     let mut watch = Stopwatch::start();
     platform.read_entry(&first, migration_lock::KEY).await?;

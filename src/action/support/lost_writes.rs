@@ -149,7 +149,7 @@ async fn check_no_known_members(ctx: &Context, first: &str, own: &str) -> Result
 /// Refuses a rollback if the installed program lacks the storage of the source.
 async fn check_program_opens_source(ctx: &Context) -> Result<()> {
     // A controller gets the former image back.
-    if ctx.platform.has_controller() {
+    if ctx.platform.has_controller() || ctx.has_external_storage() {
         return Ok(());
     }
     let Source {

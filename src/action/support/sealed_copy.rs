@@ -71,7 +71,7 @@ pub async fn make_sealed_copy(
     }
     let migration_lock = find_own_lock(ctx).await?;
     ensure!(
-        migration_lock.is_some(),
+        migration_lock.is_some() || ctx.find::<StorageLock>().is_some(),
         "the migration lock is not in the data directory"
     );
     ctx.meter.waiting("the copy of the sealed data directory");
@@ -127,12 +127,17 @@ pub async fn make_sealed_copy(
 ///
 /// During the outage only the changes are left to copy.
 pub async fn copy_before_seal(ctx: &Context) -> Result<()> {
-    archive_again(ctx, SourceState::Live).await.map(drop)
+    archive_again(ctx, SourceState::Live).await?;
+    if ctx.has_external_storage() {
+        ctx.check_no_other_servers().await?;
+    }
+    Ok(())
 }
 
 /// Archives the data directory from the newest archive on this machine and what changed since.
 async fn archive_again(ctx: &Context, phase: SourceState) -> Result<Arc<DigestList>> {
     let (platform, first, meter) = (&ctx.platform, ctx.first()?, ctx.meter.as_ref());
+    let phase = ctx.choose_read(phase).await?;
     let to = SealedCopyFiles::of(ctx).archive;
     let backup = ctx.find::<Backup>().map(|it| it.archive);
     // Another machine than the one that made them has none.

@@ -39,8 +39,10 @@ pub async fn check_source_is_sealed(ctx: &Context) -> Result<()> {
             let obstacle = find_source_obstacle(ctx, &first).await?;
             return obstacle.map_or(Ok(()), |why| Err(Error::refused(why)));
         }
-        DataOrigin::Server | DataOrigin::OtherRelease => vec![first],
-        DataOrigin::RaftRelease | DataOrigin::Cluster => ctx.platform.members(),
+        DataOrigin::Server => vec![first],
+        DataOrigin::OtherRelease | DataOrigin::RaftRelease | DataOrigin::Cluster => {
+            ctx.platform.members()
+        }
     };
     for member in members {
         let now = ctx.platform.instance(&member).await?;
@@ -67,6 +69,7 @@ pub async fn read_manifest(ctx: &Context, state: SourceState) -> Result<DigestLi
     if ctx.origin().is_on_raft() {
         return list_source_entries(ctx).await;
     }
+    let state = ctx.choose_read(state).await?;
     let (first, meter) = (ctx.first()?, ctx.meter.as_ref());
     Ok(ctx.platform.data_manifest(&first, state, meter).await?)
 }
@@ -74,8 +77,15 @@ pub async fn read_manifest(ctx: &Context, state: SourceState) -> Result<DigestLi
 /// Returns true if the data directory is unchanged since the sealed copy was made.
 pub async fn is_data_as_copied(ctx: &Context) -> Result<bool> {
     let copied: SealedCopy = ctx.fact()?;
-    let manifest = read_manifest(ctx, SourceState::Sealed).await?;
-    Ok(Some(manifest.sha256()) == copied.manifest_digest)
+    match read_manifest(ctx, SourceState::Sealed).await {
+        Err(Error::Platform(crate::platform::Error::NotInDryRun(why)))
+            if ctx.has_external_storage() =>
+        {
+            ctx.note(Level::Warn, why);
+            Ok(true)
+        }
+        manifest => Ok(Some(manifest?.sha256()) == copied.manifest_digest),
+    }
 }
 
 /// Refuses to serve the copied data if the source has run since.

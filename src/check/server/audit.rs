@@ -35,7 +35,9 @@ pub(in crate::check) async fn check_audit(
     let mut of_api = devices.clone();
     if !has_audit_stanzas(&status.version) {
         declared.clear();
-    } else if !status.sealed && (status.storage_type == "raft" || declared == *devices) {
+    } else if !status.sealed
+        && (status.storage_type == "raft" || ctx.has_external_storage() || declared == *devices)
+    {
         // The server is active with these stanzas.
         of_api.retain(|path, _| !declared.contains_key(path));
     } else {

@@ -30,6 +30,7 @@ impl TargetArgs {
         &self,
         is_new: bool,
         accepts_set_back: bool,
+        observe_only: bool,
     ) -> Result<(OpenTarget, Chain)> {
         if !rustix::process::geteuid().is_root() {
             let why = "only root may stop the server of this machine and read its data";
@@ -40,7 +41,7 @@ impl TargetArgs {
             let next = format!("sudo {program} {}", typed_arguments());
             return Exit::Usage.refuse(why, next);
         }
-        let platform = self.find_host().map_err(|error| {
+        let mut platform = self.find_host().map_err(|error| {
             CommandError::new(Exit::Usage, &error).hints(next_commands(&error, &typed_arguments()))
         })?;
         let path = |path: &Option<PathBuf>| path.as_ref().map(|path| path.display().to_string());
@@ -49,6 +50,7 @@ impl TargetArgs {
             ("journal", path(&self.journal)),
         ];
         let flags = TargetFlags(format!(" {}{}", platform.flag(), join_flags(more)));
+        platform.observe_only = observe_only;
         let platform = Arc::new(platform);
         let mut target = OpenTarget::new(platform.clone(), flags);
         let chain =

@@ -43,7 +43,7 @@ impl TargetArgs {
 
     /// Returns the runs on this machine and the flags of the target, without connecting to it.
     pub(in crate::cli) fn find_chain(&self) -> Result<(Chain, TargetFlags)> {
-        if let Some((target, chain)) = self.open_machine(None, true)? {
+        if let Some((target, chain)) = self.open_machine(None, true, true)? {
             return Ok((chain, target.flags));
         }
         let (run_dir, flags) = self.find_run_dir()?;

@@ -23,6 +23,8 @@ use crate::platform::{AUTOPILOT_INTERVAL, Error, RaftSwitch, Result, refused};
 const API_PORT: u16 = 8200;
 /// The address of a listener that names none, or all.
 const LOOPBACK: &str = "127.0.0.1";
+/// The storages with a data directory. All others are external.
+const ON_DISK: [&str; 3] = ["file", "pebbledb", "raft"];
 /// Names of the storage stanza.
 pub(in crate::platform) const STORAGE: [&str; 2] = ["storage", "backend"];
 
@@ -113,7 +115,8 @@ impl ServerConfig {
     /// Lists what differs in `after` although a change of the storage must not touch it.
     pub(crate) fn unexpected_changes(&self, after: &Self) -> Vec<String> {
         let listener = |config: &Self| (config.port, config.tls, config.certificate.clone());
-        let is_kept = |it: &&String| !it.starts_with(seal::INITIALIZE);
+        let is_kept =
+            |it: &&String| !it.starts_with(seal::INITIALIZE) && !it.starts_with("storage");
         let [kept, kept_after] = [self, after].map(|it| it.foreign.iter().filter(is_kept));
         let mut found = Vec::new();
         if self.audit != after.audit {
@@ -138,6 +141,11 @@ impl ServerConfig {
             .any(|it| it.starts_with(seal::INITIALIZE))
     }
 
+    /// True if another system, such as a database, keeps the data.
+    pub(crate) fn is_external(&self) -> bool {
+        !ON_DISK.contains(&&*self.storage)
+    }
+
     /// Returns the kind of storage.
     pub(crate) fn kind(&self) -> Result<StorageKind> {
         match self.storage.as_str() {
@@ -145,7 +153,8 @@ impl ServerConfig {
             "pebbledb" => Ok(StorageKind::Pebbledb),
             "raft" => Ok(StorageKind::Raft),
             other => Err(refused!(
-                "the release uses {other:?} storage; only `file` and `pebbledb` can be migrated to Raft"
+                "the release uses {other:?} storage; only `file` and `pebbledb` move to Raft in place. Install an \
+                 empty release of OpenBao beside it, then `baoctl migrate-raft --source OLD --release NEW`: see `baoctl docs other-storages`"
             )),
         }
     }
@@ -306,7 +315,13 @@ pub(in crate::platform) fn has_storage(body: &Object) -> bool {
     body.blocks(&STORAGE).next().is_some()
 }
 
-fn find_storage(body: &Object) -> Result<Block<'_>> {
+/// Returns the stanza of a storage that keeps the data in another system.
+pub(in crate::platform) fn find_external(body: &Object) -> Option<Block<'_>> {
+    body.blocks(&STORAGE)
+        .find(|it| !ON_DISK.contains(&&*storage_kind(it)))
+}
+
+pub(in crate::platform) fn find_storage(body: &Object) -> Result<Block<'_>> {
     let mut found = body.blocks(&STORAGE);
     match (found.next(), found.next()) {
         (Some(storage), None) => Ok(storage),

@@ -8,7 +8,7 @@ use similar::TextDiff;
 
 use super::edits::{TextEdits, edit_json};
 use super::hcl::{Block, Object, is_json, is_true};
-use super::quote;
+use super::{find_external, quote};
 use crate::platform::Result;
 
 pub(super) const SEAL: [&str; 1] = ["seal"];
@@ -76,7 +76,8 @@ pub(super) fn list_stanzas(body: &Object) -> Vec<String> {
         let name = it.object.text("name").or(label);
         format!("plugin \"kms\" {:?}", name.unwrap_or_default())
     });
-    others.chain(plugins).collect()
+    let storage = find_external(body).map(|it| format!("storage {:?}", it.kind()));
+    others.chain(plugins).chain(storage).collect()
 }
 
 fn list_seal_plugins(body: &Object) -> impl Iterator<Item = Block<'_>> {
@@ -120,6 +121,10 @@ pub(crate) fn hide_credentials(text: &str) -> String {
     }
     for item in body.items(INITIALIZE) {
         edits.replace(&item.value.span, "{}");
+    }
+    // A connection string is a credential, also in a comment.
+    if let Some(storage) = find_external(&body) {
+        edits.replace(storage.body, "{}");
     }
     edits.apply()
 }

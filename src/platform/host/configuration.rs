@@ -8,7 +8,7 @@ use super::installation::{Installation, Runner};
 use super::text_files::is_configuration;
 use crate::files::{self, file_error};
 use crate::model::ClusterAddress;
-use crate::platform::config::hcl::Object;
+use crate::platform::config::hcl::{Object, is_json};
 use crate::platform::config::{self, RaftPeers, ServerConfig};
 use crate::platform::local::{NODE_ID, RaftMember};
 use crate::platform::settings::name_of;
@@ -16,6 +16,8 @@ use crate::platform::{Error, RaftSwitch, Result, bail, refused};
 
 /// The file of OpenBao's images with the text of `BAO_LOCAL_CONFIG`.
 const INLINE_FILE: &str = "local.json";
+/// The data directory of the Linux packages. Raft gets it, unless the old stanza has a `path`.
+const PACKAGE_DATA: &str = "/opt/openbao/data";
 
 /// The server's configuration as its files are now.
 #[derive(Clone)]
@@ -67,6 +69,12 @@ impl Configuration {
             return Err(no_storage(installation, &others));
         };
         let mut parsed = merge(&object, &others)?;
+        if parsed.is_external() && matches!(installation.runner, Runner::Container(_)) {
+            bail!(
+                "baoctl moves a server on an external storage only as a systemd unit or on Kubernetes. For a \
+                 container, see `baoctl docs other-storages`"
+            );
+        }
         if parsed.storage == "raft" && parsed.node_id.is_none() {
             let name = installation.locate_data(&parsed.path)?.join(NODE_ID);
             let name = files::read_if_exists(&name)?;
@@ -180,7 +188,18 @@ impl Configuration {
             attributes: missing.map(|(name, _, value)| (name, value)).collect(),
             ..RaftPeers::default()
         };
-        let mut text = config::switch_to_raft(&self.text, switch, &peers)?;
+        let mut text = self.text.clone();
+        // Raft takes no option of an external storage.
+        if let Some(storage) = config::find_external(&Object::parse(&text)?) {
+            let name = if is_json(&text) {
+                "\"path\":"
+            } else {
+                "path ="
+            };
+            let body = format!("{{ {name} {} }}", config::quote(&now.path));
+            text.replace_range(storage.body.clone(), &body);
+        }
+        text = config::switch_to_raft(&text, switch, &peers)?;
         let is_kept = |it: &(PathBuf, String)| it.0 != self.file || now.storage == "raft";
         for (file, text) in self.texts().into_iter().filter(is_kept) {
             ensure_no_initialize(&text, &file.display().to_string())?;
@@ -217,7 +236,11 @@ fn ensure_no_initialize(text: &str, origin: &str) -> Result<()> {
 }
 
 fn merge(storage: &Object, others: &[Object]) -> Result<ServerConfig> {
-    ServerConfig::of(&join(storage, others))
+    let mut parsed = ServerConfig::of(&join(storage, others))?;
+    if parsed.is_external() && parsed.path.is_empty() {
+        PACKAGE_DATA.clone_into(&mut parsed.path);
+    }
+    Ok(parsed)
 }
 
 fn join(storage: &Object, others: &[Object]) -> Object {

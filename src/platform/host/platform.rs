@@ -15,7 +15,8 @@ use super::{automation, container};
 use crate::bao::{CLIENT_CERTIFICATE_HINT, HttpNode, Transport, has_client_certificate};
 use crate::files;
 use crate::journal::Armed;
-use crate::model::{ClusterAddress, Finding, Target};
+use crate::model::{ClusterAddress, Finding, Meter, Target};
+use crate::platform::external::StorageTask;
 use crate::platform::local::{
     Machine, Member, NodeFiles, RaftMember, SCRATCH, Service, version_of,
 };
@@ -31,6 +32,8 @@ pub struct HostPlatform {
     work_dir: PathBuf,
     run_dir: PathBuf,
     version: OnceCell<String>,
+    /// True in a command that changes nothing.
+    pub(crate) observe_only: bool,
 }
 
 impl HostPlatform {
@@ -50,6 +53,7 @@ impl HostPlatform {
             run_dir: work_dir.join("run"),
             work_dir,
             version: OnceCell::new(),
+            observe_only: false,
         })
     }
 
@@ -184,6 +188,15 @@ impl Machine for HostPlatform {
         Ok(models.find(|it| it.exists()).unwrap_or(data))
     }
 
+    async fn run_on_storage(&self, task: StorageTask) -> Result<bool> {
+        self.run_in_storage_unit(task).await
+    }
+
+    async fn data_dir(&self, member: &str, _: &dyn Meter) -> Result<PathBuf> {
+        let copy = self.find_external_file()?.map(|_| self.storage_copy());
+        Ok(copy.unwrap_or(self.files(member)?.data()))
+    }
+
     fn scratch(&self) -> Result<Member> {
         Member::on_free_ports(SCRATCH)
     }
@@ -234,6 +247,7 @@ impl Platform for HostPlatform {
     async fn leftovers(&self) -> Result<Vec<String>> {
         let mut found = self.saved_files()?;
         found.push(self.files(SCRATCH)?.directory().to_owned());
+        found.extend(self.storage_copy().parent().map(Path::to_owned));
         found.retain(|path| path.exists());
         let names = found.iter().map(|it| it.display().to_string());
         Ok(names.collect())
@@ -243,6 +257,7 @@ impl Platform for HostPlatform {
         for file in self.saved_files()? {
             files::remove_file(&file)?;
         }
+        self.remove_storage_unit().await?;
         self.discard_scratch(armed).await
     }
 }

@@ -93,6 +93,10 @@ impl ReleaseControl for HostPlatform {
         }
         let text = self.edit(&config, switch)?;
         files::remove_file(&self.fallback_file())?;
+        files::remove_file(&self.external_file())?;
+        if config.parsed.is_external() {
+            files::write_private(&self.external_file(), config.text.as_bytes())?;
+        }
         // A rollback needs the file as it is now.
         files::write_private(&self.saved(&previous.revision), config.text.as_bytes())?;
         Ok(files::replace_content(&config.file, text.as_bytes())?)
@@ -106,7 +110,7 @@ impl ReleaseControl for HostPlatform {
             return Ok(());
         }
         let (name, version) = (&self.installation.name, self.version().await?);
-        if StorageKind::File.is_served_by(version) {
+        if StorageKind::File.is_served_by(version) || self.find_external_file()?.is_some() {
             return Ok(());
         }
         bail!(
@@ -229,7 +233,7 @@ impl HostPlatform {
         }
         let is_needed = if self.instance(name).await?.is_some() {
             let status = self.node(name)?.seal_status().await;
-            !status.is_ok_and(|it| it.storage_type == StorageKind::File.name())
+            !status.is_ok_and(|it| it.storage_type != StorageKind::Raft.name())
         } else {
             self.volume(name).await?.raft_files
         };
@@ -287,6 +291,18 @@ impl HostPlatform {
         self.saved("without-edits")
     }
 
+    /// Returns the copy of the file with an external storage, from the switch to the cleanup.
+    fn external_file(&self) -> PathBuf {
+        self.saved("external-storage")
+    }
+
+    /// Returns the file with the stanza of the source's storage, if that is external.
+    pub(super) fn find_external_file(&self) -> Result<Option<PathBuf>> {
+        let Configuration { parsed, file, .. } = self.configuration()?;
+        let saved = Some(self.external_file()).filter(|it| parsed.storage == "raft" && it.exists());
+        Ok(saved.or(parsed.is_external().then_some(file)))
+    }
+
     /// Returns the copy of a configuration file that a switch replaced.
     pub(super) fn saved(&self, revision: &str) -> PathBuf {
         self.run_dir().join(format!("{SAVED}{revision}"))
@@ -334,10 +350,10 @@ impl HostPlatform {
 }
 
 fn kind_of(config: &Configuration) -> Result<StorageKind> {
-    match config.parsed.kind()? {
+    match config.parsed.kind().unwrap_or(StorageKind::File) {
         StorageKind::Pebbledb => Err(refused!(
-            "baoctl migrates a server of this machine from `file` storage only, and this one uses \
-             `pebbledb`"
+            "baoctl migrates a server of this machine from `file` and `postgresql` storage only, \
+             and this one uses `pebbledb`"
         )),
         kind => Ok(kind),
     }

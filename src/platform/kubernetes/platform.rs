@@ -31,9 +31,13 @@ use crate::bao::{HttpNode, Transport};
 use crate::files::{self, create_private_directory, file_error};
 use crate::journal::Armed;
 use crate::model::{Finding, StorageKind, Target};
-use crate::platform::config::ServerConfig;
+use crate::platform::config::hcl::Object;
+use crate::platform::config::{ServerConfig, has_storage};
 use crate::platform::{LEAST_PEERS, Platform, Result, ScratchServer, Servers, refused};
 use crate::storage::DigestList;
+
+/// A volume claim template that no release has.
+const NO_VOLUME: &str = "baoctl-none";
 
 /// How to find a release, and what to use on it.
 #[derive(Debug, Clone)]
@@ -96,6 +100,10 @@ pub struct KubernetesPlatform {
     pub(super) successor: Option<BTreeMap<String, String>>,
     /// True if the source is on `pebbledb`, once that is known.
     pub(super) source_on_pebbledb: OnceCell<bool>,
+    /// True for a source on an external storage, which has no data volume.
+    pub(super) is_external: bool,
+    /// The pod that reaches such a storage. It has the name of the run's target, which removes it.
+    pub(super) storage_pod: String,
 }
 
 impl KubernetesPlatform {
@@ -108,12 +116,26 @@ impl KubernetesPlatform {
         let (cluster, set) = find_workload(cluster, &options).await?;
         let mut layout = ServerLayout::new(&set)?;
         layout.inline_config.take_if(|_| !options.is_source);
-        let (config_source, text) = match layout.inline_config.clone() {
+        let (config_source, mut text) = match layout.inline_config.clone() {
             Some(text) => (ConfigKey::default(), text),
             None => find_config(&cluster, &layout).await?,
         };
+        if options.is_source && !has_storage(&Object::parse(&text)?) {
+            // The charts recommend a second file, in a Secret, for a stanza with credentials.
+            for flag in layout.command.split_whitespace() {
+                let more = read_mounted(&cluster, &set, flag.strip_prefix("-config=")).await?;
+                text.extend(["\n", &String::from_utf8_lossy(&more.unwrap_or_default())]);
+            }
+            layout.inline_config = Some(text.clone());
+        }
         let config = ServerConfig::parse(&text)?;
-        let (template, _) = layout.pvc_template_of(&config.path)?;
+        let is_external = options.is_source && config.is_external();
+        let template = if is_external {
+            NO_VOLUME
+        } else {
+            config.kind()?;
+            layout.pvc_template_of(&config.path)?.0
+        };
         let ca = layout.ca_file.as_deref().filter(|_| config.tls);
         let certificate = config.certificate.as_deref().filter(|_| config.tls);
         let volumes = VolumeAccess::new(
@@ -138,7 +160,12 @@ impl KubernetesPlatform {
         let helm_namespace = of_flux.unwrap_or_else(|| options.namespace.clone());
         Ok(Self {
             driver,
-            uid: volumes.uid(&layout.member(0)).await?,
+            uid: match set.uid().filter(|_| is_external) {
+                Some(uid) => uid,
+                None => volumes.uid(&layout.member(0)).await?,
+            },
+            is_external,
+            storage_pod: format!("baoctl-storage-{}", options.release),
             forwards: Forwards::new(&cluster)?,
             helm: Helm::new(&options, cluster.context(), helm_namespace),
             tried_upgrade: AsyncMutex::default(),
@@ -173,13 +200,14 @@ impl KubernetesPlatform {
             ..self.options.clone()
         };
         let mut found = Self::find(self.cluster.clone(), options).await?;
-        // On Raft every member has the data, and on another storage only the first.
-        if found.server_config().await?.kind().ok() == Some(StorageKind::Raft) {
+        // Of a data directory only the first member has the data.
+        if found.is_external || found.server_config().await?.kind()? == StorageKind::Raft {
             found.options.members = wanted_replicas(&found.stateful_set().await?).max(1);
         }
         let selector = self.stateful_set().await?.spec.map(|spec| spec.selector);
         Ok(Self {
             secrets: self.secrets.clone(),
+            storage_pod: self.storage_pod.clone(),
             successor: selector.and_then(|selector| selector.match_labels),
             ..found
         })
@@ -315,6 +343,7 @@ impl KubernetesPlatform {
     /// The pod can be created again, but it keeps the volume on its node and the node from being
     /// drained.
     pub async fn remove_source_helper(&self) -> Result<()> {
+        self.remove_storage_pod().await?;
         self.volumes.remove_helper(&self.layout.member(0)).await
     }
 

@@ -12,6 +12,7 @@ use super::layout::NodeFiles;
 use super::topology::Member;
 use crate::bao::{HttpNode, Node};
 use crate::model::Meter;
+use crate::platform::external::StorageTask;
 use crate::platform::{Error, Instance, Result};
 
 /// Time for a started server until its API answers.
@@ -59,6 +60,10 @@ pub(in crate::platform) trait Machine: Send + Sync + Sized {
     /// Returns the directory with a member's data as files of `storage "file"`.
     async fn data_dir(&self, member: &str, _: &dyn Meter) -> Result<PathBuf> {
         Ok(self.files(member)?.data())
+    }
+    /// Works on the source's external storage. Returns false if it has none.
+    async fn run_on_storage(&self, _: StorageTask) -> Result<bool> {
+        Ok(false)
     }
     /// Returns the file of an entry.
     fn entry_file(&self, member: &str, key: &str) -> Result<PathBuf> {

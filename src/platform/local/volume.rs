@@ -14,6 +14,7 @@ use super::relay::blocking;
 use crate::files::{self, file_error};
 use crate::journal::Armed;
 use crate::model::{Meter, SilentMeter};
+use crate::platform::external::StorageTask;
 use crate::platform::{Error, Result, Volume, Volumes};
 use crate::storage::{self, Digest, DigestList, SavedStore, SourceState, StoreVoter};
 
@@ -42,6 +43,7 @@ impl<T: Machine> Volumes for T {
         phase: SourceState,
         meter: &dyn Meter,
     ) -> Result<DigestList> {
+        self.run_on_storage(StorageTask::Copy(phase)).await?;
         let data = self.data_dir(member, meter).await?;
         blocking(meter, move |relay| {
             data_dir::manifest(&data, phase, None, relay)
@@ -57,6 +59,7 @@ impl<T: Machine> Volumes for T {
         to: &Path,
         meter: &dyn Meter,
     ) -> Result<Arc<DigestList>> {
+        self.run_on_storage(StorageTask::Copy(phase)).await?;
         let (data, to) = (self.data_dir(member, meter).await?, to.to_owned());
         let copy = move |relay: &_| data_dir::manifest(&data, phase, Some(&to), relay);
         blocking(meter, copy).await.map(Arc::new)
@@ -79,6 +82,9 @@ impl<T: Machine> Volumes for T {
         file: &[u8],
         _armed: &Armed,
     ) -> Result<()> {
+        if key == data_dir::MIGRATION_LOCK && self.run_on_storage(StorageTask::Lock).await? {
+            return Ok(());
+        }
         let path = self.entry_file(member, key)?;
         if let Some(directory) = path.parent() {
             files::create_private_directory(directory)?;
@@ -88,6 +94,9 @@ impl<T: Machine> Volumes for T {
     }
 
     async fn remove_entry(&self, member: &str, key: &str, _armed: &Armed) -> Result<()> {
+        if key == data_dir::MIGRATION_LOCK && self.run_on_storage(StorageTask::Unlock).await? {
+            return Ok(());
+        }
         let path = self.entry_file(member, key)?;
         files::remove_file(&path)?;
         Ok(files::remove_file(&path.with_added_extension("temp"))?)

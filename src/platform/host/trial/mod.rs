@@ -1,5 +1,6 @@
 //! The scratch server of a host: a second unit or container, made from the real one.
 
+mod external;
 mod mounts;
 mod redirect;
 mod unit;

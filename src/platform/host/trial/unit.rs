@@ -15,7 +15,7 @@ use crate::platform::host::process::ServerProcess;
 use crate::platform::host::unit::{Unit, systemctl};
 
 /// The parents of a `StateDirectory`: the usual one, and that with `DynamicUser`.
-const STATE: [&str; 2] = ["/var/lib", "/var/lib/private"];
+pub(super) const STATE: [&str; 2] = ["/var/lib", "/var/lib/private"];
 /// Beginnings of settings that run commands, act on the machine, or name the source's own files.
 const DROPPED: [&str; 19] = [
     "BusName",
@@ -39,7 +39,7 @@ const DROPPED: [&str; 19] = [
     "StateDirectory",
 ];
 
-fn unit_file(name: &str) -> PathBuf {
+pub(super) fn unit_file(name: &str) -> PathBuf {
     format!("/run/systemd/system/{name}.service").into()
 }
 
@@ -138,7 +138,7 @@ fn drop_file_flags(arguments: &[String]) -> Vec<String> {
 }
 
 /// Returns the settings of all `[Service]` sections of the unit `name` that the trial shares.
-fn keep_settings(files: &str, name: &str) -> String {
+pub(super) fn keep_settings(files: &str, name: &str) -> String {
     let lines = files.lines().map(str::trim);
     let lines: Vec<&str> = lines.filter(|it| !it.starts_with(['#', ';'])).collect();
     let (mut kept, mut is_service) = (String::new(), false);

@@ -112,6 +112,10 @@ pub(crate) async fn inspect_source(platform: &KubernetesPlatform) -> Result<Vec<
     let pods = set.status.as_ref().map_or(0, |it| it.replicas);
     let shared = check_data_volume(platform, usize::try_from(pods).unwrap_or_default());
     found.add("cluster-data-volume", shared);
+    if platform.is_external && platform.cluster.has_deployment() && pods > 1 {
+        let why = format!("the Deployment has {pods} pods, and baoctl observes only one");
+        found.add("cluster-data-volume", fail(why, "scale it to one pod"));
+    }
     let refused = platform.try_stopping(0).await.err();
     let refused = refused.map(|it| fail(it.to_string(), "fix that and run the checks again"));
     found.add("cluster-admission", refused);

@@ -36,7 +36,8 @@ impl ReleaseControl for KubernetesPlatform {
         let spec = ReleaseSpec::new(&set, self.config_text().await?);
         let config = ServerConfig::parse(&spec.config)?;
         Ok(Release {
-            storage: config.kind()?,
+            // Only a source can be on an external storage.
+            storage: config.kind().unwrap_or(StorageKind::File),
             replicas: spec.replicas,
             version: self.version(&set).await,
             revision: self.record_release(&spec).await?.revision,

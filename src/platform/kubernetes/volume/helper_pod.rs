@@ -18,11 +18,11 @@ const CONTAINER: &str = "volume";
 /// A directory that is deleted with the pod.
 pub(crate) const WORK: &str = "/baoctl";
 /// Its volume, which no volume of the release has as a name.
-const WORK_VOLUME: &str = "baoctl-work";
+pub(super) const WORK_VOLUME: &str = "baoctl-work";
 /// Seconds after which a forgotten helper pod ends by itself.
 ///
 /// It keeps the volume on its node.
-const LIFETIME_SECONDS: i64 = 2 * 3600;
+pub(super) const LIFETIME_SECONDS: i64 = 2 * 3600;
 
 /// A running container that mounts the PVC.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -2,6 +2,7 @@
 
 pub mod access;
 pub mod archive;
+mod external;
 pub mod helper_pod;
 pub mod job_files;
 pub mod listing;
@@ -24,6 +25,7 @@ use self::access::{DataDirectory, VolumeAccess};
 use self::helper_pod::WORK;
 use crate::journal::Armed;
 use crate::model::{Meter, Unit};
+use crate::platform::external::StorageTask;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::exec::ScriptExit;
 use crate::platform::kubernetes::release::layout::{NODE_ID, has_env, server_in};
@@ -87,6 +89,9 @@ impl Volumes for KubernetesPlatform {
         phase: SourceState,
         meter: &dyn Meter,
     ) -> Result<DigestList> {
+        if self.is_external {
+            self.run_on_storage(StorageTask::Copy(phase)).await?;
+        }
         let data = self.open_data(member, meter).await?;
         let known = self.sealed_manifest.lock().await.clone();
         if let Some((sum, list)) = known.filter(|_| phase == SourceState::Sealed) {
@@ -147,6 +152,9 @@ impl Volumes for KubernetesPlatform {
     }
 
     async fn write_entry(&self, member: &str, key: &str, file: &[u8], armed: &Armed) -> Result<()> {
+        if self.is_external && key == listing::MIGRATION_LOCK {
+            return self.run_on_storage(StorageTask::Lock).await;
+        }
         let path = self.entry_path(member, key).await?;
         let data = require_data(member, self.volumes.open(member).await?)?;
         let length = file.len().to_string();
@@ -155,6 +163,9 @@ impl Volumes for KubernetesPlatform {
     }
 
     async fn remove_entry(&self, member: &str, key: &str, armed: &Armed) -> Result<()> {
+        if self.is_external && key == listing::MIGRATION_LOCK {
+            return self.run_on_storage(StorageTask::Unlock).await;
+        }
         let path = self.entry_path(member, key).await?;
         change_data(&self.volumes, member, REMOVE_ENTRY, &path, armed).await
     }

@@ -26,7 +26,9 @@ impl KubernetesPlatform {
     /// Opens a member's data as files of `storage "file"`.
     pub(crate) async fn open_data(&self, member: &str, meter: &dyn Meter) -> Result<DataDirectory> {
         self.layout.ordinal(member)?;
-        if self.is_on_pebbledb(member).await? {
+        if self.is_external {
+            Ok(self.open_storage_copy())
+        } else if self.is_on_pebbledb(member).await? {
             convert_store(&self.volumes, member, meter).await
         } else {
             require_data(member, self.volumes.open(member).await?)

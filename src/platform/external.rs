@@ -1,0 +1,110 @@
+//! A source on an external storage, such as a database, which only its own program reaches.
+
+use itertools::Itertools;
+use regex::Regex;
+use zeroize::Zeroizing;
+
+use super::config::{find_storage, hcl::Object, quote};
+use super::{Error, Result};
+use crate::storage::SourceState;
+
+/// The directory of the last copy, in the work directory of the script.
+pub(super) const FILES: &str = "files";
+/// The forms in which database drivers repeat a connection string in their errors.
+const CREDENTIALS: &str = r"cannot parse `.*|[^\s/]*:\S*@|(?i:password|token)=\S+";
+
+/// Work on an external storage. Each manifest makes a copy, which an archive then reads.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum StorageTask {
+    /// Copies it. A live one must have no migration lock, and a sealed one has it afterwards.
+    Copy(SourceState),
+    /// Sets the migration lock, the only entry that baoctl writes there.
+    Lock,
+    /// Removes the migration lock.
+    Unlock,
+}
+
+impl StorageTask {
+    /// Returns the input of a shell that does it. That has the credentials of `config`.
+    pub(super) fn script(
+        self,
+        config: &str,
+        program: &str,
+        work: &str,
+    ) -> Result<Zeroizing<String>> {
+        let task = match self {
+            Self::Copy(SourceState::Live) => "copy",
+            Self::Copy(SourceState::Sealed) => "copy_locked",
+            Self::Lock => "lock",
+            Self::Unlock => "unlock",
+        };
+        let body = Object::parse(config)?;
+        let storage = find_storage(&body)?;
+        let write = |(name, value)| format!("{name} = {}\n", quote(value));
+        let mut options: String = storage.object.texts().map(write).collect();
+        if storage.kind() == "postgresql" && !storage.object.has_item("max_idle_connections") {
+            // With the default of two, the ten workers of a copy log in again and again.
+            options += "max_idle_connections = 16\n";
+        }
+        let stanza = format!("storage_source {:?} {{\n{options}}}", storage.kind());
+        let [stanza, program, work] = [&stanza, program, work].map(crate::model::quote);
+        // A shell starts no part of a block that has not arrived whole.
+        Ok(Zeroizing::new(format!(
+            "{{\ntask={task} program={program} work={work} config={stanza}\n{}}} </dev/null 2>&1\n",
+            include_str!("external.sh")
+        )))
+    }
+}
+
+/// Refuses the output of a script that has not succeeded. `place` says where it ran.
+pub(super) fn check_output(output: &[u8], place: &str) -> Result<()> {
+    let output = String::from_utf8_lossy(output);
+    if output.lines().any(|it| it == "done") {
+        return Ok(());
+    }
+    let hidden = Regex::new(CREDENTIALS).map(|it| it.replace_all(&output, "(hidden)"));
+    let hidden = hidden.unwrap_or_default();
+    let mut lines = hidden.lines().map(str::trim).filter(|it| *it != "waiting");
+    Err(Error::Refused(format!(
+        "`operator migrate` failed on the source's storage, in {place}: {} See `baoctl docs other-storages`",
+        lines.join(" ")
+    )))
+}
+
+/// Refuses any task in a command that changes nothing.
+pub(super) fn check_may_change(observe_only: bool) -> Result<()> {
+    if !observe_only {
+        return Ok(());
+    }
+    let why = "the storage was not read: a copy sets its migration lock for a moment";
+    Err(Error::NotInDryRun(why.to_owned()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn error_has_the_cause_and_no_credential() {
+        for line in [
+            "refused: cannot parse `host=db password='a s3cret'`: invalid",
+            "refused: postgres://bao:s3cret@db/bao",
+            "refused: bao:p@s3cret@tcp(db:3306)",
+            "refused: host=db Password=s3cret",
+        ] {
+            let error = check_output(line.as_bytes(), "a pod")
+                .unwrap_err()
+                .to_string();
+            assert!(
+                error.contains("refused") && !error.contains("s3cret"),
+                "{error}"
+            );
+        }
+    }
+
+    #[test]
+    fn output_that_breaks_off_is_a_failure() {
+        assert!(check_output(b"waiting\n", "a pod").is_err());
+        assert!(check_output(b"waiting\ndone\n", "a pod").is_ok());
+    }
+}
