@@ -72,7 +72,9 @@ impl Action for CompareEntries {
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
         if ctx.origin().is_other_release() {
-            let (source, is_unchanged) = (ctx.of_source(), is_data_as_copied(ctx).await?);
+            let source = ctx.of_source();
+            // A copy of an external storage would lift its lock while the new cluster serves.
+            let is_unchanged = ctx.has_external_storage() || is_data_as_copied(ctx).await?;
             // A helper pod would keep the volume on its node.
             source.platform.remove_leftovers(&armed).await?;
             ensure!(

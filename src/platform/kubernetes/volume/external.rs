@@ -22,6 +22,7 @@ use crate::platform::{Result, refused};
 const IDLE: &str = "trap 'while [ -e $0/busy ]; do sleep 1; done; exit' TERM; sleep 86400 & wait";
 /// Seconds that a deleted pod has for that.
 const GRACE: i64 = 600;
+const AWAIT_SCRIPT: &str = r#"while read -r pid <"$1/busy" && kill -0 "$pid"; do sleep 1; done"#;
 
 impl KubernetesPlatform {
     /// Returns the last copy of the storage.
@@ -57,7 +58,14 @@ impl KubernetesPlatform {
         let (name, pods) = (&self.storage_pod, self.cluster.api::<Pod>());
         if self.pod(name).await?.is_some_and(|it| is_ours(&it)) {
             let doing = format!("deleting pod {name}");
-            ignore_missing(call(doing, pods.delete(name, &DeleteParams::default())).await)?;
+            // A script that runs may need a sidecar. Afterwards none may hold up the next pod.
+            let shell = self.open_storage_copy().shell;
+            let is_idle = shell.run(AWAIT_SCRIPT, &[WORK]).await.is_ok();
+            let params = DeleteParams {
+                grace_period_seconds: is_idle.then_some(1),
+                ..DeleteParams::default()
+            };
+            ignore_missing(call(doing, pods.delete(name, &params)).await)?;
             self.cluster.await_gone::<Pod>(name, START_TIMEOUT).await?;
         }
         Ok(())
