@@ -20,10 +20,8 @@ fn evidence(data: &AbandonedData) -> Evidence {
 impl Action for AbandonData {
     fn asks(&self, ctx: &Context) -> Option<(&str, Confirmation)> {
         let question = "create the new cluster without the source's data (listed above)";
-        Some((
-            question,
-            Confirmation::TypeName(ctx.platform.target().namespace),
-        ))
+        let name = ctx.platform.target().namespace;
+        Some((question, Confirmation::TypeName(name)))
     }
 
     fn title(&self, _: &Context) -> String {

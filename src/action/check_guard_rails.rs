@@ -1,5 +1,7 @@
 //! Reports what keeps the new cluster available and audited. It only reads.
 
+use itertools::Itertools;
+
 use super::prelude::*;
 use super::support::cluster::active_member;
 use super::support::keys::current_keys;
@@ -87,11 +89,8 @@ impl Action for CheckGuardRails {
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
         let or_warn = |id: &str, found: Result<Finding>| {
             found.unwrap_or_else(|error| {
-                Finding::warn(
-                    id,
-                    format!("cannot check this: {error}"),
-                    "check it by hand",
-                )
+                let why = format!("cannot check this: {error}");
+                Finding::warn(id, why, "check it by hand")
             })
         };
         let mut findings = Vec::new();
@@ -111,17 +110,13 @@ impl Action for CheckGuardRails {
             ctx.observer.observe(&Event::Check(finding.clone()));
         }
         if let Some(failed) = findings.iter().find(|it| it.status == CheckStatus::Fail) {
-            bail!(
-                "{}. The data has moved: correct that, then resume",
-                failed.message
-            );
+            let why = &failed.message;
+            bail!("{why}. The data has moved: correct that, then resume");
         }
         let problems = findings.iter().filter(|it| it.status != CheckStatus::Pass);
-        let problems: Vec<&str> = problems.map(|it| it.id.as_str()).collect();
-        let summary = if problems.is_empty() {
-            "nothing to repair".to_owned()
-        } else {
-            format!("to repair: {}", problems.join(", "))
+        let summary = match problems.map(|it| &it.id).join(", ").as_str() {
+            "" => "nothing to repair".to_owned(),
+            ids => format!("to repair: {ids}"),
         };
         Ok(Observation::Done(
             Evidence::new(summary).with(&Checks(findings)),

@@ -99,10 +99,8 @@ async fn find_service_obstacle(ctx: &Context) -> Result<Option<String>> {
         let problem = if status.storage_type != "raft" {
             format!("is on {} storage", status.storage_type)
         } else if status.sealed {
-            format!(
-                "is sealed ({})",
-                crate::platform::describe_unseal(ctx.platform.as_ref(), &member, &status)?
-            )
+            let hint = crate::platform::describe_unseal(ctx.platform.as_ref(), &member, &status)?;
+            format!("is sealed ({hint})")
         } else if found != expected {
             format!("is in cluster {found}, not in {expected}")
         } else {
@@ -113,10 +111,8 @@ async fn find_service_obstacle(ctx: &Context) -> Result<Option<String>> {
     // After an election the new leader knows only later who is healthy.
     let observe = async || observe_voters(ctx, ctx.replicas).await;
     let (what, limit) = ("all voters to be healthy", Duration::from_secs(15));
-    match ctx
-        .wait_for(what, limit, Duration::from_secs(1), observe)
-        .await
-    {
+    let pause = Duration::from_secs(1);
+    match ctx.wait_for(what, limit, pause, observe).await {
         Ok(_) => Ok(None),
         Err(Error::Stuck { last, .. }) => Ok(Some(last)),
         Err(error) => Err(error),
@@ -182,11 +178,8 @@ impl Action for RemoveMovedRaftFiles {
         let own = ctx.run.to_string();
         let mut calls = Vec::new();
         for (member, directory) in removed {
-            let from = if directory.contains(&own) {
-                ""
-            } else {
-                ", of an earlier run"
-            };
+            let is_own = directory.contains(&own);
+            let from = if is_own { "" } else { ", of an earlier run" };
             calls.extend(calls!["{member}: remove the directory {directory}{from}"]);
         }
         for (member, directory) in kept {
@@ -251,12 +244,7 @@ fn list_copies(ctx: &Context) -> Vec<PathBuf> {
 
 /// Lists the files of a run that its cleanup removes.
 pub(crate) fn list_copies_in(directory: &Path) -> Vec<PathBuf> {
-    let names = COPIES
-        .into_iter()
-        .chain(STORES)
-        .chain(MEMBER_STORES)
-        .chain(OF_REQUESTS)
-        .chain(LISTS);
+    let names = itertools::chain!(COPIES, STORES, MEMBER_STORES, OF_REQUESTS, LISTS);
     let paths =
         names.flat_map(|name| [directory.join(name), directory.join(format!("{name}.temp"))]);
     paths.filter(|path| path.is_file()).collect()
@@ -265,10 +253,8 @@ pub(crate) fn list_copies_in(directory: &Path) -> Vec<PathBuf> {
 #[async_trait]
 impl Action for RemoveDataCopies {
     fn title(&self, ctx: &Context) -> String {
-        format!(
-            "remove the copies of the data in {}",
-            ctx.run_dir().display()
-        )
+        let directory = ctx.run_dir();
+        format!("remove the copies of the data in {}", directory.display())
     }
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {

@@ -5,6 +5,8 @@
 
 use std::collections::BTreeMap;
 
+use itertools::Itertools;
+
 use super::prelude::*;
 use super::support::auto_unseal::skip_without_token;
 use super::support::cluster::{start_and_unseal, start_cluster};
@@ -35,11 +37,8 @@ fn has_own_data(ctx: &Context) -> bool {
 #[async_trait]
 impl Action for CompareEntries {
     fn title(&self, ctx: &Context) -> String {
-        let reference = if has_own_data(ctx) {
-            "leader"
-        } else {
-            "source"
-        };
+        let is_own = has_own_data(ctx);
+        let reference = if is_own { "leader" } else { "source" };
         format!("compare every entry of each voter with the {reference}")
     }
 
@@ -100,16 +99,14 @@ impl Action for CompareEntries {
         let of_leader = StoreDigests::read(ctx, node, token).await?;
         let counts = compare_voter(ctx, &leader, &of_leader, &configuration).await?;
         let mut by_voter = BTreeMap::from([(leader.clone(), counts)]);
-        let mut changes = LaterChanges {
-            by_mount: count_changes(ctx, &of_leader, &configuration)
-                .await?
-                .by_mount,
-            by_index: Vec::new(),
-        };
+        let by_mount = count_changes(ctx, &of_leader, &configuration)
+            .await?
+            .by_mount;
+        let mut by_index = Vec::new();
         let members = ctx.platform.members();
         for member in members.into_iter().filter(|it| *it != leader) {
             let Some(store) = read_follower(ctx, node, &member, &old, &armed).await? else {
-                changes.by_index.push(member);
+                by_index.push(member);
                 continue;
             };
             let follower = ctx.node(&member)?;
@@ -122,17 +119,16 @@ impl Action for CompareEntries {
             let counts = compare_voter(ctx, &member, &store, &configuration).await?;
             by_voter.insert(member, counts);
         }
-        if !changes.by_index.is_empty() {
+        if !by_index.is_empty() {
             let why = format!(
                 "{} applied the leader's Raft index, but baoctl cannot compare their entries: a \
                  standby gives no snapshot before OpenBao 2.5, or with `disable_standby_reads`",
-                changes.by_index.join(", ")
+                by_index.join(", ")
             );
             ctx.note(Level::Warn, why);
         }
-        Ok(evidence(&EntryComparison { by_voter, entries })
-            .with(&changes)
-            .into())
+        let compared = evidence(&EntryComparison { by_voter, entries });
+        Ok(compared.with(&LaterChanges { by_mount, by_index }).into())
     }
 }
 
@@ -180,7 +176,6 @@ async fn has_standby_reads(ctx: &Context, member: &str) -> Result<bool> {
 }
 
 fn evidence(compared: &EntryComparison) -> Evidence {
-    let voters: Vec<&str> = compared.by_voter.keys().map(String::as_str).collect();
     let most = |of: fn(&ParityCounts) -> u64| compared.by_voter.values().map(of).max().unwrap_or(0);
     let unexplained = match most(|counts| counts.unexplained) {
         0 => "none".to_owned(),
@@ -193,7 +188,7 @@ fn evidence(compared: &EntryComparison) -> Evidence {
         most(|counts| counts.volatile),
         most(|counts| counts.written),
         most(|counts| counts.deleted),
-        voters.join(", ")
+        compared.by_voter.keys().join(", ")
     ))
     .with(compared)
 }
@@ -213,7 +208,7 @@ async fn compare_voter(
         ctx.note(Level::Detail, note);
     }
     let names = parity.missing.first.iter().chain(&parity.unexplained.first);
-    let names: Vec<&str> = names.take(NAMED).map(String::as_str).collect();
+
     ensure!(
         parity.passed(),
         "{voter} lacks {} entries, and {} differ for no known reason, for example {}. \
@@ -221,7 +216,7 @@ async fn compare_voter(
          back: see `baoctl docs roll-back`",
         parity.missing.total,
         parity.unexplained.total,
-        names.join(", ")
+        names.take(NAMED).join(", ")
     );
     let mut counts = parity_counts(&parity);
     if counts.deleted > 0 {

@@ -123,10 +123,8 @@ impl LostList {
                 self.add_item(format!("namespace {}", was.path));
                 continue;
             };
-            for (kind, before, now) in [
-                ("mount", was.mounts, is.mounts),
-                ("auth method", was.auth, is.auth),
-            ] {
+            let mounts = ("mount", was.mounts, is.mounts);
+            for (kind, before, now) in [mounts, ("auth method", was.auth, is.auth)] {
                 for (path, mount) in before {
                     if now.get(path).is_none_or(|now| now.kind != mount.kind) {
                         self.add_item(format!("{kind} {}{path}", was.path));

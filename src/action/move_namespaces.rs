@@ -8,6 +8,7 @@
 
 use std::collections::BTreeSet;
 
+use itertools::Itertools;
 use serde::Deserialize;
 
 use super::prelude::*;
@@ -16,7 +17,6 @@ use super::support::configuration::{find_differences, read_configuration};
 use super::support::release::{apply_switch, raft_switch};
 use crate::bao::{Mount, Node};
 use crate::model::Unit;
-use crate::platform::RaftSwitch;
 
 /// See [`super::ActionSpec::MoveNamespaces`].
 pub struct MoveNamespaces {
@@ -125,10 +125,8 @@ impl Action for MoveNamespaces {
             checked.map_err(add_rollback_hint)?;
             // Stopped before the change: a running server is always where the release says.
             ctx.platform.stop_server(&first, &armed).await?;
-            let switch = RaftSwitch {
-                isolated: false,
-                ..raft_switch(ctx, 1)
-            };
+            let mut switch = raft_switch(ctx, 1);
+            switch.isolated = false;
             apply_switch(ctx, &switch, &armed).await?;
         }
         if ctx.platform.instance(&first).await?.is_none() {
@@ -236,22 +234,19 @@ async fn move_tables(ctx: &Context, first: &str, armed: &Armed) -> Result<()> {
     }
     for child in &children {
         let found = list_rows(node, token, child).await?;
-        let wrong: Vec<String> = found.symmetric_difference(&child.rows()).cloned().collect();
+        let wrong = found.symmetric_difference(&child.rows()).join(", ");
         ensure!(
             wrong.is_empty(),
-            "the mount tables of namespace {} do not match its mounts: {}",
-            child.uuid,
-            wrong.join(", ")
+            "the mount tables of namespace {} do not match its mounts: {wrong}",
+            child.uuid
         );
     }
     for child in &children {
         for table in TABLES {
             let key = format!("{}{table}", child.prefix());
             node.delete_raw(token, &key, armed).await?;
-            ensure!(
-                node.read_raw(token, &key).await?.is_none(),
-                "the entry {key} still exists after its deletion"
-            );
+            let is_gone = node.read_raw(token, &key).await?.is_none();
+            ensure!(is_gone, "the entry {key} still exists after its deletion");
         }
     }
     Ok(())
@@ -281,10 +276,8 @@ async fn move_row(
     };
     let to = format!("{}{key}", child.prefix());
     node.write_raw(token, &to, &value, armed).await?;
-    ensure!(
-        node.read_raw(token, &to).await?.as_ref() == Some(&value),
-        "the entry {to} differs from what baoctl wrote"
-    );
+    let is_same = node.read_raw(token, &to).await?.as_ref() == Some(&value);
+    ensure!(is_same, "the entry {to} differs from what baoctl wrote");
     node.delete_raw(token, key, armed).await?;
     Ok(true)
 }

@@ -1,5 +1,7 @@
 //! Returns the release to Flux or Argo CD.
 
+use itertools::Itertools;
+
 use super::prelude::*;
 use super::support::release::join_names;
 use crate::check::{compare_unseal_key, list_key_writers, split_source_reconcilers};
@@ -84,9 +86,7 @@ impl Action for ReturnToSource {
             ("suspended by others, so not resumed", left),
         ];
         let groups = groups.into_iter().filter(|(_, all)| !all.is_empty());
-        let summary: Vec<String> = groups
-            .map(|(state, all)| format!("{state}: {}", join_names(all)))
-            .collect();
+        let mut summary = groups.map(|(state, all)| format!("{state}: {}", join_names(all)));
         Ok(Observation::done_if(is_returned, summary.join("; ")))
     }
 
@@ -106,10 +106,7 @@ impl Action for ReturnToSource {
             await_new_key(ctx, file.as_deref()).await?;
         }
         let meter = ctx.meter.as_ref();
-        let returned = ctx
-            .platform
-            .return_to_source(self.watch, meter, &armed)
-            .await?;
-        Ok(Evidence::new(returned).into())
+        let returned = ctx.platform.return_to_source(self.watch, meter, &armed);
+        Ok(Evidence::new(returned.await?).into())
     }
 }

@@ -102,10 +102,8 @@ impl Action for PreviewSwitch {
             None => Level::Info,
             Some(_) => Level::Detail,
         };
-        ctx.note(
-            level,
-            format!("changes to the server's configuration:\n{}", plan.diff),
-        );
+        let changes = format!("changes to the server's configuration:\n{}", plan.diff);
+        ctx.note(level, changes);
         let calls = plan.calls.len();
         let summary = if plan.is_manual {
             format!("{calls} changes, to be made by you")
@@ -125,14 +123,10 @@ impl Action for PreviewSwitch {
             .filter_map(|(key, it)| Some((it.result.as_ref()?.at, key)))
             .min();
         let is_first = first.is_some_and(|(_, key)| key.0 == ctx.step && key.1 == ctx.action_index);
-        let has_switched = list_switches(ctx).next().is_some();
-        let release = ctx
-            .platform
-            .in_cluster()
-            .filter(|_| is_first && has_switched);
-        Ok(Vec::from_iter(
-            release.and_then(|it| it.describe_tidy_up(&ctx.find()?)),
-        ))
+        let is_due = is_first && list_switches(ctx).next().is_some();
+        let release = ctx.platform.in_cluster().filter(|_| is_due);
+        let call = release.and_then(|it| it.describe_tidy_up(&ctx.find()?));
+        Ok(Vec::from_iter(call))
     }
 
     async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
@@ -247,10 +241,8 @@ impl Action for SwitchToRaft {
         note_manual_steps(ctx, ReleaseChange::SwitchBack).await?;
         let meter = ctx.meter.as_ref();
         ctx.platform.switch_back(&before, meter, &armed).await?;
-        Ok(format!(
-            "the release is back at revision {}",
-            before.revision
-        ))
+        let revision = before.revision;
+        Ok(format!("the release is back at revision {revision}"))
     }
 }
 

@@ -40,10 +40,8 @@ impl Action for WriteRepository {
         let Some((path, change, branch)) = prepare(ctx).await? else {
             return Ok(Vec::new());
         };
-        let titles = change
-            .titles
-            .iter()
-            .map(|it| format!("{}: {it}", branch.name));
+        let name = branch.name;
+        let titles = change.titles.iter().map(|it| format!("{name}: {it}"));
         let path = path.display();
         let calls = calls!["git commit to a new branch in {path}"];
         Ok(calls.into_iter().chain(titles).collect())

@@ -248,11 +248,8 @@ fn diff(a: &Path, b: &Path, as_json: bool) -> Result<Exit> {
     if as_json {
         ui::print_json(&json!({"version": 1, "same": same, "diff": found}));
     } else {
-        for (sign, list) in [
-            ("-", &found.only_left),
-            ("+", &found.only_right),
-            ("~", &found.changed),
-        ] {
+        let lists = [&found.only_left, &found.only_right, &found.changed];
+        for (sign, list) in ["-", "+", "~"].into_iter().zip(lists) {
             for key in &list.first {
                 ui::print_line(&format!("{sign} {key}"));
             }
@@ -261,14 +258,10 @@ fn diff(a: &Path, b: &Path, as_json: bool) -> Result<Exit> {
                 ui::print_line(&format!("{sign} and {more} more"));
             }
         }
+        let [left, right, changed] = lists.map(|it| it.total);
+        let (identical, a, b) = (found.identical, a.display(), b.display());
         ui::print_line(&format!(
-            "{} identical, {} changed, {} only in {}, {} only in {}",
-            found.identical,
-            found.changed.total,
-            found.only_left.total,
-            a.display(),
-            found.only_right.total,
-            b.display()
+            "{identical} identical, {changed} changed, {left} only in {a}, {right} only in {b}"
         ));
     }
     Ok(if same { Exit::Done } else { Exit::Failed })

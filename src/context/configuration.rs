@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::{Configuration, Error, Namespace, Result};
+use super::{Configuration, Error, Namespace, Result, ensure};
 use crate::bao::Node;
 
 /// Reads the configuration of the root namespace.
@@ -58,12 +58,11 @@ pub(super) struct NamespaceRow {
 impl NamespaceRow {
     /// Returns the namespace without its contents. Refuses one that is being deleted.
     pub(super) fn to_namespace(&self) -> Result<Namespace> {
-        if self.tainted {
-            return Err(Error::refused(format!(
-                "the namespace {} is being deleted: let the server run, unsealed, until it is gone",
-                self.path
-            )));
-        }
+        let path = &self.path;
+        ensure!(
+            !self.tainted,
+            "the namespace {path} is being deleted: let the server run, unsealed, until it is gone"
+        );
         Ok(Namespace {
             uuid: self.uuid.clone(),
             id: self.id.clone(),

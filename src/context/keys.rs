@@ -40,10 +40,8 @@ impl Keys {
         }
         let read = ctx.find::<KeysFingerprint>().map(|read| read.fingerprint);
         let mut found = Self::find_given(ctx);
-        let is_known = |keys: &Result<Self>| {
-            keys.as_ref()
-                .is_ok_and(|keys| Some(keys.fingerprint(ctx.run)) == read)
-        };
+        let was_read = |keys: &Self| Some(keys.fingerprint(ctx.run)) == read;
+        let is_known = |keys: &Result<Self>| keys.as_ref().is_ok_and(was_read);
         let names = [SecretName::Stash, SecretName::Unseal].into_iter();
         for name in names.skip(usize::from(!ctx.uses_stash())) {
             // With the operator's keys, a rollback does not depend on the Secrets.
@@ -96,10 +94,8 @@ impl Keys {
     pub fn given_for_new_cluster(ctx: &Context) -> Vec<Result<Self>> {
         let old = ctx.find::<KeysFingerprint>().map(|read| read.fingerprint);
         let mut given = Self::find_given(ctx);
-        given.retain(|keys| {
-            keys.as_ref()
-                .map_or(true, |keys| Some(keys.fingerprint(ctx.run)) != old)
-        });
+        let is_old = |keys: &Self| Some(keys.fingerprint(ctx.run)) == old;
+        given.retain(|keys| !keys.as_ref().is_ok_and(is_old));
         given
     }
 
@@ -166,12 +162,8 @@ impl Keys {
     pub(crate) fn fingerprint_each(&self, run: uuid::Uuid) -> Vec<String> {
         let hash = |share| {
             let share = decode_share(share).unwrap_or_default();
-            hex::encode(
-                &Sha256::new()
-                    .chain_update(run)
-                    .chain_update(&*share)
-                    .finalize()[..8],
-            )
+            let hash = Sha256::new_with_prefix(run).chain_update(&*share);
+            hex::encode(&hash.finalize()[..8])
         };
         self.shares.iter().map(hash).collect()
     }

@@ -42,13 +42,7 @@ pub async fn remove_own_lock(ctx: &Context, armed: &Armed) -> Result<()> {
 /// Returns the file of the migration lock, equal in every process of the run.
 pub fn encode_lock(ctx: &Context) -> Vec<u8> {
     let start = ctx.run.get_timestamp().map_or(0, |time| time.to_unix().0);
-    let start = i64::try_from(start)
-        .ok()
-        .and_then(|seconds| jiff::Timestamp::from_second(seconds).ok())
-        .unwrap_or_default();
-    data_dir::encode(
-        json!({ "start": start.to_string(), "run": ctx.run })
-            .to_string()
-            .as_bytes(),
-    )
+    let start = jiff::Timestamp::from_second(start.cast_signed()).unwrap_or_default();
+    let lock = json!({ "start": start.to_string(), "run": ctx.run });
+    data_dir::encode(lock.to_string().as_bytes())
 }

@@ -127,11 +127,8 @@ impl Namespaces {
                    the rollback of an upgrade by its snapshot)";
         let unknown = [&self.unread[..], &self.unread_seals].concat();
         let own = name_all(own, &self.unsealed).into_iter();
-        own.chain(name_all(
-            "cannot tell which namespaces have a seal of their own",
-            &unknown,
-        ))
-        .collect()
+        let doubt = "cannot tell which namespaces have a seal of their own";
+        own.chain(name_all(doubt, &unknown)).collect()
     }
 }
 

@@ -55,10 +55,8 @@ impl Request {
         match self {
             Self::Version(version) => format!(" --to {}", quote(version)),
             Self::Seal(seal, named) => {
-                let secret = seal
-                    .secret
-                    .as_ref()
-                    .map(|it| format!(" --seal-secret {}", quote(it)));
+                let secret = seal.secret.as_deref().map(quote);
+                let secret = secret.map(|it| format!(" --seal-secret {it}"));
                 format!(" --seal {}{}", quote(named), secret.unwrap_or_default())
             }
             Self::Keys(keys) => {
@@ -107,11 +105,8 @@ impl Context {
     /// Calls [`name_image`]. A dry run has no journal, so it has the image among its facts.
     pub(crate) fn name_image(&self, change: &ServerChange) -> ServerChange {
         let mut named = name_image(&self.state, change);
-        let given = self
-            .facts
-            .lock()
-            .ok()
-            .and_then(|it| Some(it.get(IMAGE)?.as_str()?.to_owned()));
+        let facts = self.facts.lock().ok();
+        let given = facts.and_then(|it| Some(it.get(IMAGE)?.as_str()?.to_owned()));
         named.version = named.version.map(|it| given.unwrap_or(it));
         named
     }
@@ -234,10 +229,8 @@ impl Keys {
     /// True if each of the other shares is among these, in whichever encoding.
     pub(crate) fn includes(&self, other: &Self) -> bool {
         let own: Vec<_> = self.shares.iter().map(decode_share).collect();
-        other
-            .shares
-            .iter()
-            .all(|it| own.contains(&decode_share(it)))
+        let mut others = other.shares.iter().map(decode_share);
+        others.all(|it| own.contains(&it))
     }
 
     /// Reads the shares that the unseal Secret has for its hook; none without that Secret.
@@ -259,10 +252,8 @@ impl Keys {
     /// Finds the shares, be they unseal or recovery keys, and a token from wherever there is one.
     pub(crate) async fn find_any(ctx: &Context) -> Result<Self> {
         let given = Self::list_given(ctx)?;
-        let shares = given
-            .iter()
-            .map(|it| it.shares.clone())
-            .find(|it| !it.is_empty());
+        let with_shares = given.iter().find(|it| !it.shares.is_empty());
+        let shares = with_shares.map(|it| it.shares.clone());
         let token = given.into_iter().find(Self::has_token).map(|it| it.token);
         // With the operator's keys, a rollback does not depend on the Secret.
         let mut secret = match (&shares, &token) {
@@ -270,12 +261,9 @@ impl Keys {
             _ => ctx.platform.secret(SecretName::Unseal).await?,
         }
         .unwrap_or_default();
-        let mut keys = Self {
-            shares: shares.unwrap_or_else(|| read_shares(&secret)),
-            token: token
-                .or_else(|| secret.remove(ROOT_TOKEN))
-                .unwrap_or_default(),
-        };
+        let shares = shares.unwrap_or_else(|| read_shares(&secret));
+        let token = token.or(secret.remove(ROOT_TOKEN)).unwrap_or_default();
+        let mut keys = Self { shares, token };
         if let Some(token) = &ctx.cli_token {
             token.complete(&mut keys);
         }

@@ -268,11 +268,9 @@ impl Context {
     /// Returns this context on the platform of the source, which may be another release.
     #[must_use]
     pub fn of_source(&self) -> Self {
-        let platform = self.source.as_ref().unwrap_or(&self.platform).clone();
-        Self {
-            platform,
-            ..self.clone()
-        }
+        let mut ctx = self.clone();
+        ctx.platform = self.source.clone().unwrap_or(ctx.platform);
+        ctx
     }
 
     /// Returns the snapshot that the operator named.
@@ -326,10 +324,8 @@ impl Context {
     pub fn fact<F: Fact>(&self) -> Result<F> {
         let facts = self.facts.lock().unwrap_or_else(PoisonError::into_inner);
         let value = facts.get(F::NAME).or_else(|| self.state.fact(F::NAME));
-        decode_fact(value.ok_or(Error::MissingFact {
-            fact: F::NAME,
-            from: F::FROM,
-        })?)
+        let (fact, from) = (F::NAME, F::FROM);
+        decode_fact(value.ok_or(Error::MissingFact { fact, from })?)
     }
 
     /// Returns a fact if it is recorded. A session opens no journal whose facts it cannot decode.
@@ -353,10 +349,8 @@ impl Context {
 
     /// Shows a line to the operator.
     pub fn note(&self, level: Level, message: impl Into<String>) {
-        self.observer.observe(&Event::Note {
-            level,
-            message: message.into(),
-        });
+        let message = message.into();
+        self.observer.observe(&Event::Note { level, message });
     }
 
     /// Records a mark. The start of an outage is also in the journal copy when this returns.
@@ -446,11 +440,8 @@ impl Context {
                     last_news = Instant::now();
                     continue;
                 }
-                return Err(Error::Stuck {
-                    what: what.to_owned(),
-                    last,
-                    after: started.elapsed(),
-                });
+                let (what, after) = (what.to_owned(), started.elapsed());
+                return Err(Error::Stuck { what, last, after });
             }
             self.meter.waiting(&format!("{what}: {last}"));
             tokio::time::sleep(pause).await;

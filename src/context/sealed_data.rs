@@ -16,7 +16,7 @@ use super::configuration::NamespaceRow;
 use super::{Configuration, Context, Error, Keys, Namespace, Result};
 use crate::platform::config::SHAMIR;
 use crate::storage::barrier::{Barrier, BarrierError, KEYRING, UNSEAL_KEYS};
-use crate::storage::{AUDIT_TABLES, DigestSource, SourceState, StorageError, data_dir};
+use crate::storage::{AUDIT_TABLES, SourceState, StorageError, data_dir};
 
 /// The key of the [`SealConfig`].
 pub const SEAL: &str = "core/seal-config";
@@ -136,12 +136,8 @@ impl<'ctx> SealedData<'ctx> {
         let (platform, first) = (&self.ctx.platform, self.ctx.first()?);
         let (state, meter) = (SourceState::Live, self.ctx.meter.as_ref());
         let manifest = platform.data_manifest(&first, state, meter).await?;
-        let (mut digests, mut key, mut keys) = (manifest.digests(), String::new(), Vec::new());
-        while digests.next_digest(&mut key)?.is_some() {
-            if key.contains(POLICIES) || key.contains(CHILDREN) {
-                keys.push(key.clone());
-            }
-        }
+        let is_wanted = |key: &String| key.contains(POLICIES) || key.contains(CHILDREN);
+        let keys: Vec<String> = manifest.keys().filter(is_wanted).collect();
         Ok(Configuration {
             mounts: self.read_tables("", MOUNT_TABLES).await?,
             auth: self.read_tables("", AUTH_TABLES).await?,
@@ -199,12 +195,8 @@ impl<'ctx> SealedData<'ctx> {
     /// Reads and decrypts an entry.
     async fn read(&self, key: &str) -> Result<Option<Zeroizing<Vec<u8>>>> {
         let value = read_value(self.ctx, key).await?;
-        let decrypt = |value: Vec<u8>| {
-            self.barrier
-                .decrypt_entry(key, &value)
-                .map_err(|it| refuse(&it))
-        };
-        value.map(decrypt).transpose()
+        let plain = value.map(|value| self.barrier.decrypt_entry(key, &value));
+        plain.transpose().map_err(|it| refuse(&it))
     }
 }
 
@@ -227,15 +219,13 @@ fn unknown(name: &str) -> Error {
 /// Reads the value of an entry as it is stored; `None` if there is no such entry.
 pub async fn read_value(ctx: &Context, key: &str) -> Result<Option<Vec<u8>>> {
     let file = ctx.platform.read_entry(&ctx.first()?, key).await?;
-    let decode = |file: Vec<u8>| {
-        let (mut value, name) = (Vec::new(), key.to_owned());
-        let decoded = data_dir::decode(&file, &mut value);
-        let decoded = decoded.map_err(|problem| StorageError::data_file(name, problem));
-        decoded.map(|()| value)
-    };
     // A server treats an empty file as no entry.
-    let file = file.filter(|file| !file.is_empty());
-    Ok(file.map(decode).transpose()?)
+    let Some(file) = file.filter(|file| !file.is_empty()) else {
+        return Ok(None);
+    };
+    let mut value = Vec::new();
+    data_dir::decode(&file, &mut value).map_err(|it| StorageError::data_file(key, it))?;
+    Ok(Some(value))
 }
 
 /// Returns the id under which a service token of the root namespace is stored.
@@ -266,9 +256,7 @@ struct Row<T> {
 pub fn decode_table<T: DeserializeOwned>(table: &[u8]) -> Option<BTreeMap<String, T>> {
     let mut json = Vec::new();
     match table.split_first()? {
-        (b'G', packed) => {
-            GzDecoder::new(packed).read_to_end(&mut json).ok()?;
-        }
+        (b'G', packed) => drop(GzDecoder::new(packed).read_to_end(&mut json).ok()?),
         _ => json.extend_from_slice(table),
     }
     let table: Table<T> = serde_json::from_slice(&json).ok()?;

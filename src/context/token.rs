@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use itertools::Itertools;
 use secrecy::SecretString;
 
 use super::Result;
@@ -53,14 +54,9 @@ pub fn check_lifetime(token: &TokenDetails, needed: Duration) -> Option<(String,
     } else {
         ""
     };
-    Some((
-        format!(
-            "the token expires in {} minutes, and {} are needed",
-            left.as_secs() / 60,
-            needed.as_secs() / 60
-        ),
-        format!("{renew}{another}"),
-    ))
+    let [left, needed] = [left, needed].map(|it| it.as_secs() / 60);
+    let why = format!("the token expires in {left} minutes, and {needed} are needed");
+    Some((why, format!("{renew}{another}")))
 }
 
 /// The calls of a run that adds members: its rollback removes them.
@@ -83,12 +79,8 @@ pub async fn find_denied_calls(
     let denied = |(path, required): &Needed| {
         let granted = capabilities.get(*path).map_or(&[][..], Vec::as_slice);
         let grants = |name: &str| granted.iter().any(|granted| granted == name);
-        let missing: Vec<&str> = required
-            .iter()
-            .copied()
-            .filter(|name| !grants(name))
-            .collect();
-        (!grants("root") && !missing.is_empty()).then(|| format!("{path} ({})", missing.join(", ")))
+        let missing = required.iter().filter(|name| !grants(name)).join(", ");
+        (!grants("root") && !missing.is_empty()).then(|| format!("{path} ({missing})"))
     };
     Ok(calls.iter().filter_map(denied).collect())
 }

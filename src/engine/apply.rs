@@ -144,10 +144,8 @@ impl Engine {
         self.record(if is_refusal && action.impact == Impact::Once {
             action.refused(why)
         } else {
-            Record::Failed {
-                action: action.id(),
-                why,
-            }
+            let action = action.id();
+            Record::Failed { action, why }
         })
     }
 
@@ -270,11 +268,8 @@ impl Engine {
             Ok(Observation::Pending) => action.inner.explain_missing_effect().to_owned(),
             Err(source) => return Err(action.failed(source)),
         };
-        Err(Error::EffectMissing {
-            step: action.step.clone(),
-            kind: action.kind.to_owned(),
-            found,
-        })
+        let (step, kind) = action.names();
+        Err(Error::EffectMissing { step, kind, found })
     }
 
     /// Shows and records the result of an action.

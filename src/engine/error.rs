@@ -194,10 +194,7 @@ pub enum Error {
 }
 
 fn describe_subject(step: Option<&str>) -> String {
-    step.map_or_else(
-        || "the rollback".to_owned(),
-        |step| format!("the step `{step}`"),
-    )
+    step.map_or("the rollback".to_owned(), |it| format!("the step `{it}`"))
 }
 
 const fn describe_signal(signal: i32) -> &'static str {

@@ -99,10 +99,7 @@ impl ExecutionPlan {
     /// Returns the index of a step by any of its names, or an error that names the steps.
     pub(super) fn find_step(&self, id: &str) -> Result<usize> {
         let others = earlier::STEPS.iter().filter(|it| it.0 == id).map(|it| it.1);
-        let found = [id]
-            .into_iter()
-            .chain(others)
-            .find_map(|it| self.position(it));
+        let found = itertools::chain([id], others).find_map(|it| self.position(it));
         found.ok_or_else(|| Error::NoSuchStep {
             runbook: self.name.clone(),
             given: id.to_owned(),
@@ -216,22 +213,21 @@ impl StepAction {
         state.is_done(&self.step, self.index)
     }
 
+    /// Returns its step and its kind, as errors and events name it.
+    pub(super) fn names(&self) -> (String, String) {
+        (self.step.clone(), self.kind.to_owned())
+    }
+
     /// Creates the error of a failed call.
     pub(super) fn failed(&self, source: context::Error) -> Error {
-        Error::Action {
-            step: self.step.clone(),
-            kind: self.kind.to_owned(),
-            source,
-        }
+        let (step, kind) = self.names();
+        Error::Action { step, kind, source }
     }
 
     /// Creates the error of a state that the action must not change.
     pub(super) fn conflict(&self, why: String) -> Error {
-        Error::Conflict {
-            step: self.step.clone(),
-            kind: self.kind.to_owned(),
-            why,
-        }
+        let (step, kind) = self.names();
+        Error::Conflict { step, kind, why }
     }
 
     /// Creates a question about the action, with one consequence.
@@ -252,10 +248,8 @@ impl StepAction {
 
     /// Creates the record of an action that did not act: its intent does not count.
     pub(super) fn refused(&self, why: String) -> Record {
-        Record::Refused {
-            action: self.id(),
-            why,
-        }
+        let action = self.id();
+        Record::Refused { action, why }
     }
 }
 
@@ -279,10 +273,8 @@ impl StepRange {
         let until = find(&self.until, plan.steps.len().saturating_sub(1))?;
         let id = |index: usize| plan.steps[index].id.clone();
         if until < from {
-            return Err(Error::EmptyRange {
-                from: id(from),
-                until: id(until),
-            });
+            let (from, until) = (id(from), id(until));
+            return Err(Error::EmptyRange { from, until });
         }
         match plan.steps[..from].iter().find(|step| !step.is_done(state)) {
             None => Ok(from..=until),

@@ -33,14 +33,12 @@ impl Interrupt {
 
     /// Asks the operator before the next step.
     pub fn pause(&self) {
-        self.state
-            .send_modify(|requests| requests.must_pause = true);
+        self.state.send_modify(|it| it.must_pause = true);
     }
 
     /// Stops after the running action, to roll back.
     pub fn roll_back(&self) {
-        self.state
-            .send_modify(|requests| requests.must_roll_back = true);
+        self.state.send_modify(|it| it.must_roll_back = true);
         self.raise(CTRL_C);
     }
 
@@ -65,10 +63,7 @@ impl Interrupt {
     /// Waits for at least `times` signals and returns the last one.
     pub async fn wait(&self, times: u32) -> i32 {
         let mut receiver = self.state.subscribe();
-        match receiver
-            .wait_for(|requests| requests.signals >= times)
-            .await
-        {
+        match receiver.wait_for(|it| it.signals >= times).await {
             Ok(requests) => requests.last_signal,
             // Unreachable: `self` holds the sender.
             Err(_) => std::future::pending().await,

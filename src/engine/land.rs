@@ -57,11 +57,8 @@ impl Engine {
             let mut ctx = self.context(action);
             match self.observe_state(action, &ctx, 1).await? {
                 Observation::Pending => {}
-                Observation::Done(found) => {
-                    self.note(Level::Info, found.summary);
-                    continue;
-                }
-                Observation::NotApplicable(why)
+                Observation::Done(Evidence { summary: why, .. })
+                | Observation::NotApplicable(why)
                 | Observation::Conflict(why)
                 | Observation::Redo(why) => {
                     self.note(Level::Info, why);

@@ -63,12 +63,11 @@ impl ActionMeter {
 impl Meter for ActionMeter {
     /// Starts a new count: one action may copy, then convert.
     fn total(&self, unit: Unit, total: u64) {
-        self.update(unit, |count| {
-            *count = Count {
-                total: Some(total),
-                ..Count::default()
-            };
-        });
+        let fresh = Count {
+            total: Some(total),
+            ..Count::default()
+        };
+        self.update(unit, |count| *count = fresh);
     }
 
     fn advance(&self, unit: Unit, more: u64) {

@@ -155,9 +155,8 @@ impl Engine {
                 if error.is_final() {
                     return Err(stopped(error));
                 }
-                self.ctx
-                    .meter
-                    .waiting("the lock of the run to be confirmed");
+                let meter = &self.ctx.meter;
+                meter.waiting("the lock of the run to be confirmed");
                 tokio::select! {
                     () = sleep(BETWEEN_TRIES) => {}
                     signal = self.interrupt.wait(1) => return Err(Error::interrupted(signal, true)),
@@ -207,11 +206,8 @@ impl Engine {
             if error.is_final() {
                 return stopped(error);
             }
-            Error::CopyUnavailable {
-                step: action.step.clone(),
-                kind: action.kind.to_owned(),
-                why: error.to_string(),
-            }
+            let ((step, kind), why) = (action.names(), error.to_string());
+            Error::CopyUnavailable { step, kind, why }
         };
         if let Some(replicator) = replicator {
             let check = || limit_time(replicator.copy.check());
@@ -295,13 +291,11 @@ impl Engine {
             retry_call(|| replicator.push(journal)).await
         };
         match pushed {
-            Ok(()) => Ok(()),
-            Err(error) if error.is_final() => Err(stopped(error)),
-            Err(error) => {
-                self.warn_outdated_copy(&error);
-                Ok(())
-            }
+            Err(error) if error.is_final() => return Err(stopped(error)),
+            Err(error) => self.warn_outdated_copy(&error),
+            Ok(()) => {}
         }
+        Ok(())
     }
 
     /// Pushes new records until another process takes over.

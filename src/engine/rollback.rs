@@ -104,13 +104,10 @@ impl Engine {
         }
         if let Some(export) = loss.as_ref().and_then(|loss| loss.export.as_deref()) {
             match lost_writes::export_new_cluster(&ctx, export).await {
-                Ok(entries) => self.note(
-                    Level::Info,
-                    format!(
-                        "saved the new cluster to {}: {entries} entries, verified",
-                        export.display()
-                    ),
-                ),
+                Ok(entries) => {
+                    let saved = format!("saved the new cluster to {}", export.display());
+                    self.note(Level::Info, format!("{saved}: {entries} entries, verified"));
+                }
                 // An earlier process of this rollback saved the cluster, and then removed it.
                 Err(_)
                     if self.state().has_started_undo()
@@ -192,10 +189,8 @@ impl Engine {
             if recorded != Some(export)
                 && let Some(file) = files.iter().find(|it| it.exists())
             {
-                let source = context::Error::refused(format!(
-                    "{} already exists; name a new file",
-                    file.display()
-                ));
+                let why = format!("{} already exists; name a new file", file.display());
+                let source = context::Error::refused(why);
                 return Err(Error::ExportFailed { source });
             }
         }
@@ -219,14 +214,11 @@ impl Engine {
             let why = "clients wrote more since the rollback was agreed to".to_owned();
             return Err(Error::WouldLoseWrites { why });
         }
+        let export = options.export.clone().or(before);
         let loss = LostWrites {
             why,
             entries,
-            export: options
-                .export
-                .clone()
-                .or(before)
-                .filter(|_| !options.lose_writes),
+            export: export.filter(|_| !options.lose_writes),
         };
         if options.dry_run {
             for line in describe_lost_writes(&loss) {
@@ -245,9 +237,8 @@ impl Engine {
     /// The journal knows what this run did. The servers show what others did meanwhile.
     async fn find_client_writes(&self) -> Result<Option<String>> {
         if self.state().may_have_client_writes() {
-            return Ok(Some(
-                "the run has opened the new cluster to clients".to_owned(),
-            ));
+            let why = "the run has opened the new cluster to clients";
+            return Ok(Some(why.to_owned()));
         }
         for (action, _) in self.actions_to_undo() {
             let found = action.inner.check_undo(&self.context(action)).await;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 
-use super::{Error, Result};
+use super::{Error, Result, bail};
 use crate::files::remove_file;
 use crate::journal::Armed;
 use crate::model::Meter;
@@ -16,7 +16,7 @@ use crate::storage::{Digest, DigestList, SavedStore, SnapshotReader, SourceState
 pub(super) const NO_WRITTEN_STORE: &str = "this platform takes no written Raft store";
 
 /// The contents of a member's data volume.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
 pub struct Volume {
     /// True if the volume exists.
@@ -119,9 +119,7 @@ pub trait Volumes: Send + Sync {
         _to: &Path,
         _: &dyn Meter,
     ) -> Result<Option<SavedStore>> {
-        Err(Error::Refused(
-            "this platform reads no moved Raft store".to_owned(),
-        ))
+        bail!("this platform reads no moved Raft store")
     }
     /// Lists the values in the Raft store of a stopped server. It may use the file `scratch`.
     #[doc(hidden)]
@@ -132,11 +130,8 @@ pub trait Volumes: Send + Sync {
         meter: &dyn Meter,
     ) -> Result<DigestList> {
         let mut list = DigestList::default();
-        if self
-            .save_raft_store(member, scratch, meter)
-            .await?
-            .is_some()
-        {
+        let saved = self.save_raft_store(member, scratch, meter).await?;
+        if saved.is_some() {
             let snapshot = SnapshotReader::open(scratch)?;
             remove_file(scratch)?;
             snapshot.for_each(|key, value| list.push(key, Digest::of(value)))?;

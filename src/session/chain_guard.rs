@@ -118,10 +118,8 @@ async fn check_has_landed(target: &OpenTarget, chain: &Chain, options: &RunOptio
     };
     // The checks of the run report automation that cannot be read.
     let all = target.platform.find_automation().await.unwrap_or_default();
-    let waiting = all
-        .iter()
-        .find(|it| it.reconciles && it.suspended == Some(SuspendedBy::Run));
-    let Some(waiting) = waiting else {
+    let mut reconcilers = all.iter().filter(|it| it.reconciles);
+    let Some(waiting) = reconcilers.find(|it| it.suspended == Some(SuspendedBy::Run)) else {
         return Ok(());
     };
     let why = format!(

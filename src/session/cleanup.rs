@@ -4,6 +4,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use itertools::Itertools;
+
 use super::chain::ChainRun;
 use super::inputs::KEYS_FILE;
 use super::{RunCommand, RunSession};
@@ -95,17 +97,12 @@ impl RunSession {
     pub(super) fn describe_cleanup_of_chain(&self) -> Option<String> {
         let own = self.chain.selected()?;
         if self.cleanup.all_since.is_some() {
-            let more = self
-                .chain
-                .list_uncleaned()
-                .filter(|it| it.id > own.id)
-                .count();
+            let more = self.chain.list_uncleaned().filter(|it| it.id > own.id);
+            let more = more.count();
             return Some(format!("this is the cleanup of {own}; {more} more follow"));
         }
-        let names = self
-            .chain
-            .name_reversible(self.run)
-            .filter(|_| own.has_finished())?;
+        let names = self.chain.name_reversible(self.run);
+        let names = names.filter(|_| own.has_finished())?;
         Some(format!(
             "this cleanup also ends the rollback of {names}, which needs that of this run first"
         ))
@@ -113,9 +110,9 @@ impl RunSession {
 
     /// Names the other runs with leftovers, unless this command removes those too.
     pub(super) fn describe_other_leftovers(&self) -> Option<String> {
-        let others = self.chain.list_uncleaned().filter(|it| it.id != self.run);
-        let names: Vec<String> = others.map(ChainRun::to_string).collect();
-        let (names, all) = (names.join(", "), self.target.flags.command("cleanup --all"));
+        let mut others = self.chain.list_uncleaned().filter(|it| it.id != self.run);
+        let names = others.join(", ");
+        let all = self.target.flags.command("cleanup --all");
         (!names.is_empty() && self.cleanup.all_since.is_none())
             .then(|| format!("the leftovers of {names} stay: `{all}` removes them"))
     }

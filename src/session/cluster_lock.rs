@@ -184,13 +184,11 @@ async fn make_room(
 
 /// Asks before a run is taken from a process that renewed its lock a moment ago.
 async fn confirm_take_over(holder: &Holder) -> Result<()> {
+    let identity = &holder.identity;
     let question = Question {
         step: "take over".to_owned(),
         impact: Impact::Change,
-        text: format!(
-            "Take the run from {}? That process is active",
-            holder.identity
-        ),
+        text: format!("Take the run from {identity}? That process is active"),
         consequences: vec![
             "it stops before its next action, and this command continues".to_owned(),
         ],
@@ -199,7 +197,7 @@ async fn confirm_take_over(holder: &Holder) -> Result<()> {
     if can_ask() && matches!(Prompt::new().ask(&question).await, Answer::Approved(_)) {
         return Ok(());
     }
-    let why = format!("{} is still active, and keeps the run", holder.identity);
+    let why = format!("{identity} is still active, and keeps the run");
     let next = "the same command with --yes, to take the run over all the same";
     Exit::Locked.refuse(why, next)
 }

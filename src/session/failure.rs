@@ -18,6 +18,7 @@ use crate::operation::{RunKind, faster_runbook};
 
 const PREFLIGHT: &str = "preflight";
 const DIAGNOSIS: [&str; 2] = [context::EXAMINE_MEMBERS, "plan-repair"];
+const LOSE_WRITES: [&str; 2] = ["rollback --export FILE", "rollback --lose-writes"];
 const STILL_SERVES: &str = "still-serves";
 const ABANDON_DATA: &str = "abandon-data";
 
@@ -54,8 +55,11 @@ fn names_keys(why: &str) -> bool {
     why.contains("the keys file ") || why.contains("--keys-file")
 }
 
-fn needs_other_keys(error: &context::Error) -> bool {
-    matches!(error, context::Error::Refused { why } if names_keys(why))
+fn needs_other_keys(error: &Error) -> bool {
+    let (Error::CannotRollBack { source } | Error::Action { source, .. }) = error else {
+        return false;
+    };
+    matches!(source, context::Error::Refused { why } if names_keys(why))
 }
 
 fn failed_checks(error: &Error) -> &[Finding] {
@@ -85,12 +89,9 @@ fn next_commands(
     let until = session.options.range.until.clone();
     let until = until.filter(|_| !in_outage && !is_rolling_back);
     let resume = format!("{again}{}", join_flags([("until", until.clone())]));
+    let start = || command(&start_command(&session.runbook, &inputs));
     let resume_with = |flags: &str| vec![format!("{resume} {flags}")];
-    let lose_writes = || {
-        ["rollback --export FILE", "rollback --lose-writes"]
-            .map(on_run)
-            .to_vec()
-    };
+    let lose_writes = || LOSE_WRITES.map(on_run).to_vec();
     let mut next: Vec<String> = match (error, exit) {
         (Error::NoSuchStep { .. }, _) => vec![format!("baoctl runbook show {}", engine.plan.name)],
         (Error::OutOfOrder { missing, .. }, _) => resume_with(&format!("--from {missing}")),
@@ -114,14 +115,10 @@ fn next_commands(
         (Error::ExportFailed { .. }, _) => lose_writes(),
         // A new run examines the members again, and takes other flags.
         (Error::Action { kind, .. }, _) if DIAGNOSIS.contains(&&**kind) => {
-            vec![command(&start_command(&session.runbook, &inputs))]
+            vec![start()]
         }
         // The same keys would fail again.
-        (Error::CannotRollBack { source } | Error::Action { source, .. }, _)
-            if needs_other_keys(source) =>
-        {
-            vec![other_keys]
-        }
+        _ if needs_other_keys(error) => vec![other_keys],
         (Error::CannotRollBack { .. } | Error::CleanedUp, _) => vec![command("report")],
         (Error::Conflict { kind, .. }, _) if kind == ABANDON_DATA => {
             let mut kept = inputs.clone();
@@ -164,10 +161,7 @@ fn next_commands(
                 Vec::new()
             }
             Some(context::Error::Refused { why }) if why.ends_with(context::REPAIR_AGAIN) => {
-                vec![
-                    on_run("rollback"),
-                    command(&start_command(&session.runbook, &inputs)),
-                ]
+                vec![on_run("rollback"), start()]
             }
             _ => vec![resume],
         },
@@ -203,10 +197,8 @@ fn retry_command(
 /// Returns the run's `--max-outage` for a new run.
 fn limit_flag(session: &RunSession, state: Option<&State>) -> String {
     let limit = state.map_or(session.options.max_outage, State::max_outage);
-    join_flags([(
-        "max-outage",
-        limit.map(|it| format!("{}s", it.as_secs_f64())),
-    )])
+    let limit = limit.map(|it| format!("{}s", it.as_secs_f64()));
+    join_flags([("max-outage", limit)])
 }
 
 /// Returns the commands after an outage that was too long.

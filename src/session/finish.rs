@@ -120,16 +120,12 @@ impl RunSession {
     }
 
     fn show_plan(&self, engine: &Engine, keys: String) {
-        let target = &self.target;
+        let (target, is_dry_run) = (&self.target, self.command.is_dry_run());
         let path = |_: &SharedJournal| target.journal.display().to_string();
         engine.observer.observe(&Event::Banner(Banner {
             baoctl: crate::model::VERSION.to_owned(),
             run: self.run.to_string(),
-            mode: if self.command.is_dry_run() {
-                Mode::DryRun
-            } else {
-                self.mode
-            },
+            mode: if is_dry_run { Mode::DryRun } else { self.mode },
             runbook: engine.plan.name.clone(),
             target: target.platform.target(),
             flags: target.flags.0.clone(),

@@ -104,9 +104,7 @@ impl RunOptions {
         if let Some(token) = &mut self.cli_token {
             token.replaces = header.inputs.get(REFUSED_TOKEN).cloned();
         }
-        if self.keys_file.is_none() {
-            self.keys_file = file(KEYS_FILE);
-        }
+        self.keys_file = self.keys_file.take().or(file(KEYS_FILE));
         Ok(())
     }
 }

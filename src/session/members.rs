@@ -70,10 +70,8 @@ async fn observe_member(platform: &dyn Platform, member: String) -> MemberStatus
     let (mut seal_status, mut role) = (None, "-".to_owned());
     if let Some(node) = node.filter(|_| process != STOPPED) {
         seal_status = node.seal_status().await.ok();
-        role = node.health().await.map_or_else(
-            |_| "unreachable".to_owned(),
-            |health| format!("{health:?}").to_lowercase(),
-        );
+        let health = node.health().await.map(|it| format!("{it:?}"));
+        role = health.as_deref().unwrap_or("unreachable").to_lowercase();
     }
     let sealed = seal_status.as_ref();
     let sealed = sealed.filter(|status| status.initialized && status.sealed);
@@ -186,10 +184,8 @@ pub fn contradict_journal(
                 .then(|| format!("but {problem}: clients are not served"));
         }
         Service::None | Service::Down => {
-            let found = describe_unrecorded_service(plan, state, members);
-            return found
-                .filter(|_| !is_rolling_back)
-                .map(|it| format!("but {it}"));
+            let found = describe_unrecorded_service(plan, state, members)?;
+            return (!is_rolling_back).then(|| format!("but {found}"));
         }
         Service::Source => first.is_active(),
         // It may have any leader.

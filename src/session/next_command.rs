@@ -99,9 +99,8 @@ pub(super) fn start_command(runbook: &Loaded, inputs: &Inputs) -> String {
     let command = operation::of(&runbook.runbook).profile().command;
     let argument = inputs.get(FROM_SNAPSHOT).or(inputs.get(CLUSTER_ADDRESS));
     let argument = argument.map(|it| format!(" {}", quote(it)));
-    let argument = argument
-        .or_else(|| super::find_request(inputs).map(|it| it.to_flags()))
-        .unwrap_or_default();
+    let request = super::find_request(inputs).map(|it| it.to_flags());
+    let argument = argument.or(request).unwrap_or_default();
     let runbook = runbook_flags(runbook, command.runbook, inputs);
     let flags = format_flags(inputs, &START);
     // The journal has the certificate itself, and not its file.
@@ -125,11 +124,8 @@ pub(super) fn trial_command(command: &str, runbook: &Loaded, inputs: &Inputs) ->
 
 /// Returns a command on a run that has a journal, with the inputs that the journal lacks.
 pub(super) fn continue_command(words: &str, unrecorded: &Inputs) -> String {
-    let own: &[&str] = if words.starts_with("resume") {
-        &RESUME
-    } else {
-        &[]
-    };
+    let resumes = words.starts_with("resume");
+    let own: &[&str] = if resumes { &RESUME } else { &[] };
     format!("{words}{}", format_flags(unrecorded, own))
 }
 

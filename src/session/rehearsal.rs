@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
+use itertools::Itertools;
 use secrecy::SecretString;
 use uuid::Uuid;
 
@@ -17,7 +18,7 @@ use crate::model::{ActionStatus, Meter, SharedMeter};
 use crate::operation::OldData;
 use crate::platform::local::{LocalPlatform, Protection, SampleData, verify};
 use crate::platform::prelude::*;
-use crate::platform::{Error, Result, SecretName};
+use crate::platform::{Error, Result, SecretName, ensure, refused};
 
 /// File in the run directory of a rehearsal that keeps its servers.
 pub const KEEP: &str = "keep";
@@ -146,28 +147,20 @@ async fn verify_members(
 /// No step starts them after the last one.
 fn check_all_run(platform: &LocalPlatform, members: &[String]) -> Result<()> {
     let status = platform.status()?;
-    let down: Vec<&str> = status
-        .iter()
-        .filter(|server| server.instance.is_none() && members.contains(&server.name))
-        .map(|server| server.name.as_str())
-        .collect();
-    if down.is_empty() {
-        return Ok(());
-    }
-    Err(Error::Refused(format!(
-        "the migration finished, but {} went down before the data was read back; rehearse again",
-        down.join(", ")
-    )))
+    let down = status.iter().filter(|it| it.instance.is_none());
+    let down = down.map(|it| &it.name);
+    let down = down.filter(|it| members.contains(it)).join(", ");
+    ensure!(
+        down.is_empty(),
+        "the migration finished, but {down} went down before the data was read back; rehearse again"
+    );
+    Ok(())
 }
 
 async fn read_token(platform: &LocalPlatform) -> Result<SecretString> {
     let secret = platform.secret(SecretName::Unseal).await?;
-    secret
-        .and_then(|mut it| it.remove(ROOT_TOKEN))
-        .ok_or_else(|| {
-            let why = format!("the unseal Secret has no `{ROOT_TOKEN}` after the migration");
-            Error::Refused(why)
-        })
+    let token = secret.and_then(|mut it| it.remove(ROOT_TOKEN));
+    token.ok_or_else(|| refused!("the unseal Secret has no `{ROOT_TOKEN}` after the migration"))
 }
 
 async fn read_back(platform: &LocalPlatform, members: &[String], meter: &dyn Meter) -> Result<u64> {

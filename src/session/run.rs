@@ -206,7 +206,7 @@ impl RunSession {
 
     /// Creates the context for the actions and checks of the run.
     pub fn context(&self, observer: Arc<dyn Observer>) -> Context {
-        let options = &self.options;
+        let (options, platform) = (&self.options, self.target.platform.clone());
         let ctx = Context {
             keys_file: options.keys_file.clone(),
             keys_given: options.keys.clone(),
@@ -222,12 +222,7 @@ impl RunSession {
             directory: self.runbook.directory(),
             marker: self.marker(),
             source: self.target.source.clone(),
-            ..Context::new(
-                self.target.platform.clone(),
-                observer,
-                self.run,
-                self.count_voters(),
-            )
+            ..Context::new(platform, observer, self.run, self.count_voters())
         };
         let image = self.target.inputs.get_key_value(crate::context::IMAGE);
         if let Some((name, image)) = image.filter(|_| self.journal.is_none()) {

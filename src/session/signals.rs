@@ -12,6 +12,8 @@ use super::{Exit, Result};
 use crate::attach::Host;
 
 const SIGHUP: u8 = 1;
+const SIGINT: u8 = 2;
+const SIGTERM: u8 = 15;
 
 /// True once an engine counts the signals of this process.
 static COUNTED: AtomicBool = AtomicBool::new(false);
@@ -54,13 +56,9 @@ pub(super) fn count_signals(host: &Host) {
 /// Returns the numbers of SIGINT, SIGTERM and SIGHUP as they come.
 fn listen() -> mpsc::UnboundedReceiver<u8> {
     let (sender, receiver) = mpsc::unbounded_channel();
-    for (kind, number) in [
-        (SignalKind::interrupt(), 2),
-        (SignalKind::terminate(), 15),
-        (SignalKind::hangup(), SIGHUP),
-    ] {
+    for number in [SIGINT, SIGTERM, SIGHUP] {
         let sender = sender.clone();
-        if let Ok(mut stream) = signal(kind) {
+        if let Ok(mut stream) = signal(SignalKind::from_raw(number.into())) {
             tokio::spawn(async move {
                 while stream.recv().await.is_some() && sender.send(number).is_ok() {}
             });

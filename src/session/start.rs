@@ -42,11 +42,8 @@ impl RunSession {
             Err(error) => return Err(target.error(Exit::Preflight, error, &["status"])),
         }
         // A run in the cluster may have a process, which its lock tells.
-        if mode == Mode::DryRun
-            || chain
-                .find_unfinished()
-                .is_some_and(|it| it.newer_copy.is_none())
-        {
+        let unfinished = chain.find_unfinished();
+        if mode == Mode::DryRun || unfinished.is_some_and(|it| it.newer_copy.is_none()) {
             check_others_have_ended(&target, &chain)?;
         }
         let profile = operation::of(&runbook.runbook).profile();

@@ -19,10 +19,8 @@ impl RunSession {
             return;
         };
         ctx.observe_auto_seal().await;
-        let (Ok(keys), Ok(node)) = (
-            Keys::find_stored(&ctx).await,
-            ctx.first().and_then(|first| ctx.node(&first)),
-        ) else {
+        let node = ctx.first().and_then(|first| ctx.node(&first));
+        let (Ok(keys), Ok(node)) = (Keys::find_stored(&ctx).await, node) else {
             return;
         };
         if !keys.has_token() || keys.token.expose_secret() == other.secret().expose_secret() {

@@ -63,6 +63,8 @@ struct DataKey<'text> {
     value: &'text str,
 }
 
+type Result<T> = std::result::Result<T, BarrierError>;
+
 /// The data keys by their terms.
 pub struct Barrier(BTreeMap<u32, Secret>);
 
@@ -76,7 +78,7 @@ impl Barrier {
         threshold: usize,
         unseal_keys: &[u8],
         keyring: &[u8],
-    ) -> Result<Self, BarrierError> {
+    ) -> Result<Self> {
         let stored = decrypt_sealed(shares, threshold, unseal_keys, UNSEAL_KEYS)?;
         let root = serde_json::from_slice::<Vec<&str>>(&stored).ok();
         let root = root.and_then(|keys| decode_key(keys.first()?.as_bytes()));
@@ -85,10 +87,8 @@ impl Barrier {
         let keyring: Keyring = serde_json::from_slice(&keyring)
             .map_err(|_| BarrierError::UnknownFormat(KEYRING.into()))?;
         let keys = keyring.keys.into_iter();
-        Ok(Self(
-            keys.map(|key| (key.term, Zeroizing::new(key.value.as_bytes().to_vec())))
-                .collect(),
-        ))
+        let keys = keys.map(|key| (key.term, Zeroizing::new(key.value.into())));
+        Ok(Self(keys.collect()))
     }
 
     /// Returns a salted fingerprint of each data key by its term.
@@ -100,11 +100,7 @@ impl Barrier {
     }
 
     /// Encrypts a value for the entry `name` with the newest data key.
-    pub(crate) fn encrypt_entry(
-        &self,
-        name: &str,
-        mut value: Vec<u8>,
-    ) -> Result<Vec<u8>, BarrierError> {
+    pub(crate) fn encrypt_entry(&self, name: &str, mut value: Vec<u8>) -> Result<Vec<u8>> {
         let mut encrypt = || {
             let (term, key) = self.0.last_key_value()?;
             let key = decode_key(key)?;
@@ -119,7 +115,7 @@ impl Barrier {
     }
 
     /// Decrypts the value of the entry `name`.
-    pub fn decrypt_entry(&self, name: &str, value: &[u8]) -> Result<Secret, BarrierError> {
+    pub fn decrypt_entry(&self, name: &str, value: &[u8]) -> Result<Secret> {
         let term = value.first_chunk().map(|it| u32::from_be_bytes(*it));
         let key = term.and_then(|term| decode_key(self.0.get(&term)?));
         let key = key.ok_or_else(|| BarrierError::UnknownFormat(name.into()))?;
@@ -138,7 +134,7 @@ pub fn decrypt_sealed(
     threshold: usize,
     sealed: &[u8],
     name: &str,
-) -> Result<Secret, BarrierError> {
+) -> Result<Secret> {
     let wrong = || BarrierError::WrongShares(name.into());
     let shares = shares.get(..threshold).ok_or_else(wrong)?;
     let sealed = read_blob(sealed).ok_or_else(|| BarrierError::UnknownFormat(name.into()))?;
@@ -147,7 +143,7 @@ pub fn decrypt_sealed(
 }
 
 /// Decrypts an entry whose ciphertext is authenticated with its name.
-fn decrypt_bound(key: &[u8], value: &[u8], name: &str) -> Result<Secret, BarrierError> {
+fn decrypt_bound(key: &[u8], value: &[u8], name: &str) -> Result<Secret> {
     if value.get(HEADER - 1) != Some(&BOUND) {
         return Err(BarrierError::UnknownFormat(name.into()));
     }
@@ -170,12 +166,7 @@ fn read_blob(message: &[u8]) -> Option<Vec<u8>> {
 }
 
 /// Decrypts a nonce followed by ciphertext and tag.
-fn decrypt(
-    key: &[u8],
-    sealed: &[u8],
-    bound_to: &[u8],
-    entry: &str,
-) -> Result<Secret, BarrierError> {
+fn decrypt(key: &[u8], sealed: &[u8], bound_to: &[u8], entry: &str) -> Result<Secret> {
     let wrong = |_| BarrierError::WrongShares(entry.into());
     let key = LessSafeKey::new(UnboundKey::new(&AES_256_GCM, key).map_err(wrong)?);
     let (nonce, sealed) = sealed
@@ -213,7 +204,7 @@ mod tests {
         unseal_keys: &[u8],
         keyring: &[u8],
         salt: &[u8],
-    ) -> Result<BTreeMap<u32, String>, BarrierError> {
+    ) -> Result<BTreeMap<u32, String>> {
         let barrier = Barrier::open(shares, threshold, unseal_keys, keyring)?;
         Ok(barrier.fingerprints(salt))
     }

@@ -31,10 +31,8 @@ impl Digest {
         // Unlike `sha2`, this has fast code for processors without SHA instructions too.
         let mut sha256 = [0; 32];
         sha256.copy_from_slice(ring::digest::digest(&SHA256, content).as_ref());
-        Self {
-            bytes: content.len() as u64,
-            sha256,
-        }
+        let bytes = content.len() as u64;
+        Self { bytes, sha256 }
     }
 }
 
@@ -73,9 +71,8 @@ impl DigestList {
     /// Writes the text form to a private file and returns its SHA-256 in hex.
     pub fn save(&self, path: &Path) -> Result<String> {
         let mut file = PrivateFile::create(path)?;
-        let digest = self
-            .write_to(&mut file)
-            .map_err(file_error("write", path))?;
+        let written = self.write_to(&mut file);
+        let digest = written.map_err(file_error("write", path))?;
         file.publish()?;
         Ok(digest)
     }
@@ -174,10 +171,8 @@ impl<W: Write> DigestWriter<W> {
         self.line.extend_from_slice(&hexed);
         write!(self.line, "  {}  ", digest.bytes)?;
         if key.contains(['\\', '\n', '\r']) {
-            let escaped = key
-                .replace('\\', "\\\\")
-                .replace('\n', "\\n")
-                .replace('\r', "\\r");
+            let escaped = key.replace('\\', r"\\");
+            let escaped = escaped.replace('\n', r"\n").replace('\r', r"\r");
             self.line.extend_from_slice(escaped.as_bytes());
         } else {
             self.line.extend_from_slice(key.as_bytes());
@@ -217,11 +212,8 @@ impl<R: BufRead> DigestReader<R> {
     }
 
     fn error(&self, problem: impl Into<String>) -> StorageError {
-        let problem = problem.into();
-        StorageError::List {
-            line: self.number,
-            problem,
-        }
+        let (line, problem) = (self.number, problem.into());
+        StorageError::List { line, problem }
     }
 
     fn read_line(&mut self) -> Result<bool> {
@@ -245,11 +237,8 @@ impl<R: BufRead> DigestSource for DigestReader<R> {
             return Err(self.error("the list is truncated: its last line is missing"));
         }
         if let Some(count) = self.line.strip_prefix("# ") {
-            if count
-                .strip_suffix(" entries")
-                .and_then(|count| count.parse().ok())
-                != Some(self.number - 1)
-            {
+            let count = count.strip_suffix(" entries");
+            if count.and_then(|it| it.parse().ok()) != Some(self.number - 1) {
                 return Err(self.error("its last line does not give the number of lines before it"));
             }
             if self.read_line()? {

@@ -53,20 +53,14 @@ impl ExternalSorter {
 
     /// Sorts the entries and makes them readable.
     pub(crate) fn sorted(mut self) -> Result<Sorted> {
-        let read_ahead = if self.keys.is_sorted() {
-            READ_AHEAD
-        } else {
-            READ_ONE
-        };
+        let is_in_order = self.keys.is_sorted();
+        let read_ahead = if is_in_order { READ_AHEAD } else { READ_ONE };
         self.keys.sort()?;
         let directory = self.directory;
         let failed = file_error("write a temporary file in", &directory);
-        let file = self
-            .file
-            .into_inner()
-            .map_err(|error| failed(error.into_error()))?;
+        let file = self.file.into_inner();
         Ok(Sorted {
-            file,
+            file: file.map_err(|error| failed(error.into_error()))?,
             directory,
             keys: self.keys,
             next: 0,
@@ -103,10 +97,8 @@ impl Sorted {
         let sha256 = sha256.try_into().unwrap_or_default();
         let length = usize::try_from(bytes).map_err(|_| StorageError::TooManyKeys)?;
         let start = self.fill(offset + HEADER as u64, length)?;
-        Ok(Some((
-            Digest { bytes, sha256 },
-            &self.window[start..start + length],
-        )))
+        let value = &self.window[start..start + length];
+        Ok(Some((Digest { bytes, sha256 }, value)))
     }
 
     /// Buffers `length` bytes at `offset` and returns their position in the buffer.

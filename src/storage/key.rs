@@ -44,13 +44,7 @@ pub fn key_to_path(key: &str) -> Result<String> {
 pub fn parent_directories(paths: &[String]) -> BTreeSet<&str> {
     let mut directories = BTreeSet::new();
     for path in paths {
-        let mut rest = path.as_str();
-        while let Some(slash) = rest.rfind('/') {
-            rest = &rest[..slash];
-            if !directories.insert(rest) {
-                break;
-            }
-        }
+        directories.extend(path.match_indices('/').map(|(slash, _)| &path[..slash]));
     }
     directories
 }
@@ -63,11 +57,8 @@ pub(crate) fn split(key: &str) -> (&str, &str) {
 }
 
 fn check(key: &str) -> Result<(), DataFileProblem> {
-    if key
-        .split('/')
-        .any(|segment| matches!(segment, "" | "." | ".."))
-        || key.contains('\0')
-    {
+    let is_bad = |segment| matches!(segment, "" | "." | "..");
+    if key.split('/').any(is_bad) || key.contains('\0') {
         return Err(DataFileProblem::BadSegment);
     }
     if key.len() > MAX_KEY_BYTES {

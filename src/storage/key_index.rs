@@ -134,16 +134,12 @@ impl<T: Copy> KeyIndex<T> {
 
     /// Returns the position and the payload of `key` in a sorted index. It tries `likely` first.
     pub(crate) fn find_from(&self, likely: usize, key: &str) -> Option<(usize, T)> {
-        if let Some(row) = self
-            .rows
-            .get(likely)
-            .filter(|it| self.parts(it) == split(key))
-        {
+        let key = split(key);
+        if let Some(row) = self.rows.get(likely).filter(|it| self.parts(it) == key) {
             return Some((likely, row.payload));
         }
-        let found = self
-            .rows
-            .binary_search_by(|row| compare(self.parts(row), split(key)));
+        let order = |row| compare(self.parts(row), key);
+        let found = self.rows.binary_search_by(order);
         found.ok().map(|index| (index, self.rows[index].payload))
     }
 
@@ -155,11 +151,8 @@ impl<T: Copy> KeyIndex<T> {
 
     fn directory(&self, index: usize) -> &str {
         let start = self.starts[index] as usize;
-        let end = self
-            .starts
-            .get(index + 1)
-            .map_or(self.directories.len(), |end| *end as usize);
-        &self.directories[start..end]
+        let end = self.starts.get(index + 1).map(|end| *end as usize);
+        &self.directories[start..end.unwrap_or(self.directories.len())]
     }
 }
 

@@ -213,17 +213,12 @@ impl Classifier<'_> {
     fn classify_gone(&mut self) {
         let gone = std::mem::take(&mut self.gone);
         let changed = std::mem::take(&mut self.changed_ids);
-        let ids: HashSet<&str> = gone
-            .iter()
-            .filter_map(|key| local_key(key).strip_prefix(TOKEN_ID))
-            .chain(changed.iter().map(String::as_str))
-            .collect();
-        let leases: HashSet<&str> = gone
-            .iter()
-            .filter(|key| local_key(key).starts_with(LEASE))
-            .filter_map(|key| token_of(key))
-            .collect();
-        let any_lease = gone.iter().any(|key| local_key(key).starts_with(LEASE));
+        let keys = || gone.iter().map(|key| local_key(key));
+        let ids = keys().filter_map(|key| key.strip_prefix(TOKEN_ID));
+        let ids: HashSet<&str> = ids.chain(changed.iter().map(String::as_str)).collect();
+        let leases = keys().filter(|key| key.starts_with(LEASE));
+        let leases: HashSet<&str> = leases.filter_map(token_of).collect();
+        let any_lease = keys().any(|key| key.starts_with(LEASE));
         let mut accessors = ids.iter().filter(|id| leases.contains(*id)).count();
         for whole in &gone {
             let key = local_key(whole);
@@ -242,12 +237,11 @@ impl Classifier<'_> {
             } else {
                 !ids.is_empty()
             };
-            let class = if reason {
-                &mut self.found.expired
+            if reason {
+                self.found.expired.push(whole.clone());
             } else {
-                &mut self.found.missing
-            };
-            class.push(whole.clone());
+                self.found.missing.push(whole.clone());
+            }
         }
     }
 
@@ -279,11 +273,8 @@ impl Classifier<'_> {
             return self.found.unexplained.push(key.to_owned());
         };
         class.push(key.to_owned());
-        *self
-            .found
-            .volatile_by_prefix
-            .entry(prefix_of(key).to_owned())
-            .or_default() += 1;
+        let counts = &mut self.found.volatile_by_prefix;
+        *counts.entry(prefix_of(key).to_owned()).or_default() += 1;
     }
 }
 
@@ -294,25 +285,16 @@ fn starts_with_any(key: &str, prefixes: &[String]) -> bool {
 
 /// True if the key belongs to a token or a lease; `sys/token/salt` does not.
 fn is_of_token(key: &str) -> bool {
-    [
-        TOKEN_ID,
-        TOKEN_ACCESSOR,
-        TOKEN_PARENT,
-        LEASE,
-        LEASE_BY_TOKEN,
-    ]
-    .iter()
-    .any(|prefix| local_key(key).starts_with(prefix))
+    let starts = |prefix| local_key(key).starts_with(prefix);
+    let mut of_tokens = [TOKEN_ID, TOKEN_ACCESSOR, TOKEN_PARENT].into_iter();
+    of_tokens.any(starts) || starts(LEASE) || starts(LEASE_BY_TOKEN)
 }
 
 /// Returns the key within its namespace, without `namespaces/<uuid>/`.
 fn local_key(key: &str) -> &str {
-    let child = key
-        .strip_prefix("namespaces/")
-        .and_then(|rest| rest.split_once('/'));
-    child
-        .filter(|(id, _)| is_uuid(id))
-        .map_or(key, |(_, rest)| rest)
+    let child = key.strip_prefix("namespaces/");
+    let child = child.and_then(|rest| rest.split_once('/'));
+    child.filter(|it| is_uuid(it.0)).map_or(key, |it| it.1)
 }
 
 /// Returns the salted token id at the end of a key: `h` and a SHA-256 in hex.

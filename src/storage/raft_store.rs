@@ -206,10 +206,11 @@ impl Store {
 
     /// Returns the elements of a bucket; none if it does not exist.
     fn bucket(&self, name: &[u8]) -> Result<Elements<'_>> {
-        let mut buckets = Elements {
+        let start = |page| Elements {
             store: self,
-            pages: vec![(self.page(self.root)?, 0)],
+            pages: vec![(page, 0)],
         };
+        let mut buckets = start(self.page(self.root)?);
         while let Some(element) = buckets.next()? {
             if element.key == name && element.flags & BUCKET != 0 {
                 // A small bucket is in its element, behind its header.
@@ -218,11 +219,7 @@ impl Store {
                     Some(root) => Some(self.page(root)?),
                     None => None,
                 };
-                let page = page.ok_or_else(|| self.damaged("a bucket"))?;
-                return Ok(Elements {
-                    store: self,
-                    pages: vec![(page, 0)],
-                });
+                return page.map(start).ok_or_else(|| self.damaged("a bucket"));
             }
         }
         Ok(buckets)
@@ -261,9 +258,7 @@ impl Elements<'_> {
         }
         let leaf = self.pages.last();
         let element = leaf.and_then(|(page, next)| parse_element(page, HEADER * *next));
-        element
-            .map(Some)
-            .ok_or_else(|| self.store.damaged("a leaf"))
+        Ok(Some(element.ok_or_else(|| self.store.damaged("a leaf"))?))
     }
 }
 
@@ -294,12 +289,8 @@ fn parse_element(page: &[u8], at: usize) -> Option<Element<'_>> {
 fn parse_meta(meta: &[u8]) -> Option<(u64, u64, u64)> {
     let is_known = number(meta, 0, 4)? == MAGIC && number(meta, 4, 4)? == VERSION;
     let is_valid = is_known && number(meta, CHECKED, 8)? == checksum(&meta[..CHECKED]);
-    let found = (
-        number(meta, 48, 8)?,
-        number(meta, 8, 4)?,
-        number(meta, 16, 8)?,
-    );
-    is_valid.then_some(found)
+    let (transaction, root) = (number(meta, 48, 8)?, number(meta, 16, 8)?);
+    is_valid.then_some((transaction, number(meta, 8, 4)?, root))
 }
 
 /// Returns the FNV-1a hash.

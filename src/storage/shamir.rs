@@ -1,5 +1,6 @@
 //! Shamir's secret sharing over the field of AES, as OpenBao's package `shamir` does it.
 
+use itertools::Itertools;
 use ring::rand::{SecureRandom as _, SystemRandom};
 use zeroize::Zeroizing;
 
@@ -44,11 +45,8 @@ pub(crate) fn belong_together(shares: &[Secret], threshold: usize) -> bool {
     let Some((base, rest)) = shares.split_at_checked(threshold.saturating_sub(1)) else {
         return true;
     };
-    let mut secrets = rest
-        .iter()
-        .map(|last| combine_shares(&[base, std::slice::from_ref(last)].concat()));
-    let first = secrets.next();
-    first.is_none_or(|first| first.is_some() && secrets.all(|it| it == first))
+    let combine = |last| combine_shares(&[base, std::slice::from_ref(last)].concat());
+    rest.is_empty() || matches!(rest.iter().map(combine).all_equal_value(), Ok(Some(_)))
 }
 
 /// Splits a secret into shares, all of which are needed. Returns `None` without random bytes.
@@ -86,10 +84,7 @@ fn multiply(left: u8, right: u8) -> u8 {
 
 /// Divides in the same field: the inverse is the 254th power.
 fn divide(left: u8, right: u8) -> u8 {
-    let mut inverse = 1;
-    for _ in 0..254 {
-        inverse = multiply(inverse, right);
-    }
+    let inverse = (0..254).fold(1, |power, _| multiply(power, right));
     multiply(left, inverse)
 }
 

@@ -41,12 +41,8 @@ pub struct StoreVoter {
 /// Writes the entries of a snapshot as a store, which appears whole or not at all.
 #[doc(hidden)]
 pub fn write_store(snapshot: &Path, voter: &StoreVoter, out: &Path) -> Result<()> {
-    write_edited_store(
-        snapshot,
-        &EntryEdits::new(),
-        std::slice::from_ref(voter),
-        out,
-    )
+    let voters = std::slice::from_ref(voter);
+    write_edited_store(snapshot, &EntryEdits::new(), voters, out)
 }
 
 /// Writes such a store, in which entries are added, replaced or removed. Each voter needs the same.

@@ -45,10 +45,8 @@ fn path_of_latest(ctx: &Context) -> PathBuf {
 /// Returns the run's newest copy that `baoctl restore` takes.
 fn find_own_copy(ctx: &Context) -> Option<PathBuf> {
     let files = [RETURN_POINT, BACKUP_SNAPSHOT, "final.tar", "final.snap"];
-    files
-        .into_iter()
-        .map(|it| ctx.file(it))
-        .find(|it| it.is_file())
+    let mut files = files.into_iter().map(|it| ctx.file(it));
+    files.find(|it| it.is_file())
 }
 
 /// Saves a snapshot of the cluster. Refuses shares that do not open it.
@@ -75,10 +73,8 @@ fn keep_own_copy(ctx: &Context, why: &Error) -> Result<String> {
     let names = ["snap", "tar"].map(|it| kept.with_extension(it));
     let mut found = names.into_iter().find(|it| it.exists());
     if let (None, Some(own)) = (&found, find_own_copy(ctx)) {
-        rename(
-            &own,
-            found.insert(kept.with_extension(own.extension().unwrap_or_default())),
-        )?;
+        let to = kept.with_extension(own.extension().unwrap_or_default());
+        rename(&own, found.insert(to))?;
     }
     let result = found.map_or_else(
         || "This machine has no copy of the run to keep: save a snapshot yourself".to_owned(),
@@ -128,10 +124,8 @@ impl KeepSnapshot {
         if self.has_other_data(ctx) {
             let kept = latest.with_file_name(format!("kept-{}-earlier.snap", ctx.run));
             rename(&latest, &kept)?;
-            let message = format!(
-                "{} has the data from before a later run replaced it",
-                kept.display()
-            );
+            let kept = kept.display();
+            let message = format!("{kept} has the data from before a later run replaced it");
             ctx.note(Level::Warn, message);
         }
         rename(&file.path, &latest)?;
@@ -157,11 +151,8 @@ impl Action for KeepSnapshot {
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
         let latest = path_of_latest(ctx);
-        let verb = if latest.exists() && !self.has_other_data(ctx) {
-            "replace"
-        } else {
-            "keep"
-        };
+        let replaces = latest.exists() && !self.has_other_data(ctx);
+        let verb = if replaces { "replace" } else { "keep" };
         let latest = latest.display();
         Ok(if self.is_unwanted {
             calls!["remove {latest}"]
@@ -185,10 +176,8 @@ impl Action for KeepSnapshot {
         let is_needless = is_over
             || is_fresh
             || !self.had_cluster && ctx.platform.release().await?.storage != StorageKind::Raft;
-        Ok(Observation::done_if(
-            is_needless,
-            "no new snapshot is needed",
-        ))
+        let summary = "no new snapshot is needed";
+        Ok(Observation::done_if(is_needless, summary))
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {

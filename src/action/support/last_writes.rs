@@ -88,15 +88,12 @@ async fn save_store(
             ensure!(!volume.raft_files, "its Raft files were not moved aside");
             return Ok(Readiness::Ready(None));
         }
-        let saved = ctx
-            .platform
-            .save_moved_store(member, directory, to, ctx.meter.as_ref());
+        let meter = ctx.meter.as_ref();
+        let saved = ctx.platform.save_moved_store(member, directory, to, meter);
         Ok(Readiness::Ready(saved.await?.map(|it| it.index)))
     };
-    let (what, pause) = (
-        format!("the last store of {member}"),
-        Duration::from_secs(1),
-    );
+    let what = format!("the last store of {member}");
+    let pause = Duration::from_secs(1);
     ctx.wait_for(&what, CLEAR_LIMIT, pause, observe).await
 }
 

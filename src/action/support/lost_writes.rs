@@ -52,9 +52,7 @@ pub async fn count_lost_writes(ctx: &Context) -> Result<Option<ParityCounts>> {
     }
     let leader = find_leader(ctx).await?;
     if ctx.request.is_some() {
-        return return_point::count_lost_writes(ctx, &leader)
-            .await
-            .map(Some);
+        return Ok(Some(return_point::count_lost_writes(ctx, &leader).await?));
     }
     ensure_sealed_copy(ctx).await?;
     let token = Keys::find_old(ctx).await?.token;
@@ -88,10 +86,8 @@ pub(super) async fn needs_seal_test(ctx: &Context) -> bool {
 
 /// Refuses a rollback unless the seal still opens the old data.
 pub(super) async fn test_seal_of_source(ctx: &Context, armed: &Armed) -> Result<()> {
-    let (path, sha256) = (
-        SealedCopyFiles::of(ctx).snapshot,
-        ensure_sealed_copy(ctx).await?.sha256,
-    );
+    let sha256 = ensure_sealed_copy(ctx).await?.sha256;
+    let path = SealedCopyFiles::of(ctx).snapshot;
     let (snapshot, raft_tls) = (Snapshot { path, sha256 }, raft_tls_of(&ctx.fact()?)?);
     test_seal(ctx, TrialData::Snapshot(snapshot), raft_tls, armed).await
 }

@@ -25,10 +25,8 @@ pub struct Answers {
 /// Reads the namespaces from the leader, or from this machine's member.
 async fn read_seals(ctx: &Context) -> Result<(Namespaces, String, SecretString)> {
     let member = find_leader_or_first(ctx).await?;
-    let (token, children) = (
-        Keys::find_old(ctx).await?.token,
-        ctx.fact::<Source>()?.namespaces,
-    );
+    let token = Keys::find_old(ctx).await?.token;
+    let children = ctx.fact::<Source>()?.namespaces;
     let found = Namespaces::read(ctx.node(&member)?.as_ref(), &token, children).await?;
     Ok((found, member, token))
 }
@@ -38,11 +36,8 @@ pub async fn ask_mounts(ctx: &Context, version: &str) -> Result<Option<Answers>>
     let mut nodes = Vec::new();
     for member in ctx.running().await? {
         let node = ctx.node(&member)?;
-        if node
-            .seal_status()
-            .await
-            .is_ok_and(|it| !it.sealed && it.version == version)
-        {
+        let status = node.seal_status().await;
+        if status.is_ok_and(|it| !it.sealed && it.version == version) {
             nodes.push(node);
         }
     }
@@ -58,11 +53,8 @@ pub async fn ask_mounts(ctx: &Context, version: &str) -> Result<Option<Answers>>
         ..Answers::default()
     };
     // Child namespaces share these backends with the root.
-    for route in mounts
-        .iter()
-        .filter(|it| !it.kind.starts_with("ns_"))
-        .map(MountedPlugin::route)
-    {
+    let own = mounts.iter().filter(|it| !it.kind.starts_with("ns_"));
+    for route in own.map(MountedPlugin::route) {
         let (mut silent, mut refused) = (Vec::new(), Vec::new());
         for node in &nodes {
             let mut answer = node.ask_mount(&token, &route).await;
@@ -122,12 +114,7 @@ pub async fn name_sealed_namespaces(ctx: &Context) -> Option<String> {
     };
     let sealed = name_all("to do: sealed namespaces answer 503", &sealed);
     let sealed = sealed.map(|it| format!("{it}; {UNSEAL_NAMESPACE}"));
-    let unknown = name_all(
-        "to do: find out if namespaces are sealed, which baoctl cannot ask",
-        &unknown,
-    );
-    sealed
-        .into_iter()
-        .chain(unknown)
-        .reduce(|one, other| format!("{one}; {other}"))
+    let doubt = "to do: find out if namespaces are sealed, which baoctl cannot ask";
+    let steps = sealed.into_iter().chain(name_all(doubt, &unknown));
+    steps.reduce(|one, other| format!("{one}; {other}"))
 }

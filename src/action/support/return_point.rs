@@ -25,10 +25,8 @@ pub async fn read_leading_version(ctx: &Context) -> Result<String> {
     }
     let voters = read_voters(ctx, node.as_ref()).await?;
     let leader = voters.iter().find(|it| it["status"] == "leader");
-    Ok(leader
-        .and_then(|it| it["version"].as_str())
-        .unwrap_or_default()
-        .to_owned())
+    let version = leader.and_then(|it| it["version"].as_str());
+    Ok(version.unwrap_or_default().to_owned())
 }
 
 /// True if the old version can no longer lead on the data.
@@ -54,9 +52,8 @@ pub async fn find_snapshot(ctx: &Context) -> Result<Snapshot> {
     let first = ctx.fact::<Backup>()?.into_snapshot();
     let mut snapshot = ctx.find::<ReturnPoint>().map_or(first, |it| it.0);
     // Another machine has its own directory.
-    snapshot.path = ctx
-        .run_dir()
-        .join(snapshot.path.file_name().unwrap_or_default());
+    let name = snapshot.path.file_name().unwrap_or_default();
+    snapshot.path = ctx.run_dir().join(name);
     let found = hash_run_file(&snapshot.path).await;
     ensure!(
         found.is_ok_and(|it| it == snapshot.sha256),
@@ -107,9 +104,8 @@ pub async fn count_lost_writes(ctx: &Context, leader: &str) -> Result<ParityCoun
         remove_file(&now)?;
         let mut counts = ParityCounts::default();
         merge_digests(&mut left?, &mut right?, &mut |key, before, now| {
-            let of_clients = ["logical/", "auth/"]
-                .iter()
-                .any(|it| split_namespace(key).1.starts_with(it));
+            let own = split_namespace(key).1;
+            let of_clients = own.starts_with("logical/") || own.starts_with("auth/");
             *match now {
                 _ if now == before => &mut counts.identical,
                 _ if !of_clients => &mut counts.volatile,
@@ -144,22 +140,13 @@ pub async fn place_stores(ctx: &Context, armed: &Armed) -> Result<()> {
 fn write_store(snapshot: &Path, to: &Path) -> Result<()> {
     let mut reader = SnapshotReader::open(snapshot)?;
     reader.next_entry()?;
-    let servers = reader
-        .meta()
-        .and_then(|it| it.configuration.servers.clone())
-        .unwrap_or_default();
-    let voters: Vec<StoreVoter> = servers
-        .into_iter()
-        .map(|it| StoreVoter {
-            id: it.id,
-            address: it.address,
-        })
-        .collect();
+    let servers = reader.meta().map(|it| it.configuration.servers.clone());
+    let mut voters = Vec::new();
+    for server in servers.flatten().unwrap_or_default() {
+        let (id, address) = (server.id, server.address);
+        voters.push(StoreVoter { id, address });
+    }
     ensure!(!voters.is_empty(), "{} names no voters", snapshot.display());
-    Ok(storage::write_edited_store(
-        snapshot,
-        &EntryEdits::new(),
-        &voters,
-        to,
-    )?)
+    storage::write_edited_store(snapshot, &EntryEdits::new(), &voters, to)?;
+    Ok(())
 }

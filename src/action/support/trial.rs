@@ -152,10 +152,7 @@ async fn open_on_scratch_node(
         Some(make_root_token(node, &old, armed).await?)
     } else {
         let is_root = old.has_token()
-            && node
-                .lookup_self(&old.token)
-                .await
-                .is_ok_and(|it| it.policies == ["root"]);
+            && matches!(node.lookup_self(&old.token).await, Ok(it) if it.policies == ["root"]);
         is_root.then(|| old.token.clone())
     };
     let mut result = TrialResult {
@@ -245,10 +242,8 @@ pub async fn start_on_store(
         if timings.start == 0.0 {
             timings.start = start;
         }
-        ensure!(
-            node.seal_status().await?.initialized,
-            "the server finds no data in it"
-        );
+        let status = node.seal_status().await?;
+        ensure!(status.initialized, "the server finds no data in it");
         unseal_node(ctx, node.as_ref(), &Keys::find_old(ctx).await?, armed).await?;
         await_scratch_leader(ctx, node.as_ref()).await?;
         timings.lead = watch.lap();

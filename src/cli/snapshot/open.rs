@@ -196,12 +196,9 @@ impl SourceArgs {
                 return Ok((vec![key], "this is not the key of its seal".to_owned()));
             }
             ("static", None) => {
-                return Exit::Usage.refuse(
-                    format!(
-                        "{file} has a static seal. Its key opens the data; recovery keys do not"
-                    ),
-                    "the same command with --seal-key-file FILE as its only keys",
-                );
+                let why = "has a static seal. Its key opens the data; recovery keys do not";
+                let next = "the same command with --seal-key-file FILE as its only keys";
+                return Exit::Usage.refuse(format!("{file} {why}"), next);
             }
             (other, _) => {
                 let why = format!(
@@ -243,15 +240,10 @@ fn read_seal_key(path: &Path) -> Result<Secret> {
         let raw = [bytes.as_slice(), bytes.trim_ascii()].map(|it| Zeroizing::new(it.to_vec()));
         let text = std::str::from_utf8(bytes.trim_ascii()).ok();
         let decoded = text.and_then(|it| decode_share(&SecretString::from(it)));
-        let key = raw
-            .into_iter()
-            .chain(decoded)
-            .find(|it| it.len() == KEY_BYTES);
+        let key = itertools::chain(raw, decoded).find(|it| it.len() == KEY_BYTES);
         key.ok_or_else(|| format!("it has no key of {KEY_BYTES} bytes: raw, in hex or in base64"))
     });
     let key = key.map_err(|why| format!("--seal-key-file {}: {why}", path.display()));
-    key.or_exit(
-        Exit::Usage,
-        &["the same command with the file of the seal's current_key"],
-    )
+    let next = "the same command with the file of the seal's current_key";
+    key.or_exit(Exit::Usage, &[next])
 }

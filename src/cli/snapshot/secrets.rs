@@ -137,10 +137,8 @@ impl<'a> SecretPath<'a> {
     fn report_missing(&self) -> CommandError {
         // The path of the API, which `get` prints, has `data/` after the mount.
         let name = self.name.strip_prefix("data/").unwrap_or(self.name);
-        let parent = split(name).0;
-        let next = self
-            .source
-            .suggest_list(&format!("{}{parent}", self.mount_path));
+        let parent = format!("{}{}", self.mount_path, split(name).0);
+        let next = self.source.suggest_list(&parent);
         CommandError::new(Exit::Usage, format!("no value found at {}", self.whole())).hint(next)
     }
 
@@ -150,10 +148,8 @@ impl<'a> SecretPath<'a> {
     }
 
     fn report_unversioned(&self, flag: &str) -> CommandError {
-        let why = format!(
-            "{} is a KV mount of version 1, which keeps no versions",
-            self.mount_path
-        );
+        let mount = self.mount_path;
+        let why = format!("{mount} is a KV mount of version 1, which keeps no versions");
         CommandError::new(Exit::Usage, why).hint(format!("baoctl snapshot get without {flag}"))
     }
 }
@@ -260,10 +256,8 @@ fn get_versioned(secret: &SecretPath<'_>, args: &GetArgs, format: Format) -> Res
     format.render(&wrap_answer(&data, 0), |answer| {
         let path = format_path("Secret Path", &secret.in_api("data"));
         let metadata = format_section("Metadata", &answer["data"]["metadata"]);
-        format!(
-            "{path}{metadata}\n{}",
-            format_section("Data", &answer["data"]["data"])
-        )
+        let data = format_section("Data", &answer["data"]["data"]);
+        format!("{path}{metadata}\n{data}")
     })
 }
 

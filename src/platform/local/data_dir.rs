@@ -9,7 +9,7 @@ use super::relay::Relay;
 use super::volume;
 use crate::files::{self, PrivateFile, file_error};
 use crate::model::{Meter, Unit};
-use crate::platform::{Error, Result};
+use crate::platform::{Error, Result, bail};
 use crate::storage::key::{key_to_path, parent_directories};
 use crate::storage::{
     self, DataFileProblem, DataSource, Digest, DigestList, ReadOptions, SourceState, StorageError,
@@ -153,11 +153,11 @@ pub(super) fn walk_files(
                 Ok(kind) if kind.is_dir() => directories.push(path),
                 Ok(kind) if kind.is_file() => each(&path)?,
                 Ok(_) => {
-                    return Err(Error::Refused(format!(
+                    bail!(
                         "{} is neither a file nor a directory: it does not belong in a data \
                          directory",
                         entry.path().display()
-                    )));
+                    );
                 }
                 Err(error) if is_missing(&error) => {}
                 Err(error) => return Err(file_error("examine", &entry.path())(error).into()),

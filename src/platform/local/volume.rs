@@ -14,7 +14,7 @@ use super::relay::blocking;
 use crate::files::{self, file_error};
 use crate::journal::Armed;
 use crate::model::{Meter, SilentMeter};
-use crate::platform::{Error, Result, Volume, Volumes};
+use crate::platform::{Result, Volume, Volumes, bail};
 use crate::storage::{self, Digest, DigestList, SavedStore, SourceState, StoreVoter};
 
 /// The Raft files in a data directory: the state, and a directory with log and snapshots.
@@ -43,10 +43,8 @@ impl<T: Machine> Volumes for T {
         meter: &dyn Meter,
     ) -> Result<DigestList> {
         let data = self.data_dir(member, meter).await?;
-        blocking(meter, move |relay| {
-            data_dir::manifest(&data, phase, None, relay)
-        })
-        .await
+        let hash = move |relay: &_| data_dir::manifest(&data, phase, None, relay);
+        blocking(meter, hash).await
     }
 
     async fn copy_data(
@@ -72,13 +70,7 @@ impl<T: Machine> Volumes for T {
         Ok(files::read_if_exists(&self.entry_file(member, key)?)?)
     }
 
-    async fn write_entry(
-        &self,
-        member: &str,
-        key: &str,
-        file: &[u8],
-        _armed: &Armed,
-    ) -> Result<()> {
+    async fn write_entry(&self, member: &str, key: &str, file: &[u8], _: &Armed) -> Result<()> {
         let path = self.entry_file(member, key)?;
         if let Some(directory) = path.parent() {
             files::create_private_directory(directory)?;
@@ -95,9 +87,7 @@ impl<T: Machine> Volumes for T {
 
     async fn move_raft_aside(&self, member: &str, label: &str, _armed: &Armed) -> Result<()> {
         if self.service(member)?.instance().await?.is_some() {
-            return Err(Error::Refused(format!(
-                "{member} runs; its Raft files can only be moved aside while it is stopped"
-            )));
+            bail!("{member} runs; its Raft files can only be moved aside while it is stopped");
         }
         move_raft_aside(&self.files(member)?.data(), label)
     }
@@ -139,9 +129,7 @@ impl<T: Machine> Volumes for T {
 
     async fn remove_raft_aside(&self, member: &str, directory: &str, _armed: &Armed) -> Result<()> {
         if !directory.starts_with(ASIDE) || directory.contains('/') {
-            return Err(Error::Refused(format!(
-                "{directory:?} is no directory of Raft files that were moved aside"
-            )));
+            bail!("{directory:?} is no directory of Raft files that were moved aside");
         }
         let data = self.files(member)?.data();
         files::remove_directory(&data.join(directory))?;
@@ -202,17 +190,10 @@ impl<T: Machine> Volumes for T {
         blocking(meter, move |relay| data_dir::digests(&data, relay)).await
     }
 
-    async fn remove_volume_files(
-        &self,
-        member: &str,
-        paths: &[String],
-        _armed: &Armed,
-    ) -> Result<()> {
+    async fn remove_volume_files(&self, member: &str, paths: &[String], _: &Armed) -> Result<()> {
         let (data, paths) = (self.files(member)?.data(), paths.to_vec());
-        blocking(&SilentMeter, move |relay| {
-            data_dir::remove(&data, &paths, relay)
-        })
-        .await
+        let remove = move |relay: &_| data_dir::remove(&data, &paths, relay);
+        blocking(&SilentMeter, remove).await
     }
 }
 
@@ -224,10 +205,7 @@ fn move_to_volume(from: &Path, to: &Path) -> Result<()> {
     let copied = fs::copy(from, to).and_then(|_| fs::File::open(to)?.sync_all());
     copied.map_err(file_error("write", to))?;
     if files::hash_file(from)? != files::hash_file(to)? {
-        return Err(Error::Refused(format!(
-            "{} differs from what baoctl wrote",
-            to.display()
-        )));
+        bail!("{} differs from what baoctl wrote", to.display());
     }
     Ok(())
 }
@@ -243,15 +221,13 @@ fn inspect(data: &Path) -> Result<Volume> {
         |name: &&String| !name.starts_with('_') && !is_foreign(name) && data.join(name).is_file();
     let other_files = names.iter().filter(is_other).cloned().collect();
     let is_data = |name: &String| name.starts_with('_') && !NOT_DATA.contains(&name.as_str());
+    let aside = names.iter().filter(|name| name.starts_with(ASIDE));
     Ok(Volume {
         exists: data.exists(),
         file_data: self::names(&data.join("core"))?.iter().any(is_data),
         pebbledb_data: names.iter().any(|name| name == STORE),
         raft_files: names.iter().any(|name| RAFT.contains(&name.as_str())),
-        raft_aside: names
-            .into_iter()
-            .filter(|name| name.starts_with(ASIDE))
-            .collect(),
+        raft_aside: aside.cloned().collect(),
         other_files,
         free_bytes: space.f_bavail.saturating_mul(space.f_frsize),
     })
@@ -263,9 +239,9 @@ fn inspect(data: &Path) -> Result<Volume> {
 pub(super) fn move_raft_aside(data: &Path, label: &str) -> Result<()> {
     let is_allowed = |it: char| it.is_ascii_alphanumeric() || "-_.".contains(it);
     if label.is_empty() || !label.chars().all(is_allowed) {
-        return Err(Error::Refused(format!(
+        bail!(
             "{label:?} cannot be used in a directory's name; use letters, digits, '-', '_' and '.'"
-        )));
+        );
     }
     let mut present = names(data)?;
     present.retain(|name| RAFT.contains(&name.as_str()));
@@ -319,9 +295,7 @@ fn names(directory: &Path) -> Result<Vec<String>> {
         entries => entries?,
     };
     let names = entries.iter().map(fs::DirEntry::file_name);
-    Ok(names
-        .map(|name| name.to_string_lossy().into_owned())
-        .collect())
+    Ok(names.map(|it| it.to_string_lossy().into_owned()).collect())
 }
 
 #[cfg(test)]

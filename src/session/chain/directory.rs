@@ -87,12 +87,9 @@ impl Chain {
             Err(journal::Error::Missing(_)) if is_archived => return,
             Err(error) => (State::default(), Some(error.to_string())),
         };
-        let run = ChainRun::new(id, state, path);
-        self.runs.push(ChainRun {
-            error,
-            is_archived,
-            ..run
-        });
+        let mut run = ChainRun::new(id, state, path);
+        (run.error, run.is_archived) = (error, is_archived);
+        self.runs.push(run);
     }
 
     fn add_copy(&mut self, copy: Vec<u8>) {

@@ -8,6 +8,7 @@ mod run;
 
 use std::path::{Path, PathBuf};
 
+use itertools::Itertools;
 use uuid::Uuid;
 
 pub(crate) use self::choice::{Choice, Purpose};
@@ -112,11 +113,9 @@ impl Chain {
     /// An unfinished cleanup of an earlier run is none: it may wait for the rollback of a later one.
     pub(crate) fn find_unfinished(&self) -> Option<&ChainRun> {
         let may_wait = |run: &ChainRun| run.state.is_cleaning_up() && !run.is_newest;
-        let mut runs = self
-            .runs
-            .iter()
-            .filter(|it| it.is_newest || !it.is_closed());
-        runs.rfind(|it| it.has_changes && !it.has_ended() && !may_wait(it))
+        let is_open = |it: &&ChainRun| (it.is_newest || !it.is_closed()) && !it.has_ended();
+        let mut runs = self.runs.iter().filter(is_open);
+        runs.rfind(|it| it.has_changes && !may_wait(it))
     }
 
     /// Lists the runs that have leftovers to clean up.
@@ -156,20 +155,15 @@ impl Chain {
     /// Names the runs before this id that can still be rolled back; `None` if there are none.
     pub(super) fn name_reversible(&self, before: Uuid) -> Option<String> {
         let is_final = |it| matches!(self.find_obstacle(it), Some(RollbackObstacle::Final(_)));
-        let runs = self
-            .list_in_force()
-            .filter(|it| it.id < before && !is_final(it));
-        let names: Vec<String> = runs.map(ChainRun::to_string).collect();
-        (!names.is_empty()).then(|| names.join(", "))
+        let runs = self.list_in_force().filter(|it| it.id < before);
+        Some(runs.filter(|it| !is_final(it)).join(", ")).filter(|it| !it.is_empty())
     }
 
     /// Says what a new run of this operation does to the rollbacks of earlier ones.
     pub(super) fn describe_new_run(&self, profile: &Profile) -> Option<String> {
         let names = profile.marker.and(self.name_reversible(Uuid::max()))?;
-        let why = profile.explain_no_rollback();
-        let why = why.or(profile
-            .replaces_data()
-            .then_some("it gives the target other data"));
+        let replaces = Some("it gives the target other data").filter(|_| profile.replaces_data());
+        let why = profile.explain_no_rollback().or(replaces);
         Some(match why {
             Some(why) => format!(
                 "this run ends the rollback of {names}: {why}. Old data and snapshots stay until \

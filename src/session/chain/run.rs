@@ -42,14 +42,13 @@ impl ChainRun {
         let loaded = state.runbook().and_then(|it| Loaded::recorded(it).ok());
         let plan = loaded.as_ref().map(|it| ExecutionPlan::new(&it.runbook));
         let operation = plan.as_ref().map(ExecutionPlan::operation);
+        let operation = operation.unwrap_or_else(|| operation::of_run(&state));
         Self {
             id,
             error: None,
             journal,
             newer_copy: None,
-            profile: operation
-                .unwrap_or_else(|| operation::of_run(&state))
-                .profile(),
+            profile: operation.profile(),
             voters: loaded.map(|it| it.runbook.replicas),
             has_changes: plan.is_none_or(|it| it.progress(&state).has_changed_target()),
             is_newest: false,

@@ -5,6 +5,7 @@ use std::fs::File;
 use std::path::PathBuf;
 
 use flate2::read::GzDecoder;
+use itertools::Itertools;
 use serde_json::Value;
 
 use super::{Barrier, BarrierError, KEYRING, UNSEAL_KEYS};
@@ -169,9 +170,7 @@ impl OpenCopy {
     /// Returns the sorted paths of the mounts that may contact other systems.
     pub fn list_outside_mounts(&self) -> Vec<String> {
         let found = self.mounts.iter().filter(|it| it.reaches_outside);
-        let mut paths: Vec<String> = found.map(|it| it.path.clone()).collect();
-        paths.sort();
-        paths
+        found.map(|it| it.path.clone()).sorted().collect()
     }
 
     /// Returns the edits after which a server on this copy contacts no other system.
@@ -216,10 +215,8 @@ impl OpenCopy {
                 let (Some(prefix), uuid) = (prefix, text(row, "uuid")) else {
                     return Err(OfflineError::Orphan(text(row, "path").to_owned()));
                 };
-                let (key, plain) = (
-                    format!("{prefix}{name}/{uuid}"),
-                    row.to_string().into_bytes(),
-                );
+                let key = format!("{prefix}{name}/{uuid}");
+                let plain = row.to_string().into_bytes();
                 edits.insert(key.clone(), Some(self.barrier.encrypt_entry(&key, plain)?));
             }
             edits.insert(key.clone(), None);

@@ -37,27 +37,24 @@ impl Format {
 
     /// Tells the format by the first bytes. The error never quotes them.
     pub(super) fn of(head: &[u8]) -> Result<Self, String> {
+        let other = OTHER_FORMATS.iter().find(|it| head.starts_with(it.0));
         match head {
-            _ if is_tar(head) => Ok(Self::Tar),
+            _ if has_checksum(head) => Ok(Self::Tar),
             [0x1f, 0x8b, ..] => Ok(Self::Gzip),
             // `pzstd` begins with a frame that is skipped.
             [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..] => Ok(Self::Zstd),
             [b'P', b'K', 3, 4, ..] | [b'P', b'K', 5, 6, ..] => Ok(Self::Zip),
             [] => Err("it is empty".to_owned()),
-            _ => Err(
-                match OTHER_FORMATS.iter().find(|it| head.starts_with(it.0)) {
-                    Some((_, name, command)) => {
-                        format!("baoctl does not read the format {name}: use `{command}` first")
-                    }
-                    None => "it is no directory and no tar, gzip, zstd or zip file".to_owned(),
-                },
-            ),
+            _ if let Some((_, name, command)) = other => Err(format!(
+                "baoctl does not read the format {name}: use `{command}` first"
+            )),
+            _ => Err("it is no directory and no tar, gzip, zstd or zip file".to_owned()),
         }
     }
 }
 
 /// True for the header of a member, by its checksum.
-fn is_tar(head: &[u8]) -> bool {
+pub(crate) fn has_checksum(head: &[u8]) -> bool {
     head.len() == 512 && {
         let mut header = tar::Header::from_byte_slice(head).clone();
         let stored = header.cksum().ok();
@@ -79,7 +76,9 @@ impl Archive {
         let format = Format::Tar;
         let mut archive = Self { file, format };
         archive.format = Format::of(&archive.read_head()?)?;
-        if matches!(archive.format, Format::Gzip | Format::Zstd) && !is_tar(&archive.read_head()?) {
+        if matches!(archive.format, Format::Gzip | Format::Zstd)
+            && !has_checksum(&archive.read_head()?)
+        {
             return Err("it is compressed, but what it holds is no tar file".to_owned());
         }
         Ok(archive)
@@ -148,19 +147,16 @@ fn for_each_in_zip(file: File, each: MemberVisitor<'_>) -> Result<()> {
         }
         let size = record.uncompressed_size_hint();
         let mut read = |into: &mut Vec<u8>| {
-            let entry = archive
-                .get_entry(record.wayfinder())
-                .map_err(io::Error::other)?;
+            let entry = archive.get_entry(record.wayfinder());
+            let entry = entry.map_err(io::Error::other)?;
             let plain: Box<dyn Read> = match record.compression_method() {
                 _ if record.flags().is_encrypted() => return Err(unpack_first("a password")),
                 CompressionMethod::STORE => Box::new(entry.reader()),
                 CompressionMethod::DEFLATE => Box::new(DeflateDecoder::new(entry.reader())),
                 other => return Err(unpack_first(&format!("the compression {other}"))),
             };
-            entry
-                .verifying_reader(plain)
-                .take(size + 1)
-                .read_to_end(into)
+            let verified = entry.verifying_reader(plain);
+            verified.take(size + 1).read_to_end(into)
         };
         each(Member {
             path: strip_start(&path),

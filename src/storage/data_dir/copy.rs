@@ -62,10 +62,8 @@ impl DataCopy {
                 Ok(())
             })?;
             if is_snapshot && keyrings.is_empty() {
-                return Err(refuse(
-                    path,
-                    "a Raft snapshot, and no copy of a data directory",
-                ));
+                let why = "a Raft snapshot, and no copy of a data directory";
+                return Err(refuse(path, why));
             }
             Container::Archive(archive)
         };

@@ -28,10 +28,8 @@ pub fn encode(value: &[u8]) -> Vec<u8> {
 /// several values, null, and anything after the object.
 pub(crate) fn decode(file: &[u8], into: &mut Vec<u8>) -> Result<(), DataFileProblem> {
     let start = into.len();
-    if let Some(text) = file
-        .strip_prefix(HEAD)
-        .and_then(|rest| rest.strip_suffix(TAIL))
-    {
+    let text = file.strip_prefix(HEAD);
+    if let Some(text) = text.and_then(|rest| rest.strip_suffix(TAIL)) {
         if STANDARD.decode_append(text, into).is_ok() {
             return Ok(());
         }
@@ -45,9 +43,8 @@ pub(crate) fn decode(file: &[u8], into: &mut Vec<u8>) -> Result<(), DataFileProb
     })?;
     let mut text = value.into_bytes();
     text.retain(|byte| !matches!(byte, b'\r' | b'\n'));
-    let odd = text.iter().position(
-        |byte| !matches!(byte, b'A'..=b'Z' | b'a'..=b'z' | b'0'..=b'9' | b'+' | b'/' | b'='),
-    );
+    let is_odd = |byte: &u8| !byte.is_ascii_alphanumeric() && !b"+/=".contains(byte);
+    let odd = text.iter().position(is_odd);
     let decoded = match odd {
         None if text.len().is_multiple_of(4) => base64_simd::forgiving_decode_to_vec(&text).ok(),
         _ => None,
@@ -67,11 +64,8 @@ pub(crate) fn decode(file: &[u8], into: &mut Vec<u8>) -> Result<(), DataFileProb
 }
 
 fn offset_of(file: &[u8], line: usize, column: usize) -> usize {
-    let before: usize = file
-        .split_inclusive(|byte| *byte == b'\n')
-        .take(line.saturating_sub(1))
-        .map(<[u8]>::len)
-        .sum();
+    let lines = file.split_inclusive(|byte| *byte == b'\n');
+    let before: usize = lines.take(line.saturating_sub(1)).map(<[u8]>::len).sum();
     (before + column.saturating_sub(1)).min(file.len())
 }
 

@@ -17,6 +17,7 @@ mod types;
 mod update;
 mod walk;
 
+pub(crate) use archive::has_checksum;
 #[doc(hidden)]
 pub use copy::DataCopy;
 pub(crate) use entry::decode;

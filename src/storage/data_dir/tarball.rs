@@ -110,10 +110,8 @@ pub(super) fn for_each(input: TarInput<'_>, each: MemberVisitor<'_>) -> Result<(
         }
         StorageError::broken(error, offset, files)
     };
-    for member in archive
-        .entries_with_seek()
-        .map_err(|it| broken(&it, 0, 0))?
-    {
+    let members = archive.entries_with_seek();
+    for member in members.map_err(|it| broken(&it, 0, 0))? {
         let mut member = member.map_err(|it| broken(&it, offset, files))?;
         let (kind, size) = (member.header().entry_type(), member.size());
         offset = member.raw_file_position();

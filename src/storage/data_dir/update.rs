@@ -5,6 +5,8 @@ use std::fs::File;
 use std::io::{self, BufReader, Write};
 use std::path::Path;
 
+use itertools::Itertools;
+
 use super::read::create_manifest;
 use super::types::{DataSource, ReadOptions, SourceState};
 use crate::files::{PrivateFile, file_error};
@@ -35,11 +37,7 @@ pub fn find_stale_files(base: &Path, wanted: &DigestList) -> Result<(Vec<String>
 ///
 /// It does not compare digests: the reader of the archive checks it with the manifest.
 pub fn merge_archives(base: &Path, news: &Path, wanted: &DigestList, to: &Path) -> Result<()> {
-    let mut kept = HashSet::new();
-    let (mut all, mut key) = (wanted.digests(), String::new());
-    while all.next_digest(&mut key)?.is_some() {
-        kept.insert(key_to_path(&key)?);
-    }
+    let mut kept: HashSet<_> = wanted.keys().map(|key| key_to_path(&key)).try_collect()?;
     let mut tar = tar::Builder::new(PrivateFile::create(to)?);
     append(news, &mut tar, |path| {
         kept.remove(path);

@@ -3,8 +3,8 @@
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
-use std::sync::Mutex;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::sync::{Mutex, PoisonError};
 use std::thread;
 
 use rustix::fs::{Mode, OFlags, openat};
@@ -68,9 +68,7 @@ impl<'a> DirectoryReader<'a> {
             });
             // An early return drops `in_order`; senders then fail and the threads end.
             for turn in in_order {
-                for chunk in turn? {
-                    each(chunk?)?;
-                }
+                turn?.into_iter().try_for_each(|chunk| each(chunk?))?;
             }
             Ok(())
         })
@@ -110,16 +108,11 @@ impl<'a> DirectoryReader<'a> {
     /// Files that no server wrote go to `unknown`.
     fn list(&self, prefix: &str, pending: &mut Vec<String>, unknown: &mut Chunk) -> Result<()> {
         let directory = self.root.join(prefix);
+        let may_vanish = !prefix.is_empty() && self.options.phase == SourceState::Live;
         let children = match std::fs::read_dir(&directory) {
             Ok(children) => children,
             // A running server has just removed it.
-            Err(error)
-                if error.kind() == io::ErrorKind::NotFound
-                    && !prefix.is_empty()
-                    && self.options.phase == SourceState::Live =>
-            {
-                return Ok(());
-            }
+            Err(error) if error.kind() == io::ErrorKind::NotFound && may_vanish => return Ok(()),
             Err(error) => return Err(file_error("list", &directory)(error).into()),
         };
         let start = pending.len();
@@ -168,10 +161,7 @@ impl<'a> DirectoryReader<'a> {
         let mut reader = FileReader::default();
         loop {
             // A reader that panicked has not changed the queue itself.
-            let next = queue
-                .lock()
-                .unwrap_or_else(std::sync::PoisonError::into_inner)
-                .recv();
+            let next = queue.lock().unwrap_or_else(PoisonError::into_inner).recv();
             let Ok(job) = next else { return };
             let mut chunk = Chunk::default();
             for key in job.keys {

@@ -68,11 +68,8 @@ pub fn verify<R: Read>(archive: SnapshotReader<R>, meter: &dyn Meter) -> Result<
     let verified = read_entries(archive, meter, &mut |key, value| {
         has_keyring |= key == KEYRING && !value.is_empty();
     })?;
-    if has_keyring {
-        Ok(verified)
-    } else {
-        Err(StorageError::NoKeyring)
-    }
+    let verified = has_keyring.then_some(verified);
+    verified.ok_or(StorageError::NoKeyring)
 }
 
 /// Reads a whole snapshot, verifies it and counts its entries.
@@ -117,12 +114,8 @@ pub fn read_raft_tls<R: Read>(archive: SnapshotReader<R>) -> Result<Option<Vec<u
 
 /// Returns the directory of a key, at most two segments; a key without one is its own prefix.
 pub(crate) fn prefix_of(key: &str) -> &str {
-    let end = key
-        .match_indices('/')
-        .take(2)
-        .last()
-        .map_or(key.len(), |(slash, _)| slash + 1);
-    &key[..end]
+    let end = key.match_indices('/').take(2).last();
+    end.map_or(key, |(slash, _)| &key[..=slash])
 }
 
 /// Keeps the [`LARGEST`] largest values in descending order of size.

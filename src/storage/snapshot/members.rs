@@ -4,6 +4,7 @@ use std::io::{self, BufRead, BufReader, Read};
 
 use flate2::bufread::GzDecoder;
 
+use crate::storage::data_dir::has_checksum;
 use crate::storage::error::{Result, StorageError};
 
 const BLOCK: usize = 512;
@@ -63,9 +64,7 @@ impl<R: Read> TarReader<R> {
         }
         self.offset = start;
         let header = tar::Header::from_byte_slice(&block);
-        let sum: u32 = block.iter().map(|byte| u32::from(*byte)).sum();
-        let own: u32 = block[148..156].iter().map(|byte| u32::from(*byte)).sum();
-        if header.cksum().ok() != Some(sum - own + 8 * u32::from(b' ')) {
+        if !has_checksum(&block) {
             return Err(self.error("the tar header's checksum is wrong"));
         }
         if header.as_ustar().is_none() || !header.entry_type().is_file() {
@@ -105,11 +104,10 @@ impl<R: Read> TarReader<R> {
 
     /// Returns the whole current member, which may have at most `most` bytes.
     pub(super) fn read_all(&mut self, most: u64) -> Result<Vec<u8>> {
-        if self.left > most {
-            return Err(self.error(format!(
-                "it has {} bytes, more than the limit of {most}",
-                self.left
-            )));
+        let left = self.left;
+        if left > most {
+            let problem = format!("it has {left} bytes, more than the limit of {most}");
+            return Err(self.error(problem));
         }
         let mut content = Vec::new();
         loop {
@@ -124,9 +122,7 @@ impl<R: Read> TarReader<R> {
     }
 
     fn read_exact(&mut self, into: &mut [u8]) -> Result<()> {
-        self.gzip
-            .read_exact(into)
-            .map_err(|error| self.failed(&error))?;
+        self.gzip.read_exact(into).map_err(|it| self.failed(&it))?;
         self.offset += into.len() as u64;
         Ok(())
     }

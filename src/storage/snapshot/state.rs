@@ -2,6 +2,7 @@
 
 use std::io::Read;
 
+use prost::encoding::encode_varint;
 use prost::length_delimiter_len;
 use sha2::{Digest as _, Sha256};
 
@@ -16,7 +17,7 @@ const VALUE: u8 = 0x12;
 
 /// Appends the message of one entry. As in protobuf, an empty value is omitted.
 pub(super) fn put_entry(key: &str, value: &[u8], into: &mut Vec<u8>) {
-    put_varint(message_length(key.len(), value.len()), into);
+    encode_varint(message_length(key.len(), value.len()) as u64, into);
     put_field(KEY, key.as_bytes(), into);
     if !value.is_empty() {
         put_field(VALUE, value, into);
@@ -36,16 +37,8 @@ fn message_length(key: usize, value: usize) -> usize {
 
 fn put_field(tag: u8, content: &[u8], into: &mut Vec<u8>) {
     into.push(tag);
-    put_varint(content.len(), into);
+    encode_varint(content.len() as u64, into);
     into.extend_from_slice(content);
-}
-
-fn put_varint(mut value: usize, into: &mut Vec<u8>) {
-    while value >= 0x80 {
-        into.push(value.to_le_bytes()[0] | 0x80);
-        value >>= 7;
-    }
-    into.push(value.to_le_bytes()[0]);
 }
 
 /// Reads messages, and accepts only well-formed ones in strictly ascending order.
@@ -163,12 +156,8 @@ impl StateReader {
     fn varint<R: Read>(&mut self, from: &mut TarReader<R>, end: u64) -> Result<u64> {
         let mut value = 0_u64;
         for shift in (0..64).step_by(7) {
-            let next = if self.offset == end {
-                None
-            } else {
-                from.chunk()?.first()
-            };
-            let Some(&byte) = next else {
+            let next = (self.offset != end).then(|| from.chunk()).transpose()?;
+            let Some(&[byte, ..]) = next else {
                 return Err(self.error("a number is truncated"));
             };
             self.hasher.update([byte]);

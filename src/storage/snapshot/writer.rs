@@ -90,17 +90,12 @@ fn write_members(out: &mut impl Write, meta: &Meta, pieces: Receiver<Vec<u8>>) -
         out.write_all(&piece)?;
     }
     if size != meta.size {
-        return Err(io::Error::other(format!(
-            "state.bin has {size} bytes instead of {}",
-            meta.size
-        )));
+        let problem = format!("state.bin has {size} bytes instead of {}", meta.size);
+        return Err(io::Error::other(problem));
     }
     write_padding(out, size)?;
-    let sums = format!(
-        "{}  meta.json\n{}  state.bin\n",
-        hex::encode(Sha256::digest(&text)),
-        hex::encode(hasher.finalize())
-    );
+    let [of_meta, of_state] = [Sha256::digest(&text), hasher.finalize()].map(hex::encode);
+    let sums = format!("{of_meta}  meta.json\n{of_state}  state.bin\n");
     write_member(out, "SHA256SUMS", sums.as_bytes())?;
     out.write_all(&[0; 1024])
 }

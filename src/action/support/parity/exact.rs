@@ -24,10 +24,8 @@ const NEXT: &str = "No server was unsealed on it, and nothing is lost: `baoctl r
 pub async fn check_migrated_store(ctx: &Context, member: &str) -> Result<ExactCopy> {
     ctx.meter.waiting("the entries of the new store");
     let (scratch, meter) = (ctx.file(CLUSTER_SNAPSHOT), ctx.meter.as_ref());
-    let entries = ctx
-        .platform
-        .list_raft_store(member, &scratch, meter)
-        .await?;
+    let listed = ctx.platform.list_raft_store(member, &scratch, meter);
+    let entries = listed.await?;
     let check = prepare_check(ctx, format!("the new store of {member}"), BTreeSet::new())?;
     blocking(move || check(&mut entries.digests())).await
 }
@@ -78,12 +76,8 @@ pub async fn find_served_store(ctx: &Context) -> Result<Option<String>> {
     let count = blocking(move || -> Result<usize> {
         let (mut source, mut count) = (open_list(&files.values)?, 0);
         merge_digests(&mut source, &mut entries.digests(), &mut |key, old, new| {
-            count += usize::from(
-                new.is_some()
-                    && new != old
-                    && is_compared(key)
-                    && !(is_split && is_of_mount_table(key)),
-            );
+            let is_row = is_split && is_of_mount_table(key);
+            count += usize::from(new.is_some() && new != old && is_compared(key) && !is_row);
         })?;
         Ok(count)
     })

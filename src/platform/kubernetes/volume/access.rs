@@ -18,7 +18,7 @@ use crate::platform::kubernetes::api::labels::{MANAGED_BY, OURS, labels};
 use crate::platform::kubernetes::api::objects::DELETE_TIMEOUT;
 use crate::platform::kubernetes::api::wait::Observed;
 use crate::platform::kubernetes::pods::status::{START_TIMEOUT, await_pod, check_start};
-use crate::platform::{Error, Result};
+use crate::platform::{Error, Result, bail, refused};
 
 /// Programs that the scripts need beside a POSIX shell.
 const PROGRAMS: [&str; 9] = [
@@ -137,10 +137,8 @@ impl VolumeAccess {
         if self.options.observe_only {
             if in_helper {
                 // A run's helper pod is not used: it has the run's own copy of the store in it.
-                return Err(dry_run_error(
-                    member,
-                    "a pebbledb store has to be converted in a helper pod",
-                ));
+                let why = "a pebbledb store has to be converted in a helper pod";
+                return Err(dry_run_error(member, why));
             }
             let why = if server.is_some() {
                 describe_lack(member)
@@ -182,9 +180,9 @@ impl VolumeAccess {
         }
         if let Err(why) = self.await_container(&name, &pvc).await? {
             self.remove_helper(member).await?;
-            return Err(Error::Refused(format!(
+            bail!(
                 "{member} would not start during the outage: the test pod {name} with its volumes and image did not start: {why}"
-            )));
+            );
         }
         let started: Option<Pod> = self.cluster.find(&name).await?;
         let node = started.and_then(|pod| pod.spec?.node_name);
@@ -221,11 +219,11 @@ impl VolumeAccess {
         let pvc: Option<PersistentVolumeClaim> = self.cluster.find(&name).await?;
         let uid = pvc.and_then(|pvc| pvc.metadata.uid);
         uid.ok_or_else(|| {
-            Error::Refused(format!(
+            refused!(
                 "PVC {name} does not exist in namespace {}. If the release is new, start it first. If it had data, do not start it: \
                  recover the PersistentVolume first",
                 self.cluster.namespace()
-            ))
+            )
         })
     }
 
@@ -235,10 +233,10 @@ impl VolumeAccess {
         match phase.as_deref() {
             None | Some("Pending") => Ok(false),
             Some("Bound") => Ok(true),
-            Some(phase) => Err(Error::Refused(format!(
+            Some(phase) => Err(refused!(
                 "PVC {pvc} is {phase}: its volume is gone; see `{} describe pvc {pvc}`",
                 self.cluster.kubectl()
-            ))),
+            )),
         }
     }
 
@@ -318,10 +316,7 @@ impl VolumeAccess {
         if !self.is_image_tested() && !self.has_programs(&name, &container).await? {
             // Otherwise a command with another image would use it again.
             self.delete(&name).await?;
-            return Err(Error::Refused(format!(
-                "{}: {IMAGE_HINT}",
-                describe_lack(&name)
-            )));
+            bail!("{}: {IMAGE_HINT}", describe_lack(&name));
         }
         Ok(self.directory(&name, &container))
     }
@@ -386,11 +381,11 @@ impl VolumeAccess {
     }
 
     fn helper_error(&self, name: &str, why: &str) -> Error {
-        Error::Refused(format!(
+        refused!(
             "helper pod {name} did not start: {why}; see `{} describe pod {name}`. If \
              its image is the reason, name one with a shell, tar and sha256sum with --helper-image",
             self.cluster.kubectl()
-        ))
+        )
     }
 
     /// Refuses a pod that baoctl did not create.
@@ -398,11 +393,11 @@ impl VolumeAccess {
         if helper_pod::is_helper(pod, pvc) {
             return Ok(());
         }
-        Err(Error::Refused(format!(
+        Err(refused!(
             "pod {name} in namespace {} was not created by baoctl (it lacks the label {MANAGED_BY}={OURS} or PVC {pvc}); remove or \
              rename it",
             self.cluster.namespace()
-        )))
+        ))
     }
 
     async fn delete(&self, name: &str) -> Result<()> {
@@ -426,10 +421,8 @@ impl VolumeAccess {
 }
 
 fn describe_lack(pod: &str) -> String {
-    format!(
-        "the image of pod {pod} has no shell with {}",
-        PROGRAMS.join(", ")
-    )
+    let programs = PROGRAMS.join(", ");
+    format!("the image of pod {pod} has no shell with {programs}")
 }
 
 fn dry_run_error(member: &str, why: &str) -> Error {

@@ -12,7 +12,7 @@ use super::tar_stream::TarMonitor;
 use crate::files::{PrivateFile, file_error};
 use crate::model::{Meter, Unit};
 use crate::platform::kubernetes::api::exec::{ScriptExit, Shell};
-use crate::platform::{Error, Result};
+use crate::platform::{Result, bail};
 use crate::storage::{DigestList, data_dir};
 
 pub(super) const ARCHIVE: &str = concat!(
@@ -50,20 +50,14 @@ pub(super) async fn update(
     meter: &dyn Meter,
 ) -> Result<()> {
     let changes = read_changes(data, base, manifest, &to.with_added_extension("news")).await;
-    let merged = match changes {
-        Ok(Some(changes)) => {
-            let (base, wanted, to) = (base.to_owned(), manifest.clone(), to.to_owned());
-            let merge = move || data_dir::merge_archives(&base, changes.path(), &wanted, &to);
-            tokio::task::spawn_blocking(merge)
-                .await
-                .is_ok_and(|it| it.is_ok())
+    if let Ok(Some(changes)) = changes {
+        let (base, wanted, to) = (base.to_owned(), manifest.clone(), to.to_owned());
+        let merge = move || data_dir::merge_archives(&base, changes.path(), &wanted, &to);
+        if let Ok(Ok(())) = tokio::task::spawn_blocking(merge).await {
+            return Ok(());
         }
-        // Whatever the reason, everything can still be archived.
-        Ok(None) | Err(_) => false,
-    };
-    if merged {
-        return Ok(());
     }
+    // Whatever the reason, everything can still be archived.
     write(data, to, meter).await
 }
 
@@ -130,11 +124,11 @@ fn check_archive(shell: &Shell, exit: &ScriptExit, monitor: &TarMonitor) -> Resu
         shell.check_exit(exit)?;
     }
     if let Err(why) = monitor.check_end() {
-        return Err(Error::Refused(format!(
+        bail!(
             "the archive of the data directory from pod {} is incomplete: {why}; {}",
             shell.pod(),
             exit.last_lines()
-        )));
+        );
     }
     Ok((exit.code != 0).then(|| exit.last_lines()))
 }
@@ -149,9 +143,6 @@ pub(super) fn reports_only_changes(stderr: &str) -> bool {
         "No such file or directory",
         "previous errors",
     ];
-    let mut lines = stderr
-        .lines()
-        .filter(|line| !line.trim().is_empty())
-        .peekable();
-    lines.peek().is_some() && lines.all(|line| CHANGES.iter().any(|it| line.contains(it)))
+    let mut lines = stderr.lines().filter(|line| !line.trim().is_empty());
+    !stderr.trim().is_empty() && lines.all(|line| CHANGES.iter().any(|it| line.contains(it)))
 }

@@ -14,7 +14,7 @@ use crate::model::{Meter, Unit};
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::exec::Shell;
 use crate::platform::kubernetes::api::labels::labels;
-use crate::platform::{Error, Result};
+use crate::platform::{Result, bail};
 
 /// Prints the largest file that was written in so many minutes: a checksum may be beside it.
 const FIND_FILE: &str = r#"find "$1" -type f -size +0 -mmin "-$2" -exec ls -S {} + | head -n 1"#;
@@ -95,10 +95,10 @@ async fn fetch_file(
     meter: &dyn Meter,
 ) -> Result<String> {
     if !shell.has_programs(&PROGRAMS).await? {
-        return Err(Error::Refused(format!(
+        bail!(
             "the image of its Job lacks one of {}; name another with --helper-image",
             PROGRAMS.join(", ")
-        )));
+        );
     }
     // The clocks of this machine and of the node are not compared.
     let (script, argument) = match wanted {
@@ -109,9 +109,7 @@ async fn fetch_file(
     let found = String::from_utf8_lossy(&found);
     let found = found.trim_end_matches('\n');
     if found.is_empty() {
-        return Err(Error::Refused(format!(
-            "its Job completed, but wrote no file to {directory} on its PVC"
-        )));
+        bail!("its Job completed, but wrote no file to {directory} on its PVC");
     }
     copy_output(shell, r#"cat "$1""#, found, to, meter).await?;
     Ok(found.to_owned())

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use crate::platform::kubernetes::api::exec::ScriptExit;
-use crate::platform::{Error, Result, is_pebbledb_file};
+use crate::platform::{Error, Result, bail, ensure, is_pebbledb_file, refused};
 use crate::storage::key::{TEMP_SUFFIX, path_to_key, split};
 use crate::storage::{DataFileProblem, Digest, DigestList, SourceState, StorageError};
 
@@ -74,9 +74,9 @@ pub(crate) fn parse_files(out: &[u8], exit: &ScriptExit) -> Result<BTreeMap<Stri
         let digest = match digest {
             Some(digest) => digest,
             None if name.starts_with('_') || is_pebbledb_file(name) => {
-                return Err(Error::Refused(format!(
+                bail!(
                     "{path} changes while it is read; find out what writes to it, stop that and try again"
-                )));
+                );
             }
             None => Digest::of(b""),
         };
@@ -84,11 +84,8 @@ pub(crate) fn parse_files(out: &[u8], exit: &ScriptExit) -> Result<BTreeMap<Stri
         Ok(())
     })?;
     check_errors(exit)?;
-    if codes == [0, 0, 0] {
-        Ok(files)
-    } else {
-        Err(Error::Refused(incomplete(exit)))
-    }
+    ensure!(codes == [0, 0, 0], "{}", incomplete(exit));
+    Ok(files)
 }
 
 fn incomplete(exit: &ScriptExit) -> String {
@@ -100,10 +97,10 @@ fn check_errors(exit: &ScriptExit) -> Result<()> {
     let mut errors = exit.stderr.lines().filter(|line| !line.trim().is_empty());
     match errors.find(|line| !line.contains("No such file")) {
         None => Ok(()),
-        Some(bad) => Err(Error::Refused(format!(
+        Some(bad) => Err(refused!(
             "cannot read the whole data directory: {}",
             bad.trim()
-        ))),
+        )),
     }
 }
 
@@ -132,13 +129,9 @@ fn parse(out: &[u8], file: &mut EachFile<'_>) -> Result<[u64; 3]> {
             return Err(cursor.syntax_error());
         }
         for (index, name) in names.iter().enumerate() {
-            let digest = match (before[index], sums[index], after[index]) {
-                (Some(before), Some(sha256), Some(after)) if before == after => Some(Digest {
-                    bytes: before.size,
-                    sha256,
-                }),
-                _ => None,
-            };
+            let stat = before[index].filter(|it| Some(*it) == after[index]);
+            let found = stat.zip(sums[index]);
+            let digest = found.map(|([bytes, ..], sha256)| Digest { bytes, sha256 });
             file(plain(name), digest)?;
         }
     }
@@ -149,13 +142,8 @@ fn plain(name: &[u8]) -> &[u8] {
     name.strip_prefix(b"./").unwrap_or(name)
 }
 
-/// The output of `stat`. A replaced file has another inode.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Stat {
-    size: u64,
-    inode: u64,
-    modified: u64,
-}
+/// Size, inode and time of change, as `stat` prints them. A replaced file has another inode.
+type Stat = [u64; 3];
 
 struct Cursor<'out> {
     rest: &'out [u8],
@@ -196,12 +184,8 @@ impl<'out> Cursor<'out> {
     fn stat(&mut self, name: &[u8]) -> Option<Stat> {
         self.line(|cursor| {
             let mut number = || cursor.number().filter(|_| cursor.take(b" "));
-            let (size, inode, modified) = (number()?, number()?, number()?);
-            (cursor.take(name) && cursor.take(b"\n")).then_some(Stat {
-                size,
-                inode,
-                modified,
-            })
+            let stat = [number()?, number()?, number()?];
+            (cursor.take(name) && cursor.take(b"\n")).then_some(stat)
         })
     }
 
@@ -225,9 +209,7 @@ impl<'out> Cursor<'out> {
 
     /// Reads the exit codes of both searches and of the work on the files.
     fn codes(&mut self) -> Option<[u64; 3]> {
-        if !self.take(b"codes ") {
-            return None;
-        }
+        self.take(b"codes ").then_some(())?;
         let odd = self.number().filter(|_| self.take(b" "))?;
         let found = self.number().filter(|_| self.take(b" "))?;
         let worked = self.number().filter(|_| self.take(b"\n"))?;
@@ -236,10 +218,10 @@ impl<'out> Cursor<'out> {
 
     fn syntax_error(&self) -> Error {
         let next = &self.rest[..self.rest.len().min(60)];
-        Error::Refused(format!(
+        refused!(
             "unexpected output of the file listing at {:?}; the programs in that image may differ too much: name another image with --helper-image",
             String::from_utf8_lossy(next)
-        ))
+        )
     }
 }
 

@@ -17,6 +17,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use itertools::Itertools;
 use sha2::{Digest as _, Sha256};
 use uuid::Uuid;
 
@@ -28,7 +29,7 @@ use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::exec::ScriptExit;
 use crate::platform::kubernetes::release::layout::{NODE_ID, has_env, server_in};
 use crate::platform::migration::{MigrationLog, PARALLEL};
-use crate::platform::{Error, Result, Servers, Volume, Volumes};
+use crate::platform::{Result, Servers, Volume, Volumes, bail, refused};
 use crate::storage::key::parent_directories;
 use crate::storage::{Digest, DigestList, SavedStore, SourceState, StoreVoter};
 
@@ -116,10 +117,10 @@ impl Volumes for KubernetesPlatform {
                     return Ok(list);
                 }
                 listing::Listing::Changed(_, what) => {
-                    return Err(Error::Refused(format!(
+                    bail!(
                         "the data directory in pod {} changes while it is read, although its server is sealed: {what}",
                         data.shell.pod()
-                    )));
+                    );
                 }
             }
         }
@@ -161,9 +162,7 @@ impl Volumes for KubernetesPlatform {
 
     async fn move_raft_aside(&self, member: &str, label: &str, armed: &Armed) -> Result<()> {
         if self.instance(member).await?.is_some() {
-            return Err(Error::Refused(format!(
-                "{member} runs: its Raft files can only be moved aside when it is stopped"
-            )));
+            bail!("{member} runs: its Raft files can only be moved aside when it is stopped");
         }
         move_raft_aside(&self.volumes, member, label, armed).await
     }
@@ -204,9 +203,7 @@ impl Volumes for KubernetesPlatform {
     async fn remove_raft_aside(&self, member: &str, directory: &str, armed: &Armed) -> Result<()> {
         self.layout.ordinal(member)?;
         if !directory.starts_with("raft-aside-") || directory.contains('/') {
-            return Err(Error::Refused(format!(
-                "{directory:?} is not a directory of Raft files that were moved aside"
-            )));
+            bail!("{directory:?} is not a directory of Raft files that were moved aside");
         }
         let removed = change_data(&self.volumes, member, REMOVE_DIRECTORY, directory, armed).await;
         self.volumes.remove_helper(member).await?;
@@ -269,7 +266,14 @@ impl Volumes for KubernetesPlatform {
         meter: &dyn Meter,
     ) -> Result<BTreeMap<String, Digest>> {
         self.layout.ordinal(member)?;
-        let files = hash_files(&self.volumes, member, meter).await;
+        let hash = async {
+            let Some(data) = self.volumes.open(member).await? else {
+                return Ok(BTreeMap::new());
+            };
+            let (out, exit) = list_files(&data, FILES, meter).await?;
+            listing::parse_files(&out, &exit)
+        };
+        let files = hash.await;
         self.remove_unneeded_helper(member).await?;
         files
     }
@@ -290,43 +294,28 @@ impl Volumes for KubernetesPlatform {
 /// Returns the contents of a member's volume. A PVC that was never bound has no volume.
 async fn read_volume(volumes: &VolumeAccess, member: &str) -> Result<Volume> {
     let Some(data) = volumes.open(member).await? else {
-        return Ok(Volume {
-            exists: false,
-            file_data: false,
-            pebbledb_data: false,
-            raft_files: false,
-            raft_aside: Vec::new(),
-            other_files: Vec::new(),
-            free_bytes: 0,
-        });
+        return Ok(Volume::default());
     };
     let output = data.shell.run(OBSERVE, &[&data.path]).await?;
     parse_volume(&String::from_utf8_lossy(&output))
 }
 
 fn parse_volume(output: &str) -> Result<Volume> {
-    let mut raft_aside: Vec<String> = prefixed(output, "aside ").map(str::to_owned).collect();
-    raft_aside.sort_unstable();
-    let free = prefixed(output, "free ").next().and_then(free_bytes);
+    let prefixed = |prefix| output.lines().filter_map(move |it| it.strip_prefix(prefix));
+    let aside = prefixed("aside ").sorted();
+    let free = prefixed("free ").next().and_then(free_bytes);
     let found = |what: &str| output.lines().any(|line| line == what);
     Ok(Volume {
         exists: true,
         file_data: found("files"),
         pebbledb_data: found("store"),
         raft_files: found("raft"),
-        raft_aside,
-        other_files: prefixed(output, "other ").map(str::to_owned).collect(),
+        raft_aside: aside.map(str::to_owned).collect(),
+        other_files: prefixed("other ").map(str::to_owned).collect(),
         free_bytes: free.ok_or_else(|| {
-            Error::Refused(format!(
-                "`df -Pk` of the volume printed no number of free blocks: {output:?}"
-            ))
+            refused!("`df -Pk` of the volume printed no number of free blocks: {output:?}")
         })?,
     })
-}
-
-fn prefixed<'text>(text: &'text str, prefix: &'static str) -> impl Iterator<Item = &'text str> {
-    text.lines()
-        .filter_map(move |line| line.strip_prefix(prefix))
 }
 
 /// Returns the free bytes in a line of `df -Pk`: the number before the percentage.
@@ -357,18 +346,6 @@ async fn list_files(
         .await?;
     data.shell.check_exit(&exit)?;
     Ok((out, exit))
-}
-
-async fn hash_files(
-    volumes: &VolumeAccess,
-    member: &str,
-    meter: &dyn Meter,
-) -> Result<BTreeMap<String, Digest>> {
-    let Some(data) = volumes.open(member).await? else {
-        return Ok(BTreeMap::new());
-    };
-    let (out, exit) = list_files(&data, FILES, meter).await?;
-    listing::parse_files(&out, &exit)
 }
 
 /// Removes files, then the directories above them that are empty.
@@ -449,10 +426,8 @@ async fn read_file(volumes: &VolumeAccess, member: &str, path: &str) -> Result<O
     let Some(data) = volumes.open(member).await? else {
         return Ok(None);
     };
-    let (exit, file) = data
-        .shell
-        .run_to_exit(READ_ENTRY, &[&data.path, path], b"")
-        .await?;
+    let args = [&data.path, path];
+    let (exit, file) = data.shell.run_to_exit(READ_ENTRY, &args, b"").await?;
     if exit.code == ABSENT {
         return Ok(None);
     }
@@ -472,18 +447,16 @@ pub(crate) async fn move_raft_aside(
 ) -> Result<()> {
     let plain = |character: char| character.is_ascii_alphanumeric() || "-_.".contains(character);
     if label.is_empty() || !label.chars().all(plain) {
-        return Err(Error::Refused(format!(
+        bail!(
             "{label:?} cannot be part of a directory's name; use letters, digits, '-', '_' and '.'"
-        )));
+        );
     }
     change_data(volumes, member, MOVE_RAFT_ASIDE, label, armed).await
 }
 
 fn require_data(member: &str, data: Option<DataDirectory>) -> Result<DataDirectory> {
     data.ok_or_else(|| {
-        Error::Refused(format!(
-            "{member} has no data volume: its PVC does not exist or is not bound"
-        ))
+        refused!("{member} has no data volume: its PVC does not exist or is not bound")
     })
 }
 

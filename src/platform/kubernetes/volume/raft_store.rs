@@ -10,7 +10,7 @@ use super::access::DataDirectory;
 use super::job_files::copy_output;
 use crate::files::{PrivateFile, file_error, remove_file};
 use crate::model::Meter;
-use crate::platform::{Error, Result};
+use crate::platform::{Result, refused};
 use crate::storage::{self, SavedStore};
 
 /// Even an empty store has 16 MiB, an exec stream carries a few MB/s, and clients are waiting.
@@ -34,17 +34,14 @@ pub(super) async fn save(
     let saved = saved.await;
     remove_file(&store)?;
     let pod = data.shell.pod();
-    saved.map_err(|error| Error::Refused(format!("reading the store in pod {pod}: {error}")))?
+    saved.map_err(|error| refused!("reading the store in pod {pod}: {error}"))?
 }
 
 /// Replaces a compressed file by its contents.
 fn unpack(path: &Path) -> Result<()> {
     let mut packed = BufReader::new(File::open(path).map_err(file_error("open", path))?);
-    if packed
-        .fill_buf()
-        .map_err(file_error("read", path))?
-        .starts_with(&GZIP)
-    {
+    let head = packed.fill_buf().map_err(file_error("read", path))?;
+    if head.starts_with(&GZIP) {
         let mut file = PrivateFile::create(path)?;
         io::copy(&mut GzDecoder::new(packed), &mut file).map_err(file_error("unpack", path))?;
         file.publish()?;

@@ -1,5 +1,7 @@
 //! Monitors a tar stream: counts its files and checks that it is complete.
 
+use crate::storage::data_dir::has_checksum;
+
 const BLOCK: usize = 512;
 
 /// Follows a tar stream by its headers.
@@ -46,8 +48,8 @@ impl TarMonitor {
             return;
         }
         let header = tar::Header::from_byte_slice(&self.header);
-        match (header.entry_size(), header.cksum()) {
-            (Ok(size), Ok(sum)) if sum == checksum(&self.header) => {
+        match header.entry_size() {
+            Ok(size) if has_checksum(&self.header) => {
                 self.skip = size.next_multiple_of(BLOCK as u64);
                 self.files += u64::from(header.entry_type().is_file());
             }
@@ -66,12 +68,6 @@ impl TarMonitor {
             None => Ok(()),
         }
     }
-}
-
-/// Sums all bytes, with the checksum's own read as spaces.
-fn checksum(header: &[u8]) -> u32 {
-    let rest = header[..148].iter().chain(&header[156..]);
-    rest.map(|byte| u32::from(*byte)).sum::<u32>() + 8 * u32::from(b' ')
 }
 
 #[cfg(test)]

@@ -31,9 +31,8 @@ pub(crate) async fn upload(
     meter: &dyn Meter,
     armed: &Armed,
 ) -> Result<()> {
-    let mut file = tokio::fs::File::open(store)
-        .await
-        .map_err(file_error("open", store))?;
+    let file = tokio::fs::File::open(store).await;
+    let mut file = file.map_err(file_error("open", store))?;
     let (mut sum, mut sent, mut chunk) = (Sha256::new(), 0, Vec::new());
     loop {
         chunk.clear();
@@ -44,13 +43,8 @@ pub(crate) async fn upload(
             return data.change(PLACE, &[label, &sum], b"", armed).await;
         }
         sum.update(&chunk);
-        data.change(
-            APPEND,
-            &[&sent.to_string(), &length.to_string()],
-            &chunk,
-            armed,
-        )
-        .await?;
+        let [from, bytes] = [sent, length].map(|it| it.to_string());
+        data.change(APPEND, &[&from, &bytes], &chunk, armed).await?;
         meter.advance(Unit::Bytes, length as u64);
         sent += length;
     }
