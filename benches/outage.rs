@@ -91,7 +91,20 @@ fn main() {
         for (book, outages) in &of {
             print_details(book, outages);
         }
+        print_rollbacks(&source, entries, runs);
     }
+}
+
+/// Prints the outage of a rollback that keeps the writes, beside one that loses them.
+fn print_rollbacks(source: &Source, entries: &str, runs: u32) {
+    let measure = |_| ["--keep-writes", "--lose-writes"].map(|flag| source.roll_back(flag));
+    let gaps: Vec<_> = (0..runs).map(measure).collect();
+    let [kept, lost] = [0, 1].map(|at| median(gaps.iter().map(|it| it[at])));
+    let title = format!("longest gap, {entries} entries, s, median of {runs}");
+    let mut table = Table::new(&title, "--keep-writes", "--lose-writes");
+    let target = (entries == "5000").then(|| Target::below(kept - lost, 3.0, "s more"));
+    table.row("rollback", kept, lost, target);
+    table.print();
 }
 
 /// Prints an outage with 1,000,000 entries beside the gap and the peak with a tenth of them.
@@ -157,6 +170,23 @@ impl Source {
             sleep(Duration::from_millis(250));
         }
         peak / 1024.0
+    }
+
+    /// Migrates, and returns the longest gap of the rollback with this flag.
+    fn roll_back(&self, flag: &str) -> f64 {
+        self.run(&[&["migrate-raft", "--runbook", DIRECT][..], &CONSENT].concat());
+        let client = Client {
+            address: self.address(0),
+            token: &self.token(),
+            has_ended: AtomicBool::new(false),
+        };
+        let words = [&["rollback", flag][..], &CONSENT].concat();
+        std::thread::scope(|threads| {
+            let gap = threads.spawn(|| client.measure_gap());
+            let out = threads.spawn(|| self.run(&words)).join();
+            client.has_ended.store(true, Ordering::Relaxed);
+            out.and(gap.join()).expect("the rollback ends well")
+        })
     }
 
     fn migrate(&self, book: &str) -> Outage {

@@ -19,7 +19,7 @@ use super::support::key_files::WRITTEN_KEYS;
 use super::support::return_point::RETURN_POINT;
 use super::support::rolling::OUTDATED;
 use super::support::run_files::{
-    BACKUP_SNAPSHOT, JOB_SNAPSHOT, MEMBER_STORES, STORE_SNAPSHOT, WRITTEN_STORE,
+    BACKUP_SNAPSHOT, JOB_SNAPSHOT, MEMBER_STORES, RETURNED_FILES, STORE_SNAPSHOT, WRITTEN_STORE,
 };
 use super::support::voters::observe_voters;
 use crate::files::remove_file;
@@ -51,7 +51,8 @@ pub const COPIES: [&str; 11] = [
     JOB_SNAPSHOT,
 ];
 /// Copies that only a killed process leaves.
-const STORES: [&str; 6] = [
+const STORES: [&str; 7] = [
+    RETURNED_FILES,
     STORE_SNAPSHOT,
     "trial-store.snap.db",
     WRITTEN_STORE,

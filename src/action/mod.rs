@@ -19,6 +19,7 @@ mod delete_temporary_keys;
 mod init;
 mod join;
 mod join_cluster;
+mod keep_writes;
 mod kinds;
 mod list_lost_data;
 mod move_namespaces;
@@ -62,6 +63,7 @@ mod write_store;
 
 pub use contract::{Action, Evidence, Observation, Outcome};
 pub(crate) use delete_temporary_keys::DeleteRetiredKeys;
+pub(crate) use keep_writes::KeepWrites;
 pub(crate) use kinds::{Property, Rule, UndoRole};
 pub use return_to_source::ReturnToSource;
 pub use spec::{

@@ -86,8 +86,8 @@ impl Action for StashUnsealKey {
         Ok(Evidence::new(STASHED).into())
     }
 
-    fn describe_undo(&self, _: &Context) -> Result<Vec<String>> {
-        Ok(calls![
+    fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {
+        Ok(calls![if !ctx.uses_todays_keys() =>
             "write `{UNSEAL_KEY}` of the stashed copy into the unseal Secret, read it back and compare",
             "delete the stashed copy",
         ])

@@ -66,6 +66,9 @@ fn describe_rollback(chain: &Chain, run: &ChainRun) -> String {
     match chain.find_obstacle(run) {
         Some(RollbackObstacle::Final(why)) => format!("no: {why}"),
         Some(RollbackObstacle::LaterRun(later)) => format!("after that of `{}`", later.name()),
+        None if loses_writes && run.name() == "migrate-raft" => {
+            "possible; it loses what clients wrote since, unless --keep-writes applies".to_owned()
+        }
         None if loses_writes => "possible; it loses what clients wrote since".to_owned(),
         None => format!(
             "possible; then {}",

@@ -337,10 +337,11 @@ impl Hosts<'_> {
         // The others must stay if the first server cannot return.
         self.try_rollback(first)?;
         let accepts = given.get_flag("lose_writes") || given.contains_id("export");
-        let accepts = accepts || self.is_dry_run();
+        let accepts = accepts || given.get_flag("keep_writes") || self.is_dry_run();
         if self.status(first)?.next() == Next::Nothing && !accepts {
             let why = "clients may have written to the new cluster, and the old server lacks that";
             return Err(CommandError::new(Exit::Preflight, why)
+                .hint("the same command with --keep-writes")
                 .hint("the same command with --export FILE    # a file on the first machine")
                 .hint("the same command with --lose-writes")
                 .into());
@@ -378,6 +379,10 @@ impl Hosts<'_> {
             .map(str::to_owned)
             .to_vec();
         words.extend(self.server.iter().chain(self.run).cloned());
+        let keeps = |it: &&String| *it == "--keep-writes" || it.starts_with("--seal-key-file");
+        if *machine == self.machines[0] {
+            words.extend(self.flags.iter().filter(keeps).cloned());
+        }
         machine.read(&words, self.keys.as_ref()).map(drop)
     }
 

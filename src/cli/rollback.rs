@@ -4,14 +4,17 @@ use std::path::PathBuf;
 
 use super::args::absolute;
 use super::run::ReopenArgs;
+use super::snapshot::read_seal_key;
+use crate::action::KeepWrites;
 use crate::engine::RollbackOptions;
 use crate::session::{Exit, Result, RunCommand, RunOptions};
 
 /// Undo the newest run: return to the old storage, members, seal or version
 ///
 /// It works after every step until `baoctl cleanup`. The old storage or version lacks what clients
-/// wrote since: baoctl counts these writes, and asks you for --export or --lose-writes. Raft files
-/// are moved aside and kept. You can stop a rollback at any time: the same command continues it.
+/// wrote since: --keep-writes takes that along to the old storage, --export and --lose-writes do
+/// not. Raft files are moved aside and kept. You can stop a rollback at any time: the same command
+/// continues it.
 ///
 /// A repeated command never goes further back: name an earlier run, once the later ones are undone.
 #[derive(Debug, clap::Args)]
@@ -20,7 +23,9 @@ Examples:
   baoctl rollback --context prod -n vault --dry-run
   baoctl rollback --context prod -n vault
 
-  # Clients used the new cluster: save it first
+  # Clients used the new cluster: keep what they wrote
+  baoctl rollback --context prod -n vault --keep-writes
+  # Or return to the old data, and save the new cluster first
   baoctl rollback --context prod -n vault --export before-rollback.snap
 
   # After the rollback of `scale`, that of the migration before it
@@ -28,10 +33,17 @@ Examples:
 pub struct Args {
     /// Run from `baoctl history`: its id, or its command [default: the newest]
     #[arg(value_name = "RUN")]
+    #[arg(default_value_if("keep_writes", "true", "migrate-raft"))]
     name: Option<String>,
     /// Print each call and change nothing
     #[arg(long)]
     pub(super) dry_run: bool,
+    /// Undo `migrate-raft` with today's data and keys, also after later runs: no write is lost
+    #[arg(long, conflicts_with_all = ["export", "lose_writes"])]
+    keep_writes: bool,
+    /// File or pipe with the key of a `static` seal, for --keep-writes
+    #[arg(long, value_name = "FILE", requires = "keep_writes")]
+    seal_key_file: Option<PathBuf>,
     /// Save a Raft snapshot of the new cluster to this file first. The old server lacks what
     /// clients wrote since. If they write until the members stop, FILE.last has that too
     #[arg(long, value_name = "FILE")]
@@ -44,6 +56,11 @@ pub struct Args {
 }
 
 pub(super) async fn run(mut args: Args) -> Result<Exit> {
+    let mut keep = KeepWrites::default();
+    if let Some(file) = args.seal_key_file {
+        keep.seal_key = Some((file.clone(), read_seal_key(&file)?.to_vec().into()));
+    }
+    args.run.target.choice.keep = args.keep_writes.then_some(keep);
     args.run.target.choice.name = args.name;
     args.run.target.accepts_set_back = args.lose_writes;
     let command = RunCommand::RollBack(RollbackOptions {

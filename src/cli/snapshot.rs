@@ -7,13 +7,17 @@ mod secrets;
 use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
+use itertools::Itertools;
 use serde_json::json;
 
+pub(super) use self::open::read_seal_key;
+use self::open::{AccessArgs, SourceArgs};
 use crate::model::quote;
 use crate::session::{CommandError, Exit, OrExit, Result};
+use crate::storage::snapshot::merge_digests;
 use crate::storage::{
-    self, ConvertOptions, DataCopy, Digest, DigestList, DigestSource, ReadOptions, SnapshotDigests,
-    SnapshotReader, SourceState, data_dir,
+    self, ConvertOptions, DataCopy, Diff, Digest, DigestList, DigestSource, ReadOptions,
+    SnapshotDigests, SnapshotReader, SourceState, data_dir,
 };
 use crate::ui::{self, Progress};
 
@@ -54,8 +58,9 @@ enum Command {
         #[arg(long, value_name = "SNAPSHOT")]
         graft: Option<PathBuf>,
     },
-    /// Compare two snapshots or data directories by entry
+    /// Compare two snapshots or data directories by entry, or with keys by KV secret
     ///
+    /// The keys are those of B, and also open an older copy of the same server as A.
     /// Exit code 1 means that they differ, 2 that one cannot be read.
     Diff {
         /// A snapshot, a data directory, or an archive of one
@@ -65,6 +70,8 @@ enum Command {
         /// Print one JSON object
         #[arg(long)]
         json: bool,
+        #[command(flatten)]
+        keys: AccessArgs,
     },
     List(secrets::ListArgs),
     Get(secrets::GetArgs),
@@ -79,7 +86,10 @@ pub(super) fn run(args: &Args) -> Result<Exit> {
             out,
             graft,
         } => convert(directory, out, graft.as_deref()),
-        Command::Diff { a, b, json } => diff(a, b, *json),
+        Command::Diff { a, b, json, keys } => match keys.to_source(a).zip(keys.to_source(b)) {
+            Some((a, b)) => diff_secrets(a, b, *json),
+            None => diff(a, b, *json),
+        },
         Command::List(args) => secrets::list(args.clone()),
         Command::Get(args) => secrets::get(args.clone()),
     }
@@ -244,6 +254,30 @@ fn diff(a: &Path, b: &Path, as_json: bool) -> Result<Exit> {
     let mut right = open_digests(b, &mut right).map_err(|error| unreadable(b, error))?;
     let found = storage::diff_entries(&mut left, right.as_mut());
     let found = found.map_err(|error| unreadable(if left.has_failed { a } else { b }, error))?;
+    Ok(print_diff(&found, a, b, as_json))
+}
+
+/// Lists every KV secret that differs, by its path.
+fn diff_secrets(a: SourceArgs, b: SourceArgs, as_json: bool) -> Result<Exit> {
+    b.read(move |b, right| {
+        let left = a.open_beside(right)?;
+        let sealed = left.mounts.sealed.iter().chain(&right.mounts.sealed);
+        secrets::note_sealed(sealed.unique());
+        let left = left.hash_secrets().map_err(|it| a.explain(&it))?;
+        let right = right.hash_secrets().map_err(|it| b.explain(&it))?;
+        let mut found = Diff::default();
+        let (mut left, mut right) = (left.digests(), right.digests());
+        merge_digests(&mut left, &mut right, &mut |path, was, is| {
+            if let Some(list) = found.choose_list(was, is) {
+                list.first.push(path.to_owned());
+                list.total += 1;
+            }
+        })?;
+        Ok(print_diff(&found, &a.file, &b.file, as_json))
+    })
+}
+
+fn print_diff(found: &Diff, a: &Path, b: &Path, as_json: bool) -> Exit {
     let same = found.is_empty();
     if as_json {
         ui::print_json(&json!({"version": 1, "same": same, "diff": found}));
@@ -264,5 +298,5 @@ fn diff(a: &Path, b: &Path, as_json: bool) -> Result<Exit> {
             "{identical} identical, {changed} changed, {left} only in {a}, {right} only in {b}"
         ));
     }
-    Ok(if same { Exit::Done } else { Exit::Failed })
+    if same { Exit::Done } else { Exit::Failed }
 }

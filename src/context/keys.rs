@@ -13,7 +13,7 @@ use crate::platform::{SecretData, SecretName};
 impl Keys {
     /// Finds the source's keys, with the token of the operator's shell if they need it.
     pub async fn find_old(ctx: &Context) -> Result<Self> {
-        if ctx.request.is_some() {
+        if ctx.request.is_some() || ctx.uses_todays_keys() {
             return Self::find_any(ctx).await;
         }
         let mut keys = Self::find_stored(ctx).await?;

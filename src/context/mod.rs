@@ -6,6 +6,7 @@ mod configuration;
 mod error;
 mod estimate;
 mod facts;
+mod kept_writes;
 mod keys;
 mod member_health;
 mod members;

@@ -7,6 +7,7 @@ mod describe_plan;
 mod error;
 mod execution_plan;
 mod interrupt;
+mod keep_writes;
 mod land;
 mod max_outage;
 mod meter;

@@ -4,11 +4,12 @@ use std::path::PathBuf;
 
 use super::confirm::describe_approval;
 use super::execution_plan::StepAction;
+use super::undo::Undo;
 use super::{Engine, Error, Result, RunOutcome};
 use crate::action::{credentials, last_writes, lost_writes, mounts, new_cluster, rollback_trial};
 use crate::context::{self, Context, DATA_ACTIONS, Timings, fact};
 use crate::event::{ApprovedBy, Confirmation, Level, Question};
-use crate::journal::{self, LostWrites, Mark, Record};
+use crate::journal::{self, Armed, LostWrites, Mark, Record};
 use crate::model::{Impact, ParityCounts};
 
 /// Options of a rollback.
@@ -53,10 +54,7 @@ impl Engine {
         }
         if options.dry_run {
             credentials::warn_of_rollback(&self.observing_context(), loss.as_ref()).await;
-            for (action, calls) in actions {
-                self.show_calls(action, calls);
-            }
-            return Ok(RunOutcome::Planned);
+            return Ok(self.show_undos(actions));
         }
         if !actions.is_empty() {
             self.start_rollback(options, loss, &actions).await?;
@@ -67,8 +65,7 @@ impl Engine {
                 why: describe_reason(options, &journal::user_and_host()),
             })?;
         }
-        let actions = actions.into_iter().map(|(action, _)| action);
-        self.undo_actions(actions.collect()).await?;
+        self.undo_actions(&actions).await?;
         let export = self.state().lost_writes().and_then(|it| it.export.clone());
         if let Some(export) = export {
             last_writes::save_last_writes(&self.observing_context(), &export).await;
@@ -83,7 +80,7 @@ impl Engine {
         &self,
         options: &RollbackOptions,
         loss: Option<LostWrites>,
-        actions: &[(&StepAction, Vec<String>)],
+        actions: &[Undo<'_>],
     ) -> Result<()> {
         let mut question = self.rollback_question(actions, loss.as_ref());
         let broken = credentials::warn_of_rollback(&self.observing_context(), loss.as_ref()).await;
@@ -100,7 +97,8 @@ impl Engine {
         };
         let ctx = self.observing_context();
         if rollback_trial::is_needed(&ctx, loss.is_some()).await {
-            self.test_seal(&ctx, by).await?;
+            let what = "test the seal on a scratch node";
+            self.try_first(what, by, rollback_trial::run).await?;
         }
         if let Some(export) = loss.as_ref().and_then(|loss| loss.export.as_deref()) {
             match lost_writes::export_new_cluster(&ctx, export).await {
@@ -115,6 +113,18 @@ impl Engine {
                 Err(source) => return Err(Error::ExportFailed { source }),
             }
         }
+        self.record_rollback(options, (question, by), loss, actions[0].0)
+            .await
+    }
+
+    /// Records the decision, and the start of its outage. A failure is one of the `first` undo.
+    pub(super) async fn record_rollback(
+        &self,
+        options: &RollbackOptions,
+        (question, by): (Question, ApprovedBy),
+        loss: Option<LostWrites>,
+        first: &StepAction,
+    ) -> Result<()> {
         // Such a rollback runs in the process of the run itself.
         if options.overrun.is_none() {
             self.record(Record::resumed(None, None, false))?;
@@ -128,27 +138,32 @@ impl Engine {
         let state = self.state();
         let has_source = !self.plan.starts_without_clients(&state);
         if has_served && has_source && !state.is_in_outage() && !state.is_source_serving_again() {
-            let marked = ctx.mark(Mark::OutageStarted).await;
-            marked.map_err(|source| actions[0].0.failed(source))?;
+            let marked = self.observing_context().mark(Mark::OutageStarted).await;
+            marked.map_err(|source| first.failed(source))?;
         }
         Ok(())
     }
 
-    /// Refuses to stop the cluster if what the rollback starts would not open the data. A finished run stays finished.
-    async fn test_seal(&self, ctx: &Context, by: ApprovedBy) -> Result<()> {
-        const WHAT: &str = "test the seal on a scratch node";
+    /// Runs a trial before the cluster stops. If that fails, a finished run stays finished.
+    pub(super) async fn try_first(
+        &self,
+        what: &str,
+        by: ApprovedBy,
+        trial: impl AsyncFnOnce(&Context, &Armed) -> context::Result<()>,
+    ) -> Result<()> {
+        let ctx = &self.observing_context();
         let has_ended = self.state().ended_at().is_some();
         if has_ended {
             self.record(Record::resumed(None, None, false))?;
         }
         let armed = self
             .journal()
-            .map(|mut it| it.intend_trial(&ctx.step, WHAT, describe_approval(by)));
+            .map(|mut it| it.intend_trial(&ctx.step, what, describe_approval(by)));
         let Some(armed) = armed.transpose()? else {
             return Ok(());
         };
-        self.note(Level::Info, format!("before anything stops: {WHAT}"));
-        let tested = rollback_trial::run(ctx, &armed).await;
+        self.note(Level::Info, format!("before anything stops: {what}"));
+        let tested = trial(ctx, &armed).await;
         if has_ended {
             self.record(Record::Finished)?;
         }
@@ -160,6 +175,7 @@ impl Engine {
     /// Refuses unless the operator agreed to lose them, and unless the source can serve again.
     async fn check_lost_writes(&self, options: &RollbackOptions) -> Result<Option<LostWrites>> {
         let known = self.state().lost_writes().cloned();
+        let known = known.filter(|it| *it != LostWrites::kept());
         let why = match &known {
             Some(loss) => Some(loss.why.clone()),
             None => self.find_client_writes().await?,
@@ -226,7 +242,8 @@ impl Engine {
             }
             if !is_accepted {
                 let message = "the rollback itself needs --export FILE or --lose-writes";
-                self.note(Level::Warn, message.to_owned());
+                let keep = self.suggest_keeping().map_or("", |_| ", or --keep-writes");
+                self.note(Level::Warn, format!("{message}{keep}"));
             }
         }
         Ok(Some(loss))
@@ -235,7 +252,7 @@ impl Engine {
     /// Returns why clients may have written to the new cluster, if they may.
     ///
     /// The journal knows what this run did. The servers show what others did meanwhile.
-    async fn find_client_writes(&self) -> Result<Option<String>> {
+    pub(super) async fn find_client_writes(&self) -> Result<Option<String>> {
         if self.state().may_have_client_writes() {
             let why = "the run has opened the new cluster to clients";
             return Ok(Some(why.to_owned()));
@@ -257,9 +274,9 @@ impl Engine {
         Ok(None)
     }
 
-    fn rollback_question(
+    pub(super) fn rollback_question(
         &self,
-        actions: &[(&StepAction, Vec<String>)],
+        actions: &[Undo<'_>],
         loss: Option<&LostWrites>,
     ) -> Question {
         let is_down = self.plan.starts_without_clients(&self.state());
@@ -267,7 +284,8 @@ impl Engine {
         let impact = impacts.max().unwrap_or(Impact::Read);
         let mut consequences = loss.map_or_else(Vec::new, describe_lost_writes);
         let operation = self.plan.operation();
-        let end = operation.announce_rollback(&self.state(), loss.is_some());
+        let is_lossy = loss.is_some_and(|it| *it != LostWrites::kept());
+        let end = operation.announce_rollback(&self.state(), is_lossy);
         consequences.push(end.to_owned());
         let timings = fact::<Timings>(&self.state()).filter(|_| !is_down);
         if let Some(timings) = timings.filter(|_| loss.is_some() || self.state().is_in_outage()) {
@@ -283,7 +301,7 @@ impl Engine {
             "undo {} actions of the run, the last one first",
             actions.len()
         );
-        if loss.is_some() {
+        if is_lossy {
             text.push_str(", and lose what clients wrote since");
         }
         Question {
@@ -300,13 +318,18 @@ impl Engine {
     }
 
     /// Creates the context of an observation outside of any action.
-    fn observing_context(&self) -> Context {
+    pub(super) fn observing_context(&self) -> Context {
         self.context(&self.plan.steps[0].actions[0])
     }
 }
 
 /// Describes the writes that a rollback loses, one line each.
 pub fn describe_lost_writes(loss: &LostWrites) -> Vec<String> {
+    if *loss == LostWrites::kept() {
+        let line = "every write is kept: clients wait while the data of the new cluster replaces the old data, \
+                    which moves aside until `baoctl cleanup`";
+        return vec![line.to_owned()];
+    }
     let mut lines = vec![format!("{}: you lose what clients wrote since", loss.why)];
     lines.push(loss.entries.as_ref().map_or_else(
         || "the number of lost entries is unknown".to_owned(),
@@ -330,8 +353,8 @@ fn describe_counts(counts: &ParityCounts) -> String {
     let differ = volatile + written + deleted + expired + unknown;
     format!(
         "{differ} entries differ: {written} written and {deleted} deleted by clients, {volatile} \
-         changed by the server itself (tokens, leases, engines), {expired} expired, {unknown} for \
-         no known reason; {} are identical",
+         changed by the server itself (tokens, leases, engines), {expired} expired or revoked, \
+         {unknown} for no known reason; {} are identical",
         counts.identical
     )
 }

@@ -196,7 +196,9 @@ impl Engine {
         ctx.meter = Arc::new(meter);
         if self.journal.is_some() {
             ctx.state = self.state();
-            ctx.facts = Arc::default();
+            if !ctx.keeps_writes() {
+                ctx.facts = Arc::default();
+            }
         }
         ctx
     }

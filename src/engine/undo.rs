@@ -4,16 +4,27 @@ use tokio::time::Instant;
 
 use super::execution_plan::StepAction;
 use super::replicate::IntentKind;
-use super::{Engine, Error, Result};
+use super::{Engine, Error, Result, RunOutcome};
 use crate::action::{UndoRole, new_cluster};
 use crate::event::Level;
-use crate::journal::{Record, VERIFY_KEYS};
+use crate::journal::{KEEP_WRITES, Record, VERIFY_KEYS};
 use crate::model::ActionStatus;
 use crate::operation::Service;
 
+/// An action, with the calls that undo it.
+pub(super) type Undo<'a> = (&'a StepAction, Vec<String>);
+
 impl Engine {
+    /// Shows the calls of a dry run.
+    pub(super) fn show_undos(&self, actions: Vec<Undo<'_>>) -> RunOutcome {
+        for (action, calls) in actions {
+            self.show_calls(action, calls);
+        }
+        RunOutcome::Planned
+    }
+
     /// Returns the actions to undo, the last one first, with the calls that undo them.
-    pub(super) fn actions_to_undo(&self) -> Vec<(&StepAction, Vec<String>)> {
+    pub(super) fn actions_to_undo(&self) -> Vec<Undo<'_>> {
         let state = self.state();
         let (mut left, mut is_past_undone) = (Vec::new(), false);
         for action in self.plan.actions() {
@@ -38,7 +49,8 @@ impl Engine {
     ///
     /// After an ordered undo has failed, the others run only until the source serves. They are not
     /// recorded as undone, so that the next rollback repeats them in order.
-    pub(super) async fn undo_actions(&self, actions: Vec<&StepAction>) -> Result<()> {
+    pub(super) async fn undo_actions(&self, actions: &[Undo<'_>]) -> Result<()> {
+        let actions: Vec<&StepAction> = actions.iter().map(|it| it.0).collect();
         let (mut first_failure, mut is_in_order) = (None, true);
         for (at, action) in actions.iter().enumerate() {
             self.stop_if_interrupted()?;
@@ -47,12 +59,13 @@ impl Engine {
             }
             let role = UndoRole::of(action.kind);
             match self.undo_action(action).await {
-                Ok(_) if role.is_ordered() && !is_in_order => {}
+                Ok(_) if role.is_ordered() && !is_in_order && action.kind != KEEP_WRITES => {}
                 Ok(summary) => {
                     let action = action.id();
                     self.record(Record::Undone { action, summary })?;
                 }
-                Err(error @ Error::Action { .. }) => {
+                // Without the writes that it was to keep, the source must not serve.
+                Err(error @ Error::Action { .. }) if action.kind != KEEP_WRITES => {
                     self.note(Level::Warn, format!("cannot undo {error}"));
                     first_failure.get_or_insert(error);
                     is_in_order &= !role.is_ordered();

@@ -11,7 +11,7 @@ use crate::model::Impact;
 const END: &str = "end";
 
 impl Engine {
-    fn closing_action(&self) -> StepAction {
+    pub(super) fn closing_action(&self) -> StepAction {
         let own = self.plan.actions().filter(|it| it.step == END);
         StepAction {
             step: END.to_owned(),

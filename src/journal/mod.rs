@@ -8,6 +8,7 @@ mod armed;
 mod copy;
 mod error;
 mod file;
+mod kept_writes;
 mod line;
 mod lock;
 mod record;
@@ -18,6 +19,7 @@ pub use armed::Armed;
 pub use copy::{JournalCopy, JournalCopyError, parse_copy, restore_from_copy};
 pub use error::{Error, Result};
 pub use file::{Journal, read, records};
+pub(crate) use kept_writes::KEEP_WRITES;
 pub use lock::{Holder, is_locked, user_and_host};
 pub(crate) use record::KEEP_SNAPSHOT;
 pub use record::{

@@ -10,6 +10,9 @@ use crate::platform::PEBBLEDB_LOCK;
 /// Describes a new cluster that has the source's data.
 pub(super) const MOVED: &str = "the new cluster serves the old data to clients";
 
+/// Describes the source after `rollback --keep-writes`.
+const KEPT: &str = "the source serves from its old storage, with every write to the new cluster";
+
 /// An operation that seals a source, and whose rollback returns to that.
 pub(super) struct SourceOperation {
     pub(super) profile: &'static Profile,
@@ -84,6 +87,7 @@ impl Operation for SourceOperation {
                 Service::Down if run.has_changed_target() => {
                     "clients are not served, as before the run; the data directory and the old keys are unchanged, with a copy of each"
                 }
+                _ if state.keeps_writes() => "clients are not served; no write is lost",
                 _ if !state.is_in_outage() => run.describe_no_change(),
                 Service::OtherCluster => {
                     "clients are not served; the old data directory is unchanged, and so is what the stopped cluster held"
@@ -118,6 +122,8 @@ impl Operation for SourceOperation {
             "the cluster that the run had stopped is as before, without the old data"
         } else if had_no_clients(state) {
             "clients are not served: the old server does not run, as before. `baoctl docs rescue` says how it runs again"
+        } else if state.keeps_writes() {
+            KEPT
         } else {
             "the source serves from its old storage as before"
         }
@@ -136,6 +142,8 @@ fn describe_serving_source(run: &Progress<'_>) -> &'static str {
     if run.state.phase() == Phase::RollingBack {
         "the source serves from its old storage, but the rollback is not complete: after a restart \
          it may not serve"
+    } else if run.state.keeps_writes() {
+        KEPT
     } else if run.state.is_rolling_back() {
         "all changes are rolled back: the source serves from its old storage as before"
     } else if run.has_changed_target_itself() {

@@ -46,6 +46,7 @@ pub use servers::{Instance, Servers};
 pub(crate) use settings::KEPT_SETTINGS;
 #[doc(hidden)]
 pub use settings::{NewSeal, SealStage, ServerChange, ServerSettings, TransitAccess};
+pub(crate) use volumes::StagedData;
 pub use volumes::{Volume, Volumes};
 
 use crate::journal::Armed;

@@ -210,6 +210,11 @@ pub trait ClusterRelease: Send + Sync {
     ///
     /// Returns a manual step if that fails.
     async fn tidy_up(&self, previous: &PreviousRelease, armed: &Armed) -> Option<String>;
+    /// True if that release has the seal stanzas of today's.
+    #[doc(hidden)]
+    async fn has_same_seal(&self, _: &PreviousRelease) -> Result<bool> {
+        Ok(false)
+    }
     /// Tries [`ReleaseControl::route_clients`] without changing anything.
     async fn try_route(&self, service: &str, to: &str) -> Result<()>;
     /// Lists the reconcilers that apply the unseal Secret, each with the commit that it has fetched.

@@ -1,7 +1,7 @@
 //! The members' data volumes.
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -14,6 +14,23 @@ use crate::model::Meter;
 use crate::storage::{Digest, DigestList, SavedStore, SnapshotReader, SourceState, StoreVoter};
 
 pub(super) const NO_WRITTEN_STORE: &str = "this platform takes no written Raft store";
+
+const NO_STAGED_DATA: &str = "this platform cannot replace a data directory";
+
+/// A data directory that is prepared on the source's volume, beside the one that it replaces.
+#[doc(hidden)]
+#[derive(Debug, Clone)]
+pub struct StagedData {
+    pub(crate) member: String,
+    /// Its name, which is one of [`Volume::raft_aside`].
+    pub(crate) directory: String,
+    /// True if its files become a store of `pebbledb`.
+    pub(crate) is_store: bool,
+    /// The tar file on this machine with its new and changed files.
+    pub(crate) archive: PathBuf,
+    /// The files that it no longer has.
+    pub(crate) removed: Vec<String>,
+}
 
 /// The contents of a member's data volume.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -172,6 +189,18 @@ pub trait Volumes: Send + Sync {
         _: &Armed,
     ) -> Result<()> {
         Err(Error::Refused(NO_WRITTEN_STORE.to_owned()))
+    }
+    /// Creates or updates a staged data directory, and hashes it. The server may run on Raft.
+    #[doc(hidden)]
+    async fn stage_data(&self, _: &StagedData, _: &dyn Meter, _: &Armed) -> Result<DigestList> {
+        Err(Error::Refused(NO_STAGED_DATA.to_owned()))
+    }
+    /// Moves the old data into the new directory `aside`, and the staged data into its place.
+    ///
+    /// The migration lock stays. After an interruption the data must be staged again.
+    #[doc(hidden)]
+    async fn place_data(&self, _: &StagedData, _aside: &str, _: &Armed) -> Result<()> {
+        Err(Error::Refused(NO_STAGED_DATA.to_owned()))
     }
     /// Ends a running `bao operator migrate`, and removes its output or an unfinished store.
     async fn discard_migration(&self, member: &str, armed: &Armed) -> Result<()>;

@@ -72,11 +72,17 @@ pub(super) fn check_selected(
         ));
     }
     check_others_have_ended(target, chain)?;
-    match (command, chain.find_later_obstacle(run)) {
+    // Only --keep-writes reopens a run that finished ones follow.
+    let is_followed = matches!(command, RunCommand::RollBack(_))
+        && chain.list_finished_after(run.id).next().is_some();
+    let obstacle = chain.find_later_obstacle(run, chain.keep.is_some());
+    match (command, obstacle) {
         (RunCommand::CleanUp { .. }, _) | (_, None) => Ok(()),
-        _ if !run.has_ended() || run.state.is_rolling_back() => Ok(()),
+        _ if !is_followed && (!run.has_ended() || run.state.is_rolling_back()) => Ok(()),
         (RunCommand::RollBack(_), Some(RollbackObstacle::Final(why))) => {
-            refuse(format!("cannot roll back {run}: {why}"))
+            let can_keep = chain.find_later_obstacle(run, true).is_none();
+            let next = &["rollback --keep-writes", "history"][usize::from(!can_keep)..];
+            Err(target.error_of(run, format!("cannot roll back {run}: {why}"), next))
         }
         (RunCommand::RollBack(_), Some(RollbackObstacle::LaterRun(later))) => {
             let why = format!("{later} follows {run}: roll that back first");

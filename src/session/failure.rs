@@ -92,6 +92,7 @@ fn next_commands(
     let start = || command(&start_command(&session.runbook, &inputs));
     let resume_with = |flags: &str| vec![format!("{resume} {flags}")];
     let lose_writes = || LOSE_WRITES.map(on_run).to_vec();
+    let keep_writes = || Vec::from_iter(engine.suggest_keeping().map(on_run));
     let mut next: Vec<String> = match (error, exit) {
         (Error::NoSuchStep { .. }, _) => vec![format!("baoctl runbook show {}", engine.plan.name)],
         (Error::OutOfOrder { missing, .. }, _) => resume_with(&format!("--from {missing}")),
@@ -111,14 +112,18 @@ fn next_commands(
         }
         (Error::OutageTooLong { back: true, .. }, _) => restart_commands(session, &inputs, state),
         (Error::RollingBack, _) => vec![on_run("rollback")],
-        (Error::WouldLoseWrites { .. }, _) => [lose_writes(), vec![command("report")]].concat(),
+        (Error::WouldLoseWrites { .. }, _) => {
+            [keep_writes(), lose_writes(), vec![command("report")]].concat()
+        }
         (Error::ExportFailed { .. }, _) => lose_writes(),
         // A new run examines the members again, and takes other flags.
-        (Error::Action { kind, .. }, _) if DIAGNOSIS.contains(&&**kind) => {
-            vec![start()]
-        }
+        (Error::Action { kind, .. }, _) if DIAGNOSIS.contains(&&**kind) => vec![start()],
         // The same keys would fail again.
         _ if needs_other_keys(error) => vec![other_keys],
+        _ if error.to_string().ends_with("--seal-key-file") => keep_writes(),
+        (Error::CannotRollBack { .. }, _) if engine.ctx.keeps_writes() => {
+            itertools::chain(engine.suggest_keeping().map(|_| again), lose_writes()).collect()
+        }
         (Error::CannotRollBack { .. } | Error::CleanedUp, _) => vec![command("report")],
         (Error::Conflict { kind, .. }, _) if kind == ABANDON_DATA => {
             let mut kept = inputs.clone();

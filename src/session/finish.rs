@@ -111,9 +111,11 @@ impl RunSession {
             RunCommand::CleanUp { .. } => self.describe_cleanup_of_chain(),
             RunCommand::RollBack(_) => {
                 let run = self.chain.selected().filter(|it| !it.is_newest)?;
-                Some(format!(
-                    "this rolls back {run}: no later run has left a change"
-                ))
+                let later = match self.chain.list_finished_after(run.id).next() {
+                    Some(last) => format!("keys and seal stay as after {last}"),
+                    None => "no later run has left a change".to_owned(),
+                };
+                Some(format!("this rolls back {run}: {later}"))
             }
             RunCommand::Land(_) => None,
         }

@@ -11,6 +11,7 @@ mod failure;
 mod finish;
 mod guard;
 mod inputs;
+mod keep_writes;
 mod last_keys;
 mod members;
 mod next_command;

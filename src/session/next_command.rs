@@ -168,6 +168,10 @@ impl RunSession {
     /// Returns the command of this process with its own flags, without the inputs.
     pub(super) fn repeat_command(&self) -> String {
         let mut words = format_command(&self.command);
+        if let Some(keep) = &self.chain.keep {
+            let file = keep.seal_key.as_ref().map(|it| it.0.display().to_string());
+            words.extend([" --keep-writes", &join_flags([("seal-key-file", file)])]);
+        }
         words.extend(self.options.no_sops_file.then_some(" --no-sops-file"));
         words.extend(self.command.is_dry_run().then_some(" --dry-run"));
         words

@@ -278,7 +278,7 @@ impl RunSession {
     pub async fn execute(&self, engine: &mut Engine) -> engine::Result<RunOutcome> {
         match &self.command {
             RunCommand::Resume => engine.run().await,
-            RunCommand::RollBack(options) => engine.roll_back(options).await,
+            RunCommand::RollBack(options) => Box::pin(self.roll_back(engine, options)).await,
             RunCommand::CleanUp { dry_run, .. } => engine.clean_up(*dry_run).await,
             RunCommand::Land(_) => engine.land().await,
         }

@@ -146,6 +146,12 @@ impl RunSession {
         check_chain_unlocked(&target, &chain)?;
         let run_dir = lock_run_dir(&target)?;
         chain.repair().map_err(|it| journal_error(&it, &target))?;
+        // Only a flag changes the decision of an earlier process.
+        if matches!(&command, RunCommand::RollBack(it) if !it.lose_writes && it.export.is_none())
+            && chain.selected().is_some_and(|it| it.state.keeps_writes())
+        {
+            chain.keep.get_or_insert_default();
+        }
         let mut cluster = None;
         if from_cluster {
             // The other process keeps the run if this command cannot continue it.

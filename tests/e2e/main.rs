@@ -25,6 +25,9 @@ mod helm;
 mod hindered;
 #[path = "../journal/common.rs"]
 mod journal;
+mod keep_writes;
+#[path = "../later_writes/mod.rs"]
+mod later_writes;
 mod max_outage;
 mod migration;
 mod monitoring;

@@ -74,6 +74,11 @@ def accept_rollback(world: World, attempt: Attempt) -> None:
     run.is_rolled_back = True
     exports = [Path(it[it.index("--export") + 1]) for it in typed if "--export" in it]
     loses_writes = any("--lose-writes" in it for it in typed)
+    if "--keep-writes" in [word for it in typed for word in it] and not (exports or loses_writes):
+        for later in world.runs[world.runs.index(run) :]:
+            later.is_rolled_back = True
+        world.cluster = replace(now, storage="file", voters=1)
+        return
     is_lossy = run.command in ("migrate-raft", "upgrade") and (exports or loses_writes)
     if not is_lossy or "with all data" in attempt.outputs[-1].text:
         world.cluster = replace(run.before, shares=now.shares)
@@ -147,11 +152,15 @@ def repair(world: World, step: Step) -> None:
 
 
 def rollback(world: World, step: Step) -> None:
-    if not (run := world.run):
+    keeps = step.get("writes") == "keep"
+    if not (run := world.migration if keeps else world.run):
         world.transcript.add_note("there is no run to roll back")
         return
     attempt = Attempt(world, step, run)
     flags = {"export": ["--export", "FILE"], "lose": ["--lose-writes"]}.get(step.get("writes"), [])
+    if keeps:
+        is_static = world.cluster.seal.kind == "static"
+        flags = ["--keep-writes", *["--seal-key-file", "FILE"] * is_static]
     if step.get("keys") != "remembered":
         flags += world.holdings.make_flags(world.cluster.shares)
     newest = world.terminal.read_history()[-1]
@@ -163,6 +172,8 @@ def rollback(world: World, step: Step) -> None:
     is_rolled_back = statuses[run.id] == "rolled-back"
     if is_rolled_back:
         accept_rollback(world, attempt)
+    if keeps and (world.loss or not is_rolled_back and not attempt.fault.has_struck):
+        raise Violation("lost-write", "the rollback has refused to keep the writes")
     conclude(world, attempt, is_rolled_back)
 
 

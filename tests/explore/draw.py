@@ -22,7 +22,7 @@ MOMENTS = {
     "cleanup": "keep-snapshot remove-source-data remove-aside remove-copies",
 }
 UNDO_MOMENTS = {
-    "migrate-raft": "unseal replace-source switch-to-raft write-migration-lock seal-source",
+    "migrate-raft": "keep-writes keep-writes switch-to-raft write-migration-lock seal-source",
     "scale": "add-members",
     "upgrade": "set-version",
     "migrate-seal": "update-unseal-secret add-seal",
@@ -53,6 +53,8 @@ def weigh_steps(world: World, last_change: str) -> dict[str, float]:
         # One rollback makes the next more likely, so that whole chains are undone.
         again = 12 if world.runs[-1].is_rolled_back else 4
         weights["rollback"] = again if run.command in UNDO_MOMENTS else 0.5
+    if world.migration:
+        weights["rollback"] = weights.get("rollback", 0) + 4
     if cluster.storage == "file":
         return weights | {"migrate-raft": 30}
     keys, seal = (14, 5) if last_change == "migrate-seal" else (4, 12)
@@ -88,7 +90,8 @@ def draw_options(random: Random, world: World, name: str, number: int) -> dict[s
             how, lost = random.choice(["damage", "remove"]), random.choice(["1", "2"])
             return {"how": how, "lost": lost, "member": str(random.randrange(3))}
         case "rollback":
-            writes = random.choice(["ask", "ask", "export", "lose"])
+            can_keep = world.migration is not None
+            writes = random.choice(["ask", "ask", "export", "lose"] + ["keep"] * 4 * can_keep)
             return {"writes": writes, "keys": random.choice(["given", "remembered"])}
         case "cleanup":
             return {"which": random.choice(["newest", "oldest", "all"])}
@@ -97,9 +100,9 @@ def draw_options(random: Random, world: World, name: str, number: int) -> dict[s
     return {}
 
 
-def draw_fault(random: Random, world: World, name: str) -> dict[str, str]:
-    is_undo = name == "rollback" and world.run
-    moments = UNDO_MOMENTS.get(world.run.command) if is_undo else MOMENTS.get(name)
+def draw_fault(random: Random, world: World, name: str, keeps_writes: bool) -> dict[str, str]:
+    run = world.migration if keeps_writes else world.run
+    moments = UNDO_MOMENTS.get(run.command) if name == "rollback" and run else MOMENTS.get(name)
     if not moments or random.random() > 0.4:
         return {}
     whom = random.choice(["baoctl"] * 5 + ["baoctl-gently", "leader", "follower"])
@@ -121,4 +124,5 @@ def draw_step(seed: int, world: World, earlier: list[Step]) -> Step:
     changes = [it.name for it in earlier if it.name in ("migrate-seal", "rotate-keys")]
     weights = weigh_steps(world, changes[-1] if changes else "")
     [name] = random.choices(list(weights), list(weights.values()))
-    return Step(name, draw_options(random, world, name, number) | draw_fault(random, world, name))
+    options = draw_options(random, world, name, number)
+    return Step(name, options | draw_fault(random, world, name, options.get("writes") == "keep"))

@@ -89,6 +89,9 @@ class Attempt:
         for index in (index for index, word in enumerate(words) if word == "FILE"):
             if words[index - 1] == "--keys-file":
                 filled[index] = str(self.choose_keys())
+            elif words[index - 1] == "--seal-key-file":
+                key = self.world.cluster.seal.key
+                filled[index] = str(self.world.holdings.write("static", "key", key))
             else:
                 filled[index] = str(self.world.holdings.make_path("export", "snap"))
         return filled

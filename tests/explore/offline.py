@@ -111,7 +111,8 @@ def read_snapshot(data: bytes) -> Store:
 def read_directory(directory: Path) -> Store:
     """Reads the data directory of a server on file storage, which may run."""
     entries = {}
-    for parent, _, files in os.walk(directory):
+    for parent, directories, files in os.walk(directory):
+        directories[:] = [it for it in directories if not it.startswith("raft-aside-")]
         for file in (it for it in files if it.startswith("_") and not it.endswith(".temp")):
             with contextlib.suppress(FileNotFoundError):
                 value = json.loads(Path(parent, file).read_text())["Value"] or ""

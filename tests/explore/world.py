@@ -118,6 +118,16 @@ class World:
         return runs[-1] if runs and not runs[-1].is_cleaned_up else None
 
     @property
+    def migration(self) -> Run | None:
+        """The run that `rollback --keep-writes` must be able to undo, with all later ones."""
+        runs = [it for it in self.runs if not it.is_rolled_back]
+        moves = [it for it in runs if it.command in ("migrate-raft", "restore", "upgrade")]
+        if not moves or self.cluster.seal.kind == "transit":
+            return None
+        run = moves[-1]
+        return run if run.command == "migrate-raft" and not run.is_cleaned_up else None
+
+    @property
     def members(self) -> list[str]:
         return self.servers.list_members(self.cluster.voters)
 

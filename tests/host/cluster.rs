@@ -247,3 +247,14 @@ fn full_machines_that_are_killed_in_each_step_become_one_cluster() {
     machines.assert_one_cluster();
     machines.roll_back(&before);
 }
+
+#[test]
+fn full_three_machines_return_to_the_first_with_their_writes() {
+    let machines = Machines::start();
+    let call = crate::keep_writes::call(&machines.machines[0]);
+    let mut writes = crate::later_writes::LaterWrites::prepare(&call, &[""]);
+    machines.baoctl(&["migrate-raft"]);
+    writes.write(&call);
+    machines.baoctl(&["rollback", "--keep-writes"]);
+    writes.assert_kept(&call, "file");
+}

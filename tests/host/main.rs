@@ -11,6 +11,9 @@ mod commands;
 mod container;
 mod container_faults;
 mod docker;
+mod keep_writes;
+#[path = "../later_writes/mod.rs"]
+mod later_writes;
 mod machine;
 mod next_start;
 mod package;

@@ -14,13 +14,13 @@ pub fn install(host: &Container, program: &str) {
     host.shell("mv /usr/bin/new /usr/bin/bao");
 }
 
-fn remove_hook(host: &Container) {
+pub fn remove_hook(host: &Container) {
     host.shell(
         "sed -i /^ExecStartPost/d /etc/systemd/system/openbao.service; systemctl daemon-reload",
     );
 }
 
-fn add_seal_key(host: &Container) {
+pub fn add_seal_key(host: &Container) {
     host.shell(&format!(
         "echo SEAL_KEY={CANARY} >>/etc/openbao/openbao.env"
     ));

@@ -20,6 +20,8 @@ mod isolation;
 #[path = "../journal/common.rs"]
 mod journal;
 mod killed;
+#[path = "../later_writes/mod.rs"]
+mod later_writes;
 mod leases;
 mod local_platform;
 mod max_outage;

@@ -334,3 +334,16 @@ fn second_terminal_answers_questions_and_rolls_back() {
         "baoctl status",
     ]);
 }
+
+#[test]
+fn rollback_at_a_terminal_offers_to_keep_the_writes() {
+    let target = TestTarget::with_source(&["--entries=20"]);
+    let route = ["--runbook=migrate-raft-direct", "--voters=1"];
+    target.run(&[&MIGRATE[..], &route].concat()).expect_code(0);
+    let mut session = Session::start(&target, &["rollback"]);
+    let at = session.expect(0, "every write is kept");
+    session.expect(at, WORD);
+    session.answer(WORD);
+    session.expect(at, "with every write");
+    assert_eq!(session.end(), 0);
+}

@@ -117,7 +117,9 @@ impl Action for SealServer {
         let end =
             outage_end_mark(ctx, std::slice::from_ref(&first), Some(&source.cluster_id)).await?;
         if ctx.platform.instance(&first).await?.is_none() {
-            if let Some(entries) = check_data_is_as_sealed(ctx, &first).await? {
+            if !ctx.state.keeps_writes()
+                && let Some(entries) = check_data_is_as_sealed(ctx, &first).await?
+            {
                 served = format!("{served}; its {entries} entries are unchanged since the seal");
             }
             ctx.platform.start_server(&first, &armed).await?;

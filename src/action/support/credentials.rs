@@ -54,8 +54,8 @@ pub(crate) async fn warn_of_outage(ctx: &Context, seconds: Option<f64>) -> Optio
 pub(crate) async fn warn_of_rollback(ctx: &Context, loss: Option<&LostWrites>) -> Vec<String> {
     // A reseeded cluster has none of the source's leases. An interrupted rollback has warned
     // already.
-    let Some(loss) = loss.filter(|_| !ctx.has_stored_keys() && !ctx.state.has_started_undo())
-    else {
+    let has_warned = ctx.state.has_started_undo() && !ctx.state.keeps_writes();
+    let Some(loss) = loss.filter(|_| !ctx.has_stored_keys() && !has_warned) else {
         return Vec::new();
     };
     let lines = Box::pin(describe_broken_credentials(ctx, loss.entries.is_some())).await;
@@ -115,7 +115,8 @@ async fn describe_broken_credentials(ctx: &Context, is_readable: bool) -> Vec<St
         None => Ok(SealedCopyFiles::of(ctx).snapshot),
     };
     let old = async { read_credentials(ctx, StoredCopy::Snapshot(old?)).await };
-    let unknown = "renewed leases and rotated passwords break; baoctl cannot tell which";
+    let unknown = "revocations are undone, and newer key versions, renewed leases and rotated passwords break; \
+                   baoctl cannot tell which";
     let old = match old.await {
         Ok(old) => old,
         Err(why) => return vec![format!("{unknown}: {why}")],
@@ -129,7 +130,9 @@ async fn describe_broken_credentials(ctx: &Context, is_readable: bool) -> Vec<St
     .await;
     let _ = remove_file(&file);
     match new {
-        Ok(new) => describe_changes(&old, &new, Timestamp::now()),
+        Ok(new) => [describe_revocations, describe_changes]
+            .map(|it| it(&old, &new, Timestamp::now()))
+            .concat(),
         Err(why) => {
             let leases = count_by_mount(old.leases.values());
             let mut lines = vec![format!("{unknown}: {why}")];
@@ -150,6 +153,32 @@ fn group_by_mount<'a>(
         names.entry(mount).or_default().push(name.clone());
     }
     names.into_iter().map(|(mount, it)| (mount, name_some(&it)))
+}
+
+/// Describes what is valid again in the old data, and the versions of keys that it lacks.
+fn describe_revocations(old: &Credentials, new: &Credentials, now: Timestamp) -> Vec<String> {
+    let is_gone = |key| !new.leases.contains_key(key) && !new.grants.contains_key(key);
+    let all = old.leases.iter().chain(&old.grants);
+    let revoked = all.filter(|(key, it)| it.ends > now && is_gone(*key));
+    let revoked = count_by_mount(revoked.map(|it| it.1));
+    let again = "that are valid again until you revoke them once more";
+    let revoked = revoked.map(|it| format!("revoked tokens, secret ids and leases {again}: {it}"));
+    let certificates = group_by_mount(new.revoked.difference(&old.revoked))
+        .map(|(mount, names)| format!("revoked certificates in {mount} {again}: {names}"));
+    let mut keys = Vec::new();
+    for (id, version) in &new.versions {
+        let before = old.versions.get(id).unwrap_or(&0);
+        let lost = (before + 1..=*version).map(|it| (id.0.clone(), format!("{} v{it}", id.1)));
+        keys.extend(lost);
+    }
+    let keys = group_by_mount(keys.iter()).map(|(mount, names)| {
+        format!("{mount} loses key versions, whose ciphertexts no longer decrypt: {names}")
+    });
+    revoked
+        .into_iter()
+        .chain(certificates)
+        .chain(keys)
+        .collect()
 }
 
 fn describe_changes(old: &Credentials, new: &Credentials, now: Timestamp) -> Vec<String> {

@@ -143,7 +143,7 @@ async fn check_no_known_members(ctx: &Context, first: &str, own: &str) -> Result
 }
 
 /// Refuses a rollback if the installed program lacks the storage of the source.
-async fn check_program_opens_source(ctx: &Context) -> Result<()> {
+pub(crate) async fn check_program_opens_source(ctx: &Context) -> Result<()> {
     // A controller gets the former image back.
     if ctx.platform.has_controller() {
         return Ok(());

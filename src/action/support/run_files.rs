@@ -15,6 +15,8 @@ pub const JOB_SNAPSHOT: &str = "job.snap";
 pub const STORE_SNAPSHOT: &str = "trial-store.snap";
 /// The store of `write-store`, until it is in place.
 pub const WRITTEN_STORE: &str = "final.db";
+/// The files that `rollback --keep-writes` sends to the volume.
+pub const RETURNED_FILES: &str = "returned.tar";
 /// The store of each member, as a repair has found it.
 pub const MEMBER_STORES: [&str; 5] = [
     "member-0.snap",

@@ -16,26 +16,31 @@ use crate::action::prelude::*;
 use crate::files::{file_error, remove_file};
 use crate::storage::{Digest, DigestList, SnapshotReader};
 
-/// Saves the store with the last write as a snapshot, if any has one. All members must be stopped.
+/// Saves the store with the last write as a snapshot, and returns its member. All must be stopped.
 ///
 /// Each store has what was written until its member stopped: only the newest has everything.
-pub async fn save_newest_store(ctx: &Context, members: &[String], to: &Path) -> Result<()> {
+pub async fn save_newest_store(
+    ctx: &Context,
+    members: &[String],
+    to: &Path,
+) -> Result<Option<String>> {
     let part = |member: &str| to.with_extension(member);
     let save = async |member: String| {
         let (part, meter) = (part(&member), ctx.meter.as_ref());
         let saved = ctx.platform.save_raft_store(&member, &part, meter).await?;
-        Ok::<_, Error>(saved.map(|saved| (saved.index, part)))
+        Ok::<_, Error>(saved.map(|saved| (saved.index, member)))
     };
     ctx.meter.waiting("the stores of the stopped members");
     let saved = try_join_all(members.iter().cloned().map(save)).await?;
     remove_file(to)?;
-    if let Some((_, newest)) = saved.into_iter().flatten().max() {
+    let newest = saved.into_iter().flatten().max().map(|it| it.1);
+    if let Some(newest) = newest.as_deref().map(part) {
         std::fs::rename(&newest, to).map_err(file_error("move", &newest))?;
     }
     for member in members {
         remove_file(&part(member))?;
     }
-    Ok(())
+    Ok(newest)
 }
 
 /// Refuses to go on beside a source that runs again.

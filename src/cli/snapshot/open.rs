@@ -25,13 +25,20 @@ const KEY_BYTES: usize = 32;
 #[derive(Debug, Clone, clap::Args)]
 pub(super) struct SourceArgs {
     /// A Raft snapshot, a data directory, or a tar, gzip, zstd or zip file of one
-    file: PathBuf,
+    pub file: PathBuf,
     /// The mount that PATH is relative to
     #[arg(long, value_name = "MOUNT")]
     mount: Option<String>,
     /// The OpenBao namespace that paths are relative to [default: `$BAO_NAMESPACE`]
     #[arg(long, visible_alias = "ns", value_name = "PATH")]
     namespace: Option<String>,
+    #[command(flatten)]
+    access: AccessArgs,
+}
+
+/// The keys that open a file.
+#[derive(Debug, Clone, clap::Args)]
+pub(super) struct AccessArgs {
     #[command(flatten)]
     keys: KeysArgs,
     /// File or pipe with the key of a `static` seal: 32 bytes, or those in hex or base64
@@ -56,6 +63,18 @@ pub(super) fn to_directory(path: &str) -> String {
     match path.trim_matches('/') {
         "" => String::new(),
         path => format!("{path}/"),
+    }
+}
+
+impl AccessArgs {
+    /// Returns a whole file with these keys; `None` if no flag names any.
+    pub fn to_source(&self, file: &Path) -> Option<SourceArgs> {
+        (self.keys.are_given() || self.seal_key_file.is_some()).then(|| SourceArgs {
+            file: file.to_owned(),
+            mount: None,
+            namespace: None,
+            access: self.clone(),
+        })
     }
 }
 
@@ -122,15 +141,18 @@ impl SourceArgs {
         let mut words = vec!["baoctl snapshot list".to_owned(), quote_path(&self.file)];
         words.extend((!path.is_empty()).then(|| quote(path)));
         words.extend(read_variable("NAMESPACE").map(|_| "--namespace /".to_owned()));
-        words.extend(self.keys.flag_to_repeat().map(str::to_owned));
-        let (keys, key) = (self.keys.lasting_file(), self.seal_key_file.as_deref());
+        words.extend(self.access.keys.flag_to_repeat().map(str::to_owned));
+        let (keys, key) = (
+            self.access.keys.lasting_file(),
+            self.access.seal_key_file.as_deref(),
+        );
         words.extend(keys.map(|it| format!("--keys-file {}", quote_path(it))));
         words.extend(key.map(|it| format!("--seal-key-file {}", quote_path(it))));
         words.join(" ")
     }
 
     fn suggest_server(&self) -> String {
-        if self.seal_key_file.is_some() {
+        if self.access.seal_key_file.is_some() {
             return "baoctl docs read-a-snapshot".to_owned();
         }
         let is_copy = crate::storage::DataCopy::is_at(&self.file);
@@ -172,6 +194,13 @@ impl SourceArgs {
         }
     }
 
+    /// Opens the file with the keys of an open one.
+    pub fn open_beside(&self, other: &KvStore) -> Result<KvStore> {
+        let doubt = "the keys of the second file do not fit. Name the newer file last";
+        let opened = self.open()?.unseal_beside(other);
+        opened.map_err(|error| self.explain_unseal(&error, doubt))
+    }
+
     fn open(&self) -> Result<SealedKvStore> {
         if is_stream(&self.file) {
             let why = "cannot read a pipe or a device: the input is read more than once";
@@ -189,7 +218,7 @@ impl SourceArgs {
     /// Returns the keys for this seal, and the reason to give if they do not fit.
     async fn read_keys(&self, sealed: &SealedKvStore) -> Result<(Vec<Secret>, String)> {
         let (file, threshold) = (self.file.display(), sealed.threshold);
-        match (sealed.seal.as_str(), self.seal_key_file.clone()) {
+        match (sealed.seal.as_str(), self.access.seal_key_file.clone()) {
             ("shamir", _) => {}
             ("static", Some(path)) => {
                 let key = spawn_blocking(move || read_seal_key(&path)).await??;
@@ -210,7 +239,7 @@ impl SourceArgs {
         }
         let next = "the same command with --keys-file FILE, --keys-command COMMAND or --ask-keys";
         let needs = format!("{file} needs {threshold} of its unseal shares");
-        let Some(keys) = self.keys.read_shares(threshold).await? else {
+        let Some(keys) = self.access.keys.read_shares(threshold).await? else {
             return Exit::Usage.refuse(needs, next);
         };
         let mut shares: Vec<Secret> = Vec::new();
@@ -233,7 +262,7 @@ fn quote_path(path: &Path) -> String {
 }
 
 /// Reads the key of a `static` seal. Errors never quote it.
-fn read_seal_key(path: &Path) -> Result<Secret> {
+pub(in crate::cli) fn read_seal_key(path: &Path) -> Result<Secret> {
     let mut bytes = Zeroizing::new(Vec::with_capacity(1 << 10));
     let read = File::open(path).and_then(|it| crate::files::read_up_to(it, 1 << 20, &mut bytes));
     let key = read.map_err(|error| error.to_string()).and_then(|()| {

@@ -154,12 +154,16 @@ impl<'a> SecretPath<'a> {
     }
 }
 
-fn list_mounts(source: &SourceArgs, store: &KvStore, path: &str, format: Format) -> Result<String> {
-    for sealed in store.mounts.sealed.iter().filter(|it| it.starts_with(path)) {
-        ui::print_note(&format!(
-            "left out: the namespace {sealed} has a seal of its own"
-        ));
+/// Names the namespaces that the keys do not open.
+pub(super) fn note_sealed<'a>(namespaces: impl Iterator<Item = &'a String>) {
+    for path in namespaces {
+        let note = format!("left out: the namespace {path} has a seal of its own");
+        ui::print_note(&note);
     }
+}
+
+fn list_mounts(source: &SourceArgs, store: &KvStore, path: &str, format: Format) -> Result<String> {
+    note_sealed(store.mounts.sealed.iter().filter(|it| it.starts_with(path)));
     let (namespace, mut mounts) = (source.namespace(), Map::new());
     let all = store.mounts.by_path.iter();
     for (at, mount) in all.filter(|it| it.0.starts_with(path)) {

@@ -60,10 +60,7 @@ pub(super) fn manifest(
 pub(super) fn archive(data: &Path, to: &Path, relay: &Relay) -> Result<()> {
     let mut tar = tar::Builder::new(PrivateFile::create(to)?);
     read_files(data, relay, &mut |path, bytes| {
-        let mut header = tar::Header::new_gnu();
-        header.set_size(bytes.len() as u64);
-        header.set_mode(0o600);
-        let appended = tar.append_data(&mut header, path, bytes);
+        let appended = storage::data_dir::append_file(&mut tar, path, bytes);
         Ok(appended.map_err(file_error("write", to))?)
     })?;
     let archive = tar.into_inner().map_err(file_error("write", to))?;

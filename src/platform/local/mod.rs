@@ -19,6 +19,7 @@ mod sandbox;
 mod secrets;
 mod servers;
 mod settings;
+mod staged_data;
 mod topology;
 mod volume;
 

@@ -11,10 +11,11 @@ use super::data_dir::{self, is_missing};
 use super::machine::Machine;
 use super::migrate::migrate;
 use super::relay::blocking;
+use super::staged_data;
 use crate::files::{self, file_error};
 use crate::journal::Armed;
 use crate::model::{Meter, SilentMeter};
-use crate::platform::{Result, Volume, Volumes, bail};
+use crate::platform::{Result, StagedData, Volume, Volumes, bail};
 use crate::storage::{self, Digest, DigestList, SavedStore, SourceState, StoreVoter};
 
 /// The Raft files in a data directory: the state, and a directory with log and snapshots.
@@ -177,6 +178,19 @@ impl<T: Machine> Volumes for T {
         .await
     }
 
+    async fn stage_data(
+        &self,
+        staged: &StagedData,
+        meter: &dyn Meter,
+        _: &Armed,
+    ) -> Result<DigestList> {
+        staged_data::stage(self, staged, meter).await
+    }
+
+    async fn place_data(&self, staged: &StagedData, aside: &str, _: &Armed) -> Result<()> {
+        staged_data::place(self, staged, aside)
+    }
+
     async fn discard_migration(&self, member: &str, _armed: &Armed) -> Result<()> {
         Ok(files::remove_directory(&self.files(member)?.migration())?)
     }
@@ -289,7 +303,7 @@ pub(super) fn is_foreign(name: &str) -> bool {
 }
 
 /// Returns the sorted names in a directory; none if it does not exist.
-fn names(directory: &Path) -> Result<Vec<String>> {
+pub(super) fn names(directory: &Path) -> Result<Vec<String>> {
     let entries = match data_dir::list(directory) {
         Err(error) if is_missing(&error.source) => Vec::new(),
         entries => entries?,

@@ -1,6 +1,7 @@
 //! Chooses the run that a command acts on.
 
 use super::{Chain, ChainRun};
+use crate::action::KeepWrites;
 
 /// The fewest characters of an id that name a run.
 const SHORTEST_ID: usize = 4;
@@ -11,6 +12,8 @@ pub(crate) struct Choice {
     /// An id, its start or end, or a command.
     pub(crate) name: Option<String>,
     pub(crate) purpose: Purpose,
+    /// Set for a rollback that keeps writes, and so undoes later runs too.
+    pub(crate) keep: Option<KeepWrites>,
 }
 
 /// The use that a command makes of a run.
@@ -32,6 +35,7 @@ impl Chain {
             None => self.find_default(choice.purpose),
         };
         self.selected = run.map(|it| it.id);
+        self.keep.clone_from(&choice.keep);
         Ok(())
     }
 
@@ -40,20 +44,17 @@ impl Chain {
         let run = self.selected()?;
         let asks_today = purpose == Purpose::CleanUp && run.has_finished();
         let today = self.list_in_force().next_back().filter(|_| asks_today);
-        today.unwrap_or(run).voters
+        let keeps_writes = self.keep.is_some() || run.state.keeps_writes();
+        let undone = self.list_finished_after(run.id).filter(|_| keeps_writes);
+        let runs = undone.chain([today.unwrap_or(run)]);
+        runs.filter_map(|it| it.voters).max()
     }
 
     /// Returns the run that has acted on the servers last, or was to.
     pub(crate) fn find_current(&self) -> Option<&ChainRun> {
         self.find_unfinished().or_else(|| {
-            let mut run = self.runs.last().filter(|it| it.is_newest)?;
-            while let Some(parent) = run.parent().and_then(|it| self.find(it))
-                && parent.state.is_rolling_back()
-                && parent.id < run.id
-            {
-                run = parent;
-            }
-            Some(run)
+            let newest = self.runs.last().filter(|it| it.is_newest)?;
+            Some(self.find_undone_ancestor(newest).unwrap_or(newest))
         })
     }
 

@@ -14,6 +14,7 @@ use uuid::Uuid;
 pub(crate) use self::choice::{Choice, Purpose};
 pub(crate) use self::run::ChainRun;
 use super::OpenTarget;
+use crate::action::KeepWrites;
 use crate::model::Target;
 use crate::operation::Profile;
 use crate::platform::kubernetes::read_earlier_copies;
@@ -33,6 +34,8 @@ pub(crate) struct Chain {
     pub(crate) runs: Vec<ChainRun>,
     /// The run that the command acts on.
     selected: Option<Uuid>,
+    /// Set if its rollback keeps writes.
+    pub(super) keep: Option<KeepWrites>,
 }
 
 /// Why a run cannot be rolled back now.
@@ -97,9 +100,27 @@ impl Chain {
         self.runs.iter().filter(move |it| it.id > id)
     }
 
-    /// True if a later run has given the target other data.
+    /// Lists the runs after this one that have finished, the newest first.
+    pub(super) fn list_finished_after(&self, id: Uuid) -> impl Iterator<Item = &ChainRun> {
+        let newest_first = self.runs.iter().rev();
+        newest_first.filter(move |it| it.id > id && it.has_finished())
+    }
+
+    /// Returns the oldest of the runs that this one builds on whose rollback has started.
+    fn find_undone_ancestor(&self, run: &ChainRun) -> Option<&ChainRun> {
+        let parent = self.find(run.parent()?).filter(|it| it.id < run.id)?;
+        let own = parent.state.is_rolling_back().then_some(parent);
+        self.find_undone_ancestor(parent).or(own)
+    }
+
+    /// True if the cluster of a finished run has returned to the old storage with its writes.
+    fn has_left_raft(&self, run: &ChainRun) -> bool {
+        run.has_finished() && self.find_undone_ancestor(run).is_some()
+    }
+
+    /// True if the target has got other data, or another storage, since this run.
     pub(super) fn is_superseded(&self, run: &ChainRun) -> bool {
-        self.list_later(run).any(ChainRun::replaces_data)
+        self.list_later(run).any(ChainRun::replaces_data) || self.has_left_raft(run)
     }
 
     /// Lists the runs whose changes the servers are meant to have, the oldest first.
@@ -129,15 +150,28 @@ impl Chain {
         let missing = (!is_whole).then_some("the journal of the newest run is missing or damaged");
         let own = run.explain_no_rollback().or(missing).map(str::to_owned);
         let own = own.map(RollbackObstacle::Final);
-        own.or_else(|| self.find_later_obstacle(run))
+        own.or_else(|| self.find_later_obstacle(run, false))
     }
 
     /// Runs are rolled back from the newest on: each undo expects the servers as its run left them.
-    pub(super) fn find_later_obstacle(&self, run: &ChainRun) -> Option<RollbackObstacle<'_>> {
+    ///
+    /// A migration that `keeps_writes` takes along what later runs did, but for another version.
+    pub(super) fn find_later_obstacle(
+        &self,
+        run: &ChainRun,
+        keeps_writes: bool,
+    ) -> Option<RollbackObstacle<'_>> {
+        if self.has_left_raft(run) {
+            let why = "the migration before it is rolled back";
+            return Some(RollbackObstacle::Final(why.to_owned()));
+        }
         let mut obstacle = None;
         for later in self.list_later(run) {
+            let is_taken_along =
+                keeps_writes && later.has_finished() && !later.profile.loses_writes();
             let why = match later.explain_no_rollback() {
                 _ if later.replaces_data() => "it has given the target other data",
+                _ if is_taken_along && run.profile.is_started_by("migrate-raft") => continue,
                 Some(why) if later.has_finished() || later.error.is_some() => why,
                 None if later.has_finished() || !later.has_ended() => {
                     obstacle = Some(RollbackObstacle::LaterRun(later));
@@ -167,7 +201,7 @@ impl Chain {
         Some(match why {
             Some(why) => format!(
                 "this run ends the rollback of {names}: {why}. Old data and snapshots stay until \
-                 `baoctl cleanup`"
+                 `baoctl cleanup`. `baoctl docs roll-back` says when --keep-writes still works"
             ),
             None => format!("a rollback of {names} needs the rollback of this run first"),
         })

@@ -106,7 +106,11 @@ impl Runs {
 
     fn choose(&self, purpose: Purpose, name: Option<&str>) -> Result<Uuid, String> {
         let (mut chain, name) = (self.read(), name.map(str::to_owned));
-        chain.select(&Choice { name, purpose })?;
+        chain.select(&Choice {
+            keep: None,
+            name,
+            purpose,
+        })?;
         chain.selected.ok_or_else(String::new)
     }
 

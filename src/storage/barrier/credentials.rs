@@ -3,13 +3,13 @@
 //! Sources: `leaseEntry` in `vault/expiration.go` of OpenBao, and its engines `database` and
 //! `openldap`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::offline::{Result, StoredCopy, split_namespace, unknown_format};
+use super::offline::{OpenCopy, Result, StoredCopy, decode, split_namespace, text, unknown_format};
 use crate::storage::Digest;
 use crate::storage::shamir::Secret;
 
@@ -38,6 +38,12 @@ pub(crate) struct Credentials {
     pub leases: BTreeMap<String, StoredLease>,
     /// Digests of the passwords by mount and entry, for example `database/` and `static-role/app`.
     pub passwords: BTreeMap<(String, String), Vec<Digest>>,
+    /// The tokens without an end and the secret ids of `approle`, by key. No lease ends them.
+    pub grants: BTreeMap<String, StoredLease>,
+    /// The mounts and serial numbers of revoked certificates.
+    pub revoked: BTreeSet<(String, String)>,
+    /// The newest version of each transit key, by mount and name.
+    pub versions: BTreeMap<(String, String), u64>,
 }
 
 #[derive(Deserialize)]
@@ -82,9 +88,42 @@ impl Credentials {
                     }
                 }
             }
-            Ok(())
+            found.add_revocable(&open, key, value)
         })?;
         Ok(found)
+    }
+
+    /// Adds an entry that a revocation or the rotation of a key changes.
+    fn add_revocable(&mut self, open: &OpenCopy, key: &str, value: &[u8]) -> Result<()> {
+        let read = || decode(key, &open.barrier.decrypt_entry(key, value)?);
+        let mut grant = |mount: &str, ends: Option<Timestamp>| {
+            let ends = ends.filter(|it| *it > Timestamp::UNIX_EPOCH);
+            let (mount, ends) = (mount.to_owned(), ends.unwrap_or(Timestamp::MAX));
+            self.grants
+                .insert(key.to_owned(), StoredLease { mount, ends });
+        };
+        // Only a root token has no end.
+        if key.starts_with("sys/token/id/") && read()?["ttl"] == 0 {
+            grant("auth/token/", None);
+        }
+        let Some(mount) = open.mounts.iter().find(|it| key.starts_with(&it.entries)) else {
+            return Ok(());
+        };
+        let within = &key[mount.entries.len()..];
+        let (table, name) = within.split_once('/').unwrap_or_default();
+        let id = (mount.path.clone(), name.to_owned());
+        match (mount.kind.as_str(), table) {
+            ("approle", "secret_id" | "secret_id_local") => {
+                grant(&mount.path, text(&read()?, "expiration_time").parse().ok());
+            }
+            ("pki", "revoked") => drop(self.revoked.insert(id)),
+            ("transit", "policy") => {
+                let version = read()?["latest_version"].as_u64();
+                self.versions.insert(id, version.unwrap_or(1));
+            }
+            _ => {}
+        }
+        Ok(())
     }
 }
 

@@ -21,9 +21,9 @@ pub(crate) use self::records::{SecretMetadata, VersionMetadata};
 use self::source::EntrySource;
 use super::offline::{Result, SEAL, decode, split_namespace, text, unknown_format};
 use super::{Barrier, KEYRING, UNSEAL_KEYS};
-use crate::storage::StorageError;
 use crate::storage::key::TEMP_SUFFIX;
 use crate::storage::shamir::Secret;
+use crate::storage::{Digest, DigestList, StorageError};
 
 /// A copy before its data keys are decrypted.
 pub(crate) struct SealedKvStore {
@@ -65,13 +65,32 @@ impl SealedKvStore {
 
     /// Decrypts the data keys with unseal shares, or with the key of a `static` seal.
     pub fn unseal(self, keys: &[Secret]) -> Result<KvStore> {
+        let barrier = self.open_barrier(keys)?;
+        self.read_mounts(barrier, keys)
+    }
+
+    /// Uses the keys of another copy, or else its data keys: those outlast new shares and seals.
+    pub fn unseal_beside(self, other: &KvStore) -> Result<KvStore> {
+        match self.open_barrier(&other.keys) {
+            Ok(barrier) => self.read_mounts(barrier, &[]),
+            Err(error) => self
+                .read_mounts(Barrier(other.barrier.0.clone()), &[])
+                .or(Err(error)),
+        }
+    }
+
+    fn open_barrier(&self, keys: &[Secret]) -> Result<Barrier> {
         let entry = |key: &str| self.core.get(key).map_or(&[][..], Vec::as_slice);
-        let threshold = self.threshold as usize;
-        let barrier = Barrier::open(keys, threshold, entry(UNSEAL_KEYS), entry(KEYRING))?;
+        let (threshold, stored) = (self.threshold as usize, entry(UNSEAL_KEYS));
+        Ok(Barrier::open(keys, threshold, stored, entry(KEYRING))?)
+    }
+
+    fn read_mounts(self, barrier: Barrier, keys: &[Secret]) -> Result<KvStore> {
         Ok(KvStore {
             mounts: KvMounts::read(&self.core, &barrier)?,
             source: self.source,
             barrier,
+            keys: keys.to_vec(),
         })
     }
 }
@@ -80,6 +99,7 @@ impl SealedKvStore {
 pub(crate) struct KvStore {
     source: EntrySource,
     barrier: Barrier,
+    keys: Vec<Secret>,
     pub mounts: KvMounts,
 }
 
@@ -88,24 +108,36 @@ impl KvStore {
     ///
     /// `directory` is empty or ends with a slash.
     pub fn list(&self, mount: &KvMount, directory: &str) -> Result<BTreeSet<String>> {
-        let prefix = if mount.is_versioned {
-            format!("{}metadata/", mount.entries)
-        } else {
-            format!("{}{directory}", mount.entries)
-        };
+        let prefix = mount.prefix_of(directory);
         let mut names = BTreeSet::new();
         self.decrypt(&|key| is_near(key, &prefix), &mut |key, plain| {
-            let path = if mount.is_versioned {
-                parse::<SecretMetadata>(key, plain)?.path
-            } else {
-                key.strip_prefix(&mount.entries).unwrap_or(key).to_owned()
-            };
+            let path = mount.path_of(key, plain)?;
             let rest = path.strip_prefix(directory);
             let name = rest.and_then(|it| it.split_inclusive('/').next());
             names.extend(name.map(str::to_owned));
             Ok(())
         })?;
         Ok(names)
+    }
+
+    /// Returns a digest of each secret by its whole path.
+    ///
+    /// That of a versioned one is of its metadata, which each write and deletion changes.
+    pub fn hash_secrets(&self) -> Result<DigestList> {
+        let (mut list, mut mounts) = (DigestList::default(), Vec::new());
+        for (at, mount) in &self.mounts.by_path {
+            mounts.push((mount.prefix_of(""), at, mount));
+        }
+        let find = |key: &str| mounts.iter().find(|it| is_near(key, &it.0));
+        self.decrypt(&|key| find(key).is_some(), &mut |key, plain| {
+            if let Some((_, at, mount)) = find(key) {
+                let path = format!("{at}{}", mount.path_of(key, plain)?);
+                list.push(&path, Digest::of(plain))?;
+            }
+            Ok(())
+        })?;
+        list.sort()?;
+        Ok(list)
     }
 
     /// Returns the fields of a secret in a mount of version 1.
@@ -172,6 +204,22 @@ impl KvStore {
                 Err(_) => Err(unknown_format(key)),
             }
         })
+    }
+}
+
+impl KvMount {
+    /// Returns the prefix of the entries that name the secrets of a directory.
+    fn prefix_of(&self, path: &str) -> String {
+        let rest = if self.is_versioned { "metadata/" } else { path };
+        format!("{}{rest}", self.entries)
+    }
+
+    /// Returns the path that such an entry names.
+    fn path_of(&self, key: &str, plain: &[u8]) -> Result<String> {
+        if self.is_versioned {
+            return Ok(parse::<SecretMetadata>(key, plain)?.path);
+        }
+        Ok(key.strip_prefix(&self.entries).unwrap_or(key).to_owned())
     }
 }
 

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use flate2::read::GzDecoder;
 use itertools::Itertools;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{Barrier, BarrierError, KEYRING, UNSEAL_KEYS};
 use crate::files::file_error;
@@ -44,6 +44,11 @@ pub(crate) enum OfflineError {
     Barrier(#[from] BarrierError),
     #[error("the mount {0:?} belongs to a namespace that does not exist")]
     Orphan(String),
+    #[error(
+        "the entry {0:?} fits into no file: its name has `..`, or a part that is empty or too long. Give that \
+         secret another name"
+    )]
+    Unfit(String),
 }
 
 pub(crate) type Result<T> = std::result::Result<T, OfflineError>;
@@ -130,6 +135,8 @@ impl StoredCopy {
 pub(crate) struct StoredMount {
     /// Its path with its namespace's, for example `sales/auth/oidc/`.
     pub path: String,
+    /// Its type, for example `transit`.
+    pub kind: String,
     /// The prefix of its entries.
     pub entries: String,
     /// The prefix of its leases.
@@ -150,6 +157,7 @@ impl StoredMount {
             entries: format!("{prefix}{directory}/{}/", text(row, "uuid")),
             leases: format!("{prefix}sys/expire/id/{path}"),
             path: format!("{namespace}{path}"),
+            kind: text(row, "type").to_owned(),
             reaches_outside: !is_self_contained(row),
         }
     }
@@ -220,6 +228,25 @@ impl OpenCopy {
                 edits.insert(key.clone(), Some(self.barrier.encrypt_entry(&key, plain)?));
             }
             edits.insert(key.clone(), None);
+        }
+        Ok(edits)
+    }
+
+    /// Returns the edits that join the rows of each namespace into whole tables.
+    ///
+    /// File storage has no transactions, so a server reads no rows there (`loadMounts` of OpenBao).
+    pub fn join_tables(&self) -> Result<EntryEdits> {
+        let (mut edits, mut tables) = (EntryEdits::new(), BTreeMap::<_, Vec<_>>::new());
+        for (key, row) in &self.tables {
+            if let (None, Some((table, _))) = (row.get("entries"), key.rsplit_once('/')) {
+                tables.entry(table).or_default().push(row);
+                edits.insert(key.clone(), None);
+            }
+        }
+        for (key, rows) in tables {
+            let table = json!({"type": table_name(key), "entries": rows}).to_string();
+            let value = self.barrier.encrypt_entry(key, table.into_bytes())?;
+            edits.insert(key.to_owned(), Some(value));
         }
         Ok(edits)
     }

@@ -5,7 +5,7 @@ use crate::storage::key::TEMP_SUFFIX;
 /// The file that every initialised server has.
 pub(super) const KEYRING_FILE: &str = "core/_keyring";
 /// The directories of a server. Users choose the names below them.
-const STORES: [&str; 6] = ["audit", "auth", "core", "logical", "namespaces", "sys"];
+pub(crate) const STORES: [&str; 6] = ["audit", "auth", "core", "logical", "namespaces", "sys"];
 
 /// True for a directory of the server.
 pub(super) fn is_store(name: &str) -> bool {

@@ -6,6 +6,8 @@ use std::path::Path;
 use std::sync::mpsc::sync_channel;
 use std::thread;
 
+use tar::Builder;
+
 use super::chunk::Detail;
 use super::types::ReadOptions;
 use super::walk::DirectoryReader;
@@ -14,6 +16,18 @@ use crate::model::{Meter, Unit};
 use crate::storage::digests::DigestList;
 use crate::storage::error::{Result, StorageError};
 use crate::storage::key::key_to_path;
+
+/// Appends a file of mode 0600.
+pub(crate) fn append_file(
+    tar: &mut Builder<PrivateFile>,
+    path: &Path,
+    content: &[u8],
+) -> io::Result<()> {
+    let mut header = tar::Header::new_gnu();
+    header.set_size(content.len() as u64);
+    header.set_mode(0o600);
+    tar.append_data(&mut header, path, content)
+}
 
 /// Writes the files of the manifest as a tar file, which appears whole or not at all.
 ///
@@ -26,7 +40,7 @@ pub(crate) fn archive_directory(
     is_cancelled: &dyn Fn() -> bool,
 ) -> Result<DigestList> {
     let failed = |error: io::Error| StorageError::from(file_error("write", to)(error));
-    let mut tar = tar::Builder::new(PrivateFile::create(to)?);
+    let mut tar = Builder::new(PrivateFile::create(to)?);
     let file = File::open(tar.get_ref().path()).map_err(failed)?;
     let mut manifest = DigestList::default();
     thread::scope(|scope| {
@@ -36,11 +50,7 @@ pub(crate) fn archive_directory(
         DirectoryReader::new(root, options, Detail::Content).read(&mut |chunk| {
             for (key, digest, content) in chunk.contents() {
                 manifest.push(key, digest)?;
-                let mut header = tar::Header::new_gnu();
-                header.set_size(digest.bytes);
-                header.set_mode(0o600);
-                let appended = tar.append_data(&mut header, key_to_path(key)?, content);
-                appended.map_err(failed)?;
+                append_file(&mut tar, key_to_path(key)?.as_ref(), content).map_err(failed)?;
             }
             // Fails while the disk is busy.
             let _ = written.try_send(());

@@ -39,6 +39,20 @@ pub struct Diff {
 }
 
 impl Diff {
+    /// Returns the list for a key with these digests, or counts it as identical.
+    pub(crate) fn choose_list(
+        &mut self,
+        left: Option<Digest>,
+        right: Option<Digest>,
+    ) -> Option<&mut TruncatedList<String>> {
+        self.identical += u64::from(left == right);
+        match (left, right) {
+            (Some(_), None) => Some(&mut self.only_left),
+            (None, Some(_)) => Some(&mut self.only_right),
+            _ => (left != right).then_some(&mut self.changed),
+        }
+    }
+
     /// True if there is no difference.
     pub fn is_empty(&self) -> bool {
         self.changed.is_empty() && self.only_left.is_empty() && self.only_right.is_empty()
@@ -52,11 +66,10 @@ impl Diff {
 /// ([`DigestReader`](crate::storage::DigestReader)).
 pub fn diff_entries(left: &mut dyn DigestSource, right: &mut dyn DigestSource) -> Result<Diff> {
     let mut found = Diff::default();
-    merge_digests(left, right, &mut |key, left, right| match (left, right) {
-        (Some(_), None) => found.only_left.push(key.to_owned()),
-        (None, Some(_)) => found.only_right.push(key.to_owned()),
-        (left, right) if left != right => found.changed.push(key.to_owned()),
-        _ => found.identical += 1,
+    merge_digests(left, right, &mut |key, left, right| {
+        if let Some(list) = found.choose_list(left, right) {
+            list.push(key.to_owned());
+        }
     })?;
     Ok(found)
 }

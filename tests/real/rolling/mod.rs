@@ -1,6 +1,7 @@
 //! A cluster on Raft gets another version, seal or keys, while a client writes.
 
 mod chain;
+mod keep_writes;
 mod keys;
 mod mounts;
 mod repair;

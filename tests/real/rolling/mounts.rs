@@ -54,14 +54,14 @@ fn keys_with_policy(target: &TestTarget, fits: impl Fn(&str) -> bool) -> String 
 }
 
 /// Creates the namespace `own/` with a seal of its own, and returns the body that unseals it.
-fn add_sealed_namespace(target: &TestTarget) -> Value {
+pub(super) fn add_sealed_namespace(target: &TestTarget) -> Value {
     let seal = json!({"seal": "seal \"shamir\" {\n shares = 1\n threshold = 1\n}"});
     let made = call(target, "POST", "sys/namespaces/own", &seal);
     json!({"key": made["data"]["key_shares"][0]})
 }
 
 /// Writes the stanza of a `static` seal with more options, and returns the flag.
-fn static_seal(target: &TestTarget, more: &str) -> String {
+pub(super) fn static_seal(target: &TestTarget, more: &str) -> String {
     let (key, file) = (target.path("static.key"), target.path("static.hcl"));
     fs::write(&key, [7; 32]).unwrap();
     let options = format!(

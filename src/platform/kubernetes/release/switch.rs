@@ -280,6 +280,16 @@ impl ClusterRelease for KubernetesPlatform {
         Some(format!("{step}. baoctl could not: {error}"))
     }
 
+    async fn has_same_seal(&self, previous: &PreviousRelease) -> Result<bool> {
+        let before = if self.driver.uses_helm() {
+            let revision = super::helm_rollback::parse_revision(&previous.revision)?;
+            self.release_in(&self.read_objects(revision).await?)?.config
+        } else {
+            self.previous_spec(previous).await?.config
+        };
+        Ok(seal::have_same_seals(&before, &self.config_text().await?))
+    }
+
     async fn try_route(&self, service: &str, to: &str) -> Result<()> {
         self.select_member(service, Some(to), None).await
     }

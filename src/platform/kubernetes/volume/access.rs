@@ -119,7 +119,11 @@ impl VolumeAccess {
         Box::pin(self.open_shell(member, true)).await
     }
 
-    async fn open_shell(&self, member: &str, in_helper: bool) -> Result<Option<DataDirectory>> {
+    pub(super) async fn open_shell(
+        &self,
+        member: &str,
+        in_helper: bool,
+    ) -> Result<Option<DataDirectory>> {
         let pvc = self.pvc(member);
         if !self.is_bound(&pvc).await? {
             return Ok(None);

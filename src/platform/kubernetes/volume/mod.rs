@@ -9,6 +9,7 @@ pub mod migrator;
 pub mod migrator_pod;
 pub mod pebbledb;
 mod raft_store;
+mod staged_data;
 pub mod tar_stream;
 pub(super) mod written_store;
 
@@ -29,7 +30,7 @@ use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::exec::ScriptExit;
 use crate::platform::kubernetes::release::layout::{NODE_ID, has_env, server_in};
 use crate::platform::migration::{MigrationLog, PARALLEL};
-use crate::platform::{Result, Servers, Volume, Volumes, bail, refused};
+use crate::platform::{Result, Servers, StagedData, Volume, Volumes, bail, refused};
 use crate::storage::key::parent_directories;
 use crate::storage::{Digest, DigestList, SavedStore, SourceState, StoreVoter};
 
@@ -251,6 +252,21 @@ impl Volumes for KubernetesPlatform {
         self.volumes.remove_helper(member).await
     }
 
+    async fn stage_data(
+        &self,
+        staged: &StagedData,
+        meter: &dyn Meter,
+        armed: &Armed,
+    ) -> Result<DigestList> {
+        staged_data::stage(&self.volumes, staged, meter, armed).await
+    }
+
+    async fn place_data(&self, staged: &StagedData, aside: &str, armed: &Armed) -> Result<()> {
+        let data = require_data(&staged.member, self.volumes.open(&staged.member).await?)?;
+        let args = [&staged.directory, aside];
+        data.change(staged_data::PLACE, &args, b"", armed).await
+    }
+
     async fn discard_migration(&self, member: &str, armed: &Armed) -> Result<()> {
         self.layout.ordinal(member)?;
         self.discard_migrator(armed).await?;
@@ -285,7 +301,10 @@ impl Volumes for KubernetesPlatform {
         armed: &Armed,
     ) -> Result<()> {
         self.layout.ordinal(member)?;
-        let removed = remove_files(&self.volumes, member, paths, armed).await;
+        let removed = match self.volumes.open(member).await {
+            Ok(Some(data)) => remove_files(&data, paths, armed).await,
+            other => other.map(drop),
+        };
         self.volumes.remove_helper(member).await?;
         removed
     }
@@ -349,15 +368,7 @@ async fn list_files(
 }
 
 /// Removes files, then the directories above them that are empty.
-async fn remove_files(
-    volumes: &VolumeAccess,
-    member: &str,
-    paths: &[String],
-    armed: &Armed,
-) -> Result<()> {
-    let Some(data) = volumes.open(member).await? else {
-        return Ok(());
-    };
+async fn remove_files(data: &DataDirectory, paths: &[String], armed: &Armed) -> Result<()> {
     let directories = parent_directories(paths);
     let files: Vec<&str> = paths.iter().map(String::as_str).collect();
     // Lower ones first: they sort after those above them.

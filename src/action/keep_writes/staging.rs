@@ -1,0 +1,100 @@
+//! Converts [`CLUSTER_SNAPSHOT`] into files, and stages them on the source's volume.
+
+use indicatif::HumanBytes;
+use itertools::Itertools;
+use secrecy::ExposeSecret;
+
+use super::KeepWrites;
+use crate::action::prelude::*;
+use crate::action::support::run_files::RETURNED_FILES;
+use crate::model::parse_version;
+use crate::platform::StagedData;
+use crate::storage::DigestList;
+use crate::storage::barrier::offline::{EntryEdits, OfflineError, StoredCopy};
+use crate::storage::barrier::{BarrierError, UNSEAL_KEYS};
+use crate::storage::data_dir::archive_changes;
+use crate::storage::key::key_to_path;
+use crate::storage::shamir::Secret;
+
+/// Bytes that an entry may take beside its content: a block for its file, one for its directory.
+const ENTRY_OVERHEAD: u64 = 8 << 10;
+
+/// Returns the staged directory of this run.
+pub(super) fn plan_staging(ctx: &Context) -> Result<StagedData> {
+    Ok(StagedData {
+        member: ctx.first()?,
+        directory: format!("raft-aside-new-data-{}", ctx.run),
+        is_store: ctx.fact::<Source>()?.storage == StorageKind::Pebbledb,
+        archive: ctx.file(RETURNED_FILES),
+        removed: Vec::new(),
+    })
+}
+
+/// Refuses files that are not exactly those of the conversion.
+pub(super) fn check_manifest(wanted: &DigestList, found: &DigestList) -> Result<()> {
+    let wrong = wanted.differences(found, 5)?.join(", ");
+    ensure!(wrong.is_empty(), "the copy on the volume differs: {wrong}");
+    Ok(())
+}
+
+impl KeepWrites {
+    /// Brings the staged directory up to date, compares it, and returns its manifest.
+    pub(super) async fn stage(&self, ctx: &Context, armed: &Armed) -> Result<DigestList> {
+        let base = std::mem::take(&mut *self.staged.lock().await);
+        let (mut staged, wanted) = (plan_staging(ctx)?, self.convert(ctx, base.clone()).await?);
+        let (platform, first, name) = (&ctx.platform, &staged.member, &staged.directory);
+        if base.is_empty() {
+            platform.remove_raft_aside(first, name, armed).await?;
+            // A full volume would stop the member that serves from it.
+            let bytes = staged.archive.metadata().map_or(0, |it| it.len());
+            let needed = HumanBytes(2 * bytes + ENTRY_OVERHEAD * wanted.len() as u64);
+            let free = HumanBytes(platform.volume(first).await?.free_bytes);
+            ensure!(
+                free.0 > needed.0,
+                "the volume of {first} has {free} free, and needs {needed}: enlarge it"
+            );
+        }
+        let gone = base.keys().filter(|key| wanted.get(key).is_none());
+        staged.removed = gone.map(|key| key_to_path(&key)).try_collect()?;
+        let found = platform.stage_data(&staged, ctx.meter.as_ref(), armed);
+        check_manifest(&wanted, &found.await?)?;
+        Ok(wanted)
+    }
+
+    /// Archives the files that `base` lacks, and returns the manifest of all.
+    pub(super) async fn convert(&self, ctx: &Context, base: DigestList) -> Result<DigestList> {
+        let copy = StoredCopy::Snapshot(ctx.file(CLUSTER_SNAPSHOT));
+        let seal_key = self.seal_key.iter().map(|it| it.1.expose_secret().to_vec());
+        let (keys, flag) = match ctx.auto_seal() {
+            Some(_) => (seal_key.map(Secret::new).collect(), "--seal-key-file"),
+            None => (Keys::find_old(ctx).await?.decode_shares(), "--keys-file"),
+        };
+        let (source, to) = (ctx.fact::<Source>()?, ctx.file(RETURNED_FILES));
+        blocking(move || -> Result<_> {
+            let edits = match source.storage {
+                StorageKind::File => join_tables(&copy, &keys, flag)?,
+                _ => EntryEdits::new(),
+            };
+            let has_children = edits.keys().any(|it| it.starts_with("namespaces/"));
+            ensure!(
+                !has_children || parse_version(&source.version) >= vec![2, 6],
+                "before 2.6 a server would not find the mounts of child namespaces on file storage"
+            );
+            Ok(archive_changes(&copy, &edits, &base, &to)?)
+        })
+        .await
+    }
+}
+
+/// Joins the mount tables. `flag` is the one that gives the keys.
+fn join_tables(copy: &StoredCopy, keys: &[Secret], flag: &str) -> Result<EntryEdits> {
+    match copy.open(keys) {
+        Err(OfflineError::Barrier(BarrierError::WrongShares(key))) if key == UNSEAL_KEYS => {
+            bail!("the keys at hand do not open the new cluster: give today's with {flag}")
+        }
+        Err(OfflineError::Barrier(error)) if error.to_string().contains("namespaces/") => {
+            bail!("cannot rewrite the mounts of a namespace with a seal of its own: {error}")
+        }
+        open => Ok(open?.join_tables()?),
+    }
+}

@@ -1,0 +1,35 @@
+//! Chooses whether a rollback keeps the writes of clients.
+
+use super::RunSession;
+use crate::attach::is_run_process;
+use crate::context::Request;
+use crate::engine::{Engine, Error, Result, RollbackOptions, RunOutcome};
+use crate::event::Level;
+
+impl RunSession {
+    /// Rolls back. At a terminal, one that would lose writes asks whether to keep them.
+    pub(super) async fn roll_back(
+        &self,
+        engine: &mut Engine,
+        options: &RollbackOptions,
+    ) -> Result<RunOutcome> {
+        let is_answered = self.options.yes || self.options.confirm_outage.is_some();
+        if self.chain.keep.is_none() {
+            let asks = is_run_process() && !is_answered && engine.suggest_keeping().is_some();
+            match engine.roll_back(options).await {
+                Err(Error::WouldLoseWrites { .. }) if asks => {}
+                outcome => return outcome,
+            }
+            let message = "this rollback keeps what clients wrote; --export FILE or --lose-writes returns to the old data";
+            engine.ctx.note(Level::Info, message);
+        }
+        let mut later = self.chain.list_finished_after(self.run);
+        let seal = later.find_map(|it| match it.request()? {
+            Request::Seal(seal, _) => Some(seal.kind),
+            Request::Version(_) | Request::Keys(_) => None,
+        });
+        engine.ctx.keep_writes(seal);
+        let keep = self.chain.keep.clone().unwrap_or_default();
+        engine.keep_writes(&keep, options.dry_run).await
+    }
+}
