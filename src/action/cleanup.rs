@@ -19,7 +19,7 @@ use super::support::key_files::WRITTEN_KEYS;
 use super::support::return_point::RETURN_POINT;
 use super::support::rolling::OUTDATED;
 use super::support::run_files::{
-    BACKUP_SNAPSHOT, JOB_SNAPSHOT, MEMBER_STORES, STORE_SNAPSHOT, WRITTEN_STORE,
+    BACKUP_SNAPSHOT, JOB_SNAPSHOT, MEMBER_STORES, RETURNED_FILES, STORE_SNAPSHOT, WRITTEN_STORE,
 };
 use super::support::voters::observe_voters;
 use crate::files::remove_file;
@@ -51,7 +51,8 @@ pub const COPIES: [&str; 11] = [
     JOB_SNAPSHOT,
 ];
 /// Copies that only a killed process leaves.
-const STORES: [&str; 6] = [
+const STORES: [&str; 7] = [
+    RETURNED_FILES,
     STORE_SNAPSHOT,
     "trial-store.snap.db",
     WRITTEN_STORE,
@@ -99,10 +100,8 @@ async fn find_service_obstacle(ctx: &Context) -> Result<Option<String>> {
         let problem = if status.storage_type != "raft" {
             format!("is on {} storage", status.storage_type)
         } else if status.sealed {
-            format!(
-                "is sealed ({})",
-                crate::platform::describe_unseal(ctx.platform.as_ref(), &member, &status)?
-            )
+            let hint = crate::platform::describe_unseal(ctx.platform.as_ref(), &member, &status)?;
+            format!("is sealed ({hint})")
         } else if found != expected {
             format!("is in cluster {found}, not in {expected}")
         } else {
@@ -113,10 +112,8 @@ async fn find_service_obstacle(ctx: &Context) -> Result<Option<String>> {
     // After an election the new leader knows only later who is healthy.
     let observe = async || observe_voters(ctx, ctx.replicas).await;
     let (what, limit) = ("all voters to be healthy", Duration::from_secs(15));
-    match ctx
-        .wait_for(what, limit, Duration::from_secs(1), observe)
-        .await
-    {
+    let pause = Duration::from_secs(1);
+    match ctx.wait_for(what, limit, pause, observe).await {
         Ok(_) => Ok(None),
         Err(Error::Stuck { last, .. }) => Ok(Some(last)),
         Err(error) => Err(error),
@@ -182,11 +179,8 @@ impl Action for RemoveMovedRaftFiles {
         let own = ctx.run.to_string();
         let mut calls = Vec::new();
         for (member, directory) in removed {
-            let from = if directory.contains(&own) {
-                ""
-            } else {
-                ", of an earlier run"
-            };
+            let is_own = directory.contains(&own);
+            let from = if is_own { "" } else { ", of an earlier run" };
             calls.extend(calls!["{member}: remove the directory {directory}{from}"]);
         }
         for (member, directory) in kept {
@@ -251,12 +245,7 @@ fn list_copies(ctx: &Context) -> Vec<PathBuf> {
 
 /// Lists the files of a run that its cleanup removes.
 pub(crate) fn list_copies_in(directory: &Path) -> Vec<PathBuf> {
-    let names = COPIES
-        .into_iter()
-        .chain(STORES)
-        .chain(MEMBER_STORES)
-        .chain(OF_REQUESTS)
-        .chain(LISTS);
+    let names = itertools::chain!(COPIES, STORES, MEMBER_STORES, OF_REQUESTS, LISTS);
     let paths =
         names.flat_map(|name| [directory.join(name), directory.join(format!("{name}.temp"))]);
     paths.filter(|path| path.is_file()).collect()
@@ -265,10 +254,8 @@ pub(crate) fn list_copies_in(directory: &Path) -> Vec<PathBuf> {
 #[async_trait]
 impl Action for RemoveDataCopies {
     fn title(&self, ctx: &Context) -> String {
-        format!(
-            "remove the copies of the data in {}",
-            ctx.run_dir().display()
-        )
+        let directory = ctx.run_dir();
+        format!("remove the copies of the data in {}", directory.display())
     }
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {

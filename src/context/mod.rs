@@ -7,6 +7,7 @@ mod error;
 mod estimate;
 mod external;
 mod facts;
+mod kept_writes;
 mod keys;
 mod member_health;
 mod members;

@@ -111,25 +111,23 @@ impl RunSession {
             RunCommand::CleanUp { .. } => self.describe_cleanup_of_chain(),
             RunCommand::RollBack(_) => {
                 let run = self.chain.selected().filter(|it| !it.is_newest)?;
-                Some(format!(
-                    "this rolls back {run}: no later run has left a change"
-                ))
+                let later = match self.chain.list_finished_after(run.id).next() {
+                    Some(last) => format!("keys and seal stay as after {last}"),
+                    None => "no later run has left a change".to_owned(),
+                };
+                Some(format!("this rolls back {run}: {later}"))
             }
             RunCommand::Land(_) => None,
         }
     }
 
     fn show_plan(&self, engine: &Engine, keys: String) {
-        let target = &self.target;
+        let (target, is_dry_run) = (&self.target, self.command.is_dry_run());
         let path = |_: &SharedJournal| target.journal.display().to_string();
         engine.observer.observe(&Event::Banner(Banner {
             baoctl: crate::model::VERSION.to_owned(),
             run: self.run.to_string(),
-            mode: if self.command.is_dry_run() {
-                Mode::DryRun
-            } else {
-                self.mode
-            },
+            mode: if is_dry_run { Mode::DryRun } else { self.mode },
             runbook: engine.plan.name.clone(),
             target: target.platform.target(),
             flags: target.flags.0.clone(),

@@ -137,10 +137,8 @@ impl<'a> SecretPath<'a> {
     fn report_missing(&self) -> CommandError {
         // The path of the API, which `get` prints, has `data/` after the mount.
         let name = self.name.strip_prefix("data/").unwrap_or(self.name);
-        let parent = split(name).0;
-        let next = self
-            .source
-            .suggest_list(&format!("{}{parent}", self.mount_path));
+        let parent = format!("{}{}", self.mount_path, split(name).0);
+        let next = self.source.suggest_list(&parent);
         CommandError::new(Exit::Usage, format!("no value found at {}", self.whole())).hint(next)
     }
 
@@ -150,20 +148,22 @@ impl<'a> SecretPath<'a> {
     }
 
     fn report_unversioned(&self, flag: &str) -> CommandError {
-        let why = format!(
-            "{} is a KV mount of version 1, which keeps no versions",
-            self.mount_path
-        );
+        let mount = self.mount_path;
+        let why = format!("{mount} is a KV mount of version 1, which keeps no versions");
         CommandError::new(Exit::Usage, why).hint(format!("baoctl snapshot get without {flag}"))
     }
 }
 
-fn list_mounts(source: &SourceArgs, store: &KvStore, path: &str, format: Format) -> Result<String> {
-    for sealed in store.mounts.sealed.iter().filter(|it| it.starts_with(path)) {
-        ui::print_note(&format!(
-            "left out: the namespace {sealed} has a seal of its own"
-        ));
+/// Names the namespaces that the keys do not open.
+pub(super) fn note_sealed<'a>(namespaces: impl Iterator<Item = &'a String>) {
+    for path in namespaces {
+        let note = format!("left out: the namespace {path} has a seal of its own");
+        ui::print_note(&note);
     }
+}
+
+fn list_mounts(source: &SourceArgs, store: &KvStore, path: &str, format: Format) -> Result<String> {
+    note_sealed(store.mounts.sealed.iter().filter(|it| it.starts_with(path)));
     let (namespace, mut mounts) = (source.namespace(), Map::new());
     let all = store.mounts.by_path.iter();
     for (at, mount) in all.filter(|it| it.0.starts_with(path)) {
@@ -260,10 +260,8 @@ fn get_versioned(secret: &SecretPath<'_>, args: &GetArgs, format: Format) -> Res
     format.render(&wrap_answer(&data, 0), |answer| {
         let path = format_path("Secret Path", &secret.in_api("data"));
         let metadata = format_section("Metadata", &answer["data"]["metadata"]);
-        format!(
-            "{path}{metadata}\n{}",
-            format_section("Data", &answer["data"]["data"])
-        )
+        let data = format_section("Data", &answer["data"]["data"]);
+        format!("{path}{metadata}\n{data}")
     })
 }
 

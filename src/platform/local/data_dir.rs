@@ -9,7 +9,7 @@ use super::relay::Relay;
 use super::volume;
 use crate::files::{self, PrivateFile, file_error};
 use crate::model::{Meter, Unit};
-use crate::platform::{Error, Result};
+use crate::platform::{Error, Result, bail};
 use crate::storage::key::{key_to_path, parent_directories};
 use crate::storage::{
     self, DataFileProblem, DataSource, Digest, DigestList, ReadOptions, SourceState, StorageError,
@@ -60,10 +60,7 @@ pub(super) fn manifest(
 pub(super) fn archive(data: &Path, to: &Path, relay: &Relay) -> Result<()> {
     let mut tar = tar::Builder::new(PrivateFile::create(to)?);
     read_files(data, relay, &mut |path, bytes| {
-        let mut header = tar::Header::new_gnu();
-        header.set_size(bytes.len() as u64);
-        header.set_mode(0o600);
-        let appended = tar.append_data(&mut header, path, bytes);
+        let appended = storage::data_dir::append_file(&mut tar, path, bytes);
         Ok(appended.map_err(file_error("write", to))?)
     })?;
     let archive = tar.into_inner().map_err(file_error("write", to))?;
@@ -153,11 +150,11 @@ pub(super) fn walk_files(
                 Ok(kind) if kind.is_dir() => directories.push(path),
                 Ok(kind) if kind.is_file() => each(&path)?,
                 Ok(_) => {
-                    return Err(Error::Refused(format!(
+                    bail!(
                         "{} is neither a file nor a directory: it does not belong in a data \
                          directory",
                         entry.path().display()
-                    )));
+                    );
                 }
                 Err(error) if is_missing(&error) => {}
                 Err(error) => return Err(file_error("examine", &entry.path())(error).into()),

@@ -5,6 +5,7 @@ mod archive;
 mod chunk;
 mod copy;
 mod entry;
+mod from_raft;
 mod layout;
 mod members;
 mod pack;
@@ -17,12 +18,14 @@ mod types;
 mod update;
 mod walk;
 
+pub(crate) use archive::has_checksum;
 #[doc(hidden)]
 pub use copy::DataCopy;
 pub(crate) use entry::decode;
 pub use entry::encode;
-pub(crate) use layout::{find_stray_directory, find_stray_file};
-pub(crate) use pack::archive_directory;
+pub(crate) use from_raft::archive_changes;
+pub(crate) use layout::{STORES, find_stray_directory, find_stray_file};
+pub(crate) use pack::{append_file, archive_directory};
 pub(crate) use read::add_child_namespace;
 pub use read::{create_manifest, entries, read};
 pub use types::{DataSource, DataSummary, Entry, ReadOptions, SkipReason, Skipped, SourceState};

@@ -10,6 +10,7 @@ pub mod migrator;
 pub mod migrator_pod;
 pub mod pebbledb;
 mod raft_store;
+mod staged_data;
 pub mod tar_stream;
 pub(super) mod written_store;
 
@@ -18,6 +19,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use itertools::Itertools;
 use sha2::{Digest as _, Sha256};
 use uuid::Uuid;
 
@@ -30,7 +32,7 @@ use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::exec::ScriptExit;
 use crate::platform::kubernetes::release::layout::{NODE_ID, has_env, server_in};
 use crate::platform::migration::{MigrationLog, PARALLEL};
-use crate::platform::{Error, Result, Servers, Volume, Volumes};
+use crate::platform::{Result, Servers, StagedData, Volume, Volumes, bail, refused};
 use crate::storage::key::parent_directories;
 use crate::storage::{Digest, DigestList, SavedStore, SourceState, StoreVoter};
 
@@ -121,10 +123,10 @@ impl Volumes for KubernetesPlatform {
                     return Ok(list);
                 }
                 listing::Listing::Changed(_, what) => {
-                    return Err(Error::Refused(format!(
+                    bail!(
                         "the data directory in pod {} changes while it is read, although its server is sealed: {what}",
                         data.shell.pod()
-                    )));
+                    );
                 }
             }
         }
@@ -172,9 +174,7 @@ impl Volumes for KubernetesPlatform {
 
     async fn move_raft_aside(&self, member: &str, label: &str, armed: &Armed) -> Result<()> {
         if self.instance(member).await?.is_some() {
-            return Err(Error::Refused(format!(
-                "{member} runs: its Raft files can only be moved aside when it is stopped"
-            )));
+            bail!("{member} runs: its Raft files can only be moved aside when it is stopped");
         }
         move_raft_aside(&self.volumes, member, label, armed).await
     }
@@ -215,9 +215,7 @@ impl Volumes for KubernetesPlatform {
     async fn remove_raft_aside(&self, member: &str, directory: &str, armed: &Armed) -> Result<()> {
         self.layout.ordinal(member)?;
         if !directory.starts_with("raft-aside-") || directory.contains('/') {
-            return Err(Error::Refused(format!(
-                "{directory:?} is not a directory of Raft files that were moved aside"
-            )));
+            bail!("{directory:?} is not a directory of Raft files that were moved aside");
         }
         let removed = change_data(&self.volumes, member, REMOVE_DIRECTORY, directory, armed).await;
         self.volumes.remove_helper(member).await?;
@@ -265,6 +263,21 @@ impl Volumes for KubernetesPlatform {
         self.volumes.remove_helper(member).await
     }
 
+    async fn stage_data(
+        &self,
+        staged: &StagedData,
+        meter: &dyn Meter,
+        armed: &Armed,
+    ) -> Result<DigestList> {
+        staged_data::stage(&self.volumes, staged, meter, armed).await
+    }
+
+    async fn place_data(&self, staged: &StagedData, aside: &str, armed: &Armed) -> Result<()> {
+        let data = require_data(&staged.member, self.volumes.open(&staged.member).await?)?;
+        let args = [&staged.directory, aside];
+        data.change(staged_data::PLACE, &args, b"", armed).await
+    }
+
     async fn discard_migration(&self, member: &str, armed: &Armed) -> Result<()> {
         self.layout.ordinal(member)?;
         self.discard_migrator(armed).await?;
@@ -280,7 +293,14 @@ impl Volumes for KubernetesPlatform {
         meter: &dyn Meter,
     ) -> Result<BTreeMap<String, Digest>> {
         self.layout.ordinal(member)?;
-        let files = hash_files(&self.volumes, member, meter).await;
+        let hash = async {
+            let Some(data) = self.volumes.open(member).await? else {
+                return Ok(BTreeMap::new());
+            };
+            let (out, exit) = list_files(&data, FILES, meter).await?;
+            listing::parse_files(&out, &exit)
+        };
+        let files = hash.await;
         self.remove_unneeded_helper(member).await?;
         files
     }
@@ -292,7 +312,10 @@ impl Volumes for KubernetesPlatform {
         armed: &Armed,
     ) -> Result<()> {
         self.layout.ordinal(member)?;
-        let removed = remove_files(&self.volumes, member, paths, armed).await;
+        let removed = match self.volumes.open(member).await {
+            Ok(Some(data)) => remove_files(&data, paths, armed).await,
+            other => other.map(drop),
+        };
         self.volumes.remove_helper(member).await?;
         removed
     }
@@ -301,43 +324,28 @@ impl Volumes for KubernetesPlatform {
 /// Returns the contents of a member's volume. A PVC that was never bound has no volume.
 async fn read_volume(volumes: &VolumeAccess, member: &str) -> Result<Volume> {
     let Some(data) = volumes.open(member).await? else {
-        return Ok(Volume {
-            exists: false,
-            file_data: false,
-            pebbledb_data: false,
-            raft_files: false,
-            raft_aside: Vec::new(),
-            other_files: Vec::new(),
-            free_bytes: 0,
-        });
+        return Ok(Volume::default());
     };
     let output = data.shell.run(OBSERVE, &[&data.path]).await?;
     parse_volume(&String::from_utf8_lossy(&output))
 }
 
 fn parse_volume(output: &str) -> Result<Volume> {
-    let mut raft_aside: Vec<String> = prefixed(output, "aside ").map(str::to_owned).collect();
-    raft_aside.sort_unstable();
-    let free = prefixed(output, "free ").next().and_then(free_bytes);
+    let prefixed = |prefix| output.lines().filter_map(move |it| it.strip_prefix(prefix));
+    let aside = prefixed("aside ").sorted();
+    let free = prefixed("free ").next().and_then(free_bytes);
     let found = |what: &str| output.lines().any(|line| line == what);
     Ok(Volume {
         exists: true,
         file_data: found("files"),
         pebbledb_data: found("store"),
         raft_files: found("raft"),
-        raft_aside,
-        other_files: prefixed(output, "other ").map(str::to_owned).collect(),
+        raft_aside: aside.map(str::to_owned).collect(),
+        other_files: prefixed("other ").map(str::to_owned).collect(),
         free_bytes: free.ok_or_else(|| {
-            Error::Refused(format!(
-                "`df -Pk` of the volume printed no number of free blocks: {output:?}"
-            ))
+            refused!("`df -Pk` of the volume printed no number of free blocks: {output:?}")
         })?,
     })
-}
-
-fn prefixed<'text>(text: &'text str, prefix: &'static str) -> impl Iterator<Item = &'text str> {
-    text.lines()
-        .filter_map(move |line| line.strip_prefix(prefix))
 }
 
 /// Returns the free bytes in a line of `df -Pk`: the number before the percentage.
@@ -370,28 +378,8 @@ async fn list_files(
     Ok((out, exit))
 }
 
-async fn hash_files(
-    volumes: &VolumeAccess,
-    member: &str,
-    meter: &dyn Meter,
-) -> Result<BTreeMap<String, Digest>> {
-    let Some(data) = volumes.open(member).await? else {
-        return Ok(BTreeMap::new());
-    };
-    let (out, exit) = list_files(&data, FILES, meter).await?;
-    listing::parse_files(&out, &exit)
-}
-
 /// Removes files, then the directories above them that are empty.
-async fn remove_files(
-    volumes: &VolumeAccess,
-    member: &str,
-    paths: &[String],
-    armed: &Armed,
-) -> Result<()> {
-    let Some(data) = volumes.open(member).await? else {
-        return Ok(());
-    };
+async fn remove_files(data: &DataDirectory, paths: &[String], armed: &Armed) -> Result<()> {
     let directories = parent_directories(paths);
     let files: Vec<&str> = paths.iter().map(String::as_str).collect();
     // Lower ones first: they sort after those above them.
@@ -460,10 +448,8 @@ async fn read_file(volumes: &VolumeAccess, member: &str, path: &str) -> Result<O
     let Some(data) = volumes.open(member).await? else {
         return Ok(None);
     };
-    let (exit, file) = data
-        .shell
-        .run_to_exit(READ_ENTRY, &[&data.path, path], b"")
-        .await?;
+    let args = [&data.path, path];
+    let (exit, file) = data.shell.run_to_exit(READ_ENTRY, &args, b"").await?;
     if exit.code == ABSENT {
         return Ok(None);
     }
@@ -483,18 +469,16 @@ pub(crate) async fn move_raft_aside(
 ) -> Result<()> {
     let plain = |character: char| character.is_ascii_alphanumeric() || "-_.".contains(character);
     if label.is_empty() || !label.chars().all(plain) {
-        return Err(Error::Refused(format!(
+        bail!(
             "{label:?} cannot be part of a directory's name; use letters, digits, '-', '_' and '.'"
-        )));
+        );
     }
     change_data(volumes, member, MOVE_RAFT_ASIDE, label, armed).await
 }
 
 fn require_data(member: &str, data: Option<DataDirectory>) -> Result<DataDirectory> {
     data.ok_or_else(|| {
-        Error::Refused(format!(
-            "{member} has no data volume: its PVC does not exist or is not bound"
-        ))
+        refused!("{member} has no data volume: its PVC does not exist or is not bound")
     })
 }
 
