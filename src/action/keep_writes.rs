@@ -14,9 +14,9 @@ use secrecy::SecretSlice;
 use tokio::sync::Mutex;
 
 use self::checks::list_stores;
-use self::staging::{check_manifest, plan_staging};
+use self::staging::{check_manifest, check_space, plan_staging};
 use super::prelude::*;
-use super::support::cluster::{await_active_member, rollback_label, start_cluster};
+use super::support::cluster::{await_active_member, rollback_label, start_majority};
 use super::support::cluster_copy::save_verified_snapshot;
 use super::support::release::keep_reconcilers_suspended;
 use super::support::run_files::{RETURNED_FILES, hash_run_file};
@@ -46,7 +46,7 @@ impl KeepWrites {
             let leader = await_active_member(ctx).await?;
             save_verified_snapshot(ctx, &leader, &keys.token, &path).await?;
             let Some(armed) = armed else {
-                return self.convert(ctx, DigestList::default()).await.map(drop);
+                return check_space(ctx, &self.convert(ctx, DigestList::default()).await?).await;
             };
             *self.staged.lock().await = self.stage(ctx, armed).await?;
             let sha256 = hash_run_file(&path).await?;
@@ -131,11 +131,10 @@ impl Action for KeepWrites {
         let (mut stores, aside) = (list_stores(ctx).await?, name_old_data(ctx));
         let replaced = self.replace_data(ctx, &stores, &armed).await;
         discard_copies(ctx, replaced.is_err().then_some(&armed)).await;
-        if replaced.as_ref().is_err_and(|it| !it.is_transient()) {
+        if replaced.is_err() {
             let note = "the stores are unchanged: starting the members on Raft again";
             ctx.note(Level::Warn, note);
-            let started = async { start_cluster(ctx, &Keys::find_old(ctx).await?, &armed).await };
-            if let Err(error) = started.await {
+            if let Err(error) = start_majority(ctx, &armed).await {
                 ctx.note(Level::Warn, error.to_string());
             }
         }

@@ -47,7 +47,8 @@ const OWN: [&str; 6] = [
     "ask-keys",
 ];
 /// Flags that also hold for machines that join.
-const SHARED: [&str; 11] = [
+const SHARED: [&str; 12] = [
+    "keep-writes",
     "all",
     "no-snapshot",
     "yes",
@@ -379,10 +380,9 @@ impl Hosts<'_> {
             .map(str::to_owned)
             .to_vec();
         words.extend(self.server.iter().chain(self.run).cloned());
-        let keeps = |it: &&String| *it == "--keep-writes" || it.starts_with("--seal-key-file");
-        if *machine == self.machines[0] {
-            words.extend(self.flags.iter().filter(keeps).cloned());
-        }
+        let has_key = |it: &str| it.starts_with("--seal-key-file") && *machine == self.machines[0];
+        let keeps = |it: &&String| *it == "--keep-writes" || has_key(it);
+        words.extend(self.flags.iter().filter(keeps).cloned());
         machine.read(&words, self.keys.as_ref()).map(drop)
     }
 

@@ -29,6 +29,10 @@ impl RunSession {
             Request::Version(_) | Request::Keys(_) => None,
         });
         engine.ctx.keep_writes(seal);
+        // A machine that has joined only leaves the cluster. The first one keeps the writes.
+        if engine.ctx.cluster_address.is_some() {
+            return engine.roll_back(options).await;
+        }
         let keep = self.chain.keep.clone().unwrap_or_default();
         engine.keep_writes(&keep, options.dry_run).await
     }

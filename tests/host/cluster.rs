@@ -255,6 +255,8 @@ fn full_three_machines_return_to_the_first_with_their_writes() {
     let mut writes = crate::later_writes::LaterWrites::prepare(&call, &[""]);
     machines.baoctl(&["migrate-raft"]);
     writes.write(&call);
+    // Each machine then has a later run.
+    machines.baoctl(&["repair"]);
     machines.baoctl(&["rollback", "--keep-writes"]);
     writes.assert_kept(&call, "file");
 }

@@ -37,6 +37,21 @@ pub(super) fn check_manifest(wanted: &DigestList, found: &DigestList) -> Result<
     Ok(())
 }
 
+/// Refuses files that would fill the volume, and so stop the member that serves from it.
+pub(super) async fn check_space(ctx: &Context, files: &DigestList) -> Result<()> {
+    let StagedData {
+        member, archive, ..
+    } = plan_staging(ctx)?;
+    let bytes = archive.metadata().map_or(0, |it| it.len());
+    let needed = HumanBytes(2 * bytes + ENTRY_OVERHEAD * files.len() as u64);
+    let free = HumanBytes(ctx.platform.volume(&member).await?.free_bytes);
+    ensure!(
+        free.0 > needed.0,
+        "the volume of {member} has {free} free, and needs {needed}: enlarge it"
+    );
+    Ok(())
+}
+
 impl KeepWrites {
     /// Brings the staged directory up to date, compares it, and returns its manifest.
     pub(super) async fn stage(&self, ctx: &Context, armed: &Armed) -> Result<DigestList> {
@@ -45,14 +60,7 @@ impl KeepWrites {
         let (platform, first, name) = (&ctx.platform, &staged.member, &staged.directory);
         if base.is_empty() {
             platform.remove_raft_aside(first, name, armed).await?;
-            // A full volume would stop the member that serves from it.
-            let bytes = staged.archive.metadata().map_or(0, |it| it.len());
-            let needed = HumanBytes(2 * bytes + ENTRY_OVERHEAD * wanted.len() as u64);
-            let free = HumanBytes(platform.volume(first).await?.free_bytes);
-            ensure!(
-                free.0 > needed.0,
-                "the volume of {first} has {free} free, and needs {needed}: enlarge it"
-            );
+            check_space(ctx, &wanted).await?;
         }
         let gone = base.keys().filter(|key| wanted.get(key).is_none());
         staged.removed = gone.map(|key| key_to_path(&key)).try_collect()?;

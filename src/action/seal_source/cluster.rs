@@ -1,14 +1,12 @@
 //! A cluster in another release: all its members stop, and a rollback starts them.
 
-use futures_util::future::join_all;
-
 use super::server::prepare_source;
 use super::shared::{
     check_can_seal, describe_reads, end_outage, evidence, observe_unsealed, read_member,
 };
 use crate::action::prelude::*;
 use crate::action::support::cluster::{
-    active_member, await_active_member, call_each, outage_end_mark, unseal_node,
+    active_member, await_active_member, call_each, outage_end_mark, start_majority,
 };
 use crate::action::support::sealed_copy::copy_before_seal;
 use crate::check::find_source_reconcilers;
@@ -72,7 +70,7 @@ impl Action for StopCluster {
         let source: Source = ctx.fact()?;
         prepare_source(ctx, &ctx.first()?, source.storage, &armed).await?;
         let end = outage_end_mark(ctx, &ctx.platform.members(), Some(&source.cluster_id)).await?;
-        let leader = start_source_cluster(ctx, &armed).await?;
+        let leader = start_majority(ctx, &armed).await?;
         end_outage(ctx, &leader, end, &armed).await?;
         Ok(format!(
             "{leader} leads the source again, with its data as it was"
@@ -106,28 +104,4 @@ async fn check_source_can_stop(ctx: &Context) -> Result<()> {
          meanwhile. Nothing was stopped. Resume, so that baoctl counts them again"
     );
     Ok(())
-}
-
-/// Starts and unseals every member of the source until one leads, and returns that one.
-///
-/// One on a dead node does not keep the others from serving.
-async fn start_source_cluster(ctx: &Context, armed: &Armed) -> Result<String> {
-    let (keys, members) = (Keys::find_old(ctx).await?, ctx.platform.members());
-    let start = async |member: &String| {
-        // One that runs may be about to end, because it was scaled away.
-        ctx.platform.start_server(member, armed).await?;
-        unseal_node(ctx, ctx.node(member)?.as_ref(), &keys, armed).await
-    };
-    let started = join_all(members.iter().map(start)).await;
-    let mut failed = members.iter().zip(started);
-    let failed = failed.find_map(|(member, it)| Some((member, it.err()?)));
-    match (await_active_member(ctx).await, failed) {
-        (Ok(leader), Some((member, why))) => {
-            let note = format!("{leader} leads, but {member} does not serve: {why}");
-            ctx.note(Level::Warn, note);
-            Ok(leader)
-        }
-        (Err(_), Some((_, why))) => Err(why),
-        (leader, None) => leader,
-    }
 }

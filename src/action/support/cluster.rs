@@ -219,6 +219,30 @@ pub async fn start_cluster(ctx: &Context, keys: &Keys, armed: &Armed) -> Result<
     await_active_member(ctx).await
 }
 
+/// Starts and unseals every member until one leads, and returns that one.
+///
+/// One on a dead node does not keep the others from serving.
+pub async fn start_majority(ctx: &Context, armed: &Armed) -> Result<String> {
+    let (keys, members) = (Keys::find_old(ctx).await?, ctx.platform.members());
+    let start = async |member: &String| {
+        // One that runs may be about to end, because it was scaled away.
+        ctx.platform.start_server(member, armed).await?;
+        unseal_node(ctx, ctx.node(member)?.as_ref(), &keys, armed).await
+    };
+    let started = join_all(members.iter().map(start)).await;
+    let mut failed = members.iter().zip(started);
+    let failed = failed.find_map(|(member, it)| Some((member, it.err()?)));
+    match (await_active_member(ctx).await, failed) {
+        (Ok(leader), Some((member, why))) => {
+            let note = format!("{leader} leads, but {member} does not serve: {why}");
+            ctx.note(Level::Warn, note);
+            Ok(leader)
+        }
+        (Err(_), Some((_, why))) => Err(why),
+        (leader, None) => leader,
+    }
+}
+
 /// Returns true if a follower tries another cluster's key on its leader's challenge.
 ///
 /// It does so for ever, takes no other key and answers nothing. It holds no data yet.
