@@ -149,6 +149,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l keys-file
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data: the namespace, the unit or container of a host, or `local`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l source -d 'Move this release, which is on PostgreSQL, to the empty release that --release names' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads. The run checks first that it can change it, and commits the change to a new branch at its end; see `baoctl land`' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l cluster-dir -d 'Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l from-snapshot -r -F
@@ -162,6 +163,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l json -d '
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -s q -l quiet -d 'Print only failures and the summary'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -s v -l verbose -d 'Print each call and more details'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l accept-single-backup -d 'Continue with the run\'s own backup alone, although Velero or a driver with VolumeSnapshots could make another'
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l take-services -d 'Let the Services of that release lead to the new one afterwards'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l lose-data
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l vault -d 'Release of the Vault, as `helm list` names it, or the name of a Deployment' -r
@@ -417,6 +419,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -s v -l verbose -d
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l lose-data -d 'Accept the loss of the source\'s data'
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l no-sops-file -d 'Write the new keys to no `sops` file'
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l seal-key-file -d 'File or pipe with the key of a `static` seal, for --keep-writes' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l export -d 'Save a Raft snapshot of the new cluster to this file first. The old server lacks what clients wrote since. If they write until the members stop, FILE.last has that too' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l platform -d 'Platform of the server [default: the one that the other flags are for, else local]' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
@@ -443,6 +446,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l keys-command 
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data: the namespace, the unit or container of a host, or `local`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l dry-run -d 'Print each call and change nothing'
+complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l keep-writes -d 'Undo `migrate-raft` with today\'s data and keys, also after later runs: no write is lost'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l lose-writes -d 'Accept the loss of what clients wrote to the new cluster, and save nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l from-cluster -d 'Take over a run that was started on another machine, with the journal copy in the Kubernetes cluster'
@@ -859,7 +863,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and not __fish_s
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and not __fish_seen_subcommand_from inspect verify convert diff list get help" -f -a "inspect" -d 'Verify a snapshot and show what it contains'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and not __fish_seen_subcommand_from inspect verify convert diff list get help" -f -a "verify" -d 'Verify checksums, sizes, order and end of a snapshot'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and not __fish_seen_subcommand_from inspect verify convert diff list get help" -f -a "convert" -d 'Convert the data directory of a sealed or stopped server to a snapshot'
-complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and not __fish_seen_subcommand_from inspect verify convert diff list get help" -f -a "diff" -d 'Compare two snapshots or data directories by entry'
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and not __fish_seen_subcommand_from inspect verify convert diff list get help" -f -a "diff" -d 'Compare two snapshots or data directories by entry, or with keys by KV secret'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and not __fish_seen_subcommand_from inspect verify convert diff list get help" -f -a "list" -d 'List KV mounts, secrets or versions in a snapshot or data directory, without a server'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and not __fish_seen_subcommand_from inspect verify convert diff list get help" -f -a "get" -d 'Print a KV secret from a snapshot or data directory, without a server'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and not __fish_seen_subcommand_from inspect verify convert diff list get help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
@@ -869,7 +873,12 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from convert" -l out -d 'The snapshot to write. It appears when it is complete' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from convert" -l graft -d 'Snapshot to take `core/raft/tls` from' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from convert" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from diff" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from diff" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from diff" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from diff" -l seal-key-file -d 'File or pipe with the key of a `static` seal: 32 bytes, or those in hex or base64' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from diff" -l json -d 'Print one JSON object'
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from diff" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from diff" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from list" -l mount -d 'The mount that PATH is relative to' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from list" -l namespace -l ns -d 'The OpenBao namespace that paths are relative to [default: `$BAO_NAMESPACE`]' -r
@@ -902,7 +911,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from help" -f -a "inspect" -d 'Verify a snapshot and show what it contains'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from help" -f -a "verify" -d 'Verify checksums, sizes, order and end of a snapshot'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from help" -f -a "convert" -d 'Convert the data directory of a sealed or stopped server to a snapshot'
-complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from help" -f -a "diff" -d 'Compare two snapshots or data directories by entry'
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from help" -f -a "diff" -d 'Compare two snapshots or data directories by entry, or with keys by KV secret'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from help" -f -a "list" -d 'List KV mounts, secrets or versions in a snapshot or data directory, without a server'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from help" -f -a "get" -d 'Print a KV secret from a snapshot or data directory, without a server'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
@@ -957,7 +966,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and __fish_seen_subcommand_from snapshot" -f -a "inspect" -d 'Verify a snapshot and show what it contains'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and __fish_seen_subcommand_from snapshot" -f -a "verify" -d 'Verify checksums, sizes, order and end of a snapshot'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and __fish_seen_subcommand_from snapshot" -f -a "convert" -d 'Convert the data directory of a sealed or stopped server to a snapshot'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and __fish_seen_subcommand_from snapshot" -f -a "diff" -d 'Compare two snapshots or data directories by entry'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and __fish_seen_subcommand_from snapshot" -f -a "diff" -d 'Compare two snapshots or data directories by entry, or with keys by KV secret'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and __fish_seen_subcommand_from snapshot" -f -a "list" -d 'List KV mounts, secrets or versions in a snapshot or data directory, without a server'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and __fish_seen_subcommand_from snapshot" -f -a "get" -d 'Print a KV secret from a snapshot or data directory, without a server'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and __fish_seen_subcommand_from runbook" -f -a "list" -d 'List the built-in runbooks'

@@ -15,11 +15,9 @@ impl KeepWrites {
     /// Refuses a run whose rollback cannot keep writes. Returns true if that needs the seal's key.
     pub(crate) fn check_run(ctx: &Context) -> Result<bool> {
         let storage = ctx.fact::<Source>()?.storage;
-        // An external storage counts as `file`, and has this stanza.
-        let is_on_volume = |it: Release| it.find_stanza("storage").is_none();
         let is_moved = ctx.origin() == DataOrigin::Server && !ctx.has_action(STORE_KEYS);
         ensure!(
-            is_moved && is_on_volume(ctx.fact()?) && ctx.other_cluster().is_none(),
+            is_moved && !ctx.has_external_storage() && ctx.other_cluster().is_none(),
             "--keep-writes returns only to a server that ran on `file` or `pebbledb` until `migrate-raft`"
         );
         match ctx.auto_seal().filter(|_| storage == StorageKind::File) {
