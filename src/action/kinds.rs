@@ -508,6 +508,10 @@ mod tests {
     #[test]
     fn each_kind_has_the_name_that_runbooks_use() {
         for name in KINDS.iter().map(|it| it.name) {
+            if Property::Unlisted.is_of(name) {
+                assert_eq!(ActionSpec::Part { part: name.into() }.kind(), name);
+                continue;
+            }
             match serde_json::from_value::<ActionSpec>(serde_json::json!({name: {}})) {
                 Ok(action) => assert_eq!(action.kind(), name),
                 Err(error) => assert!(error.to_string().contains("missing field"), "{error}"),
