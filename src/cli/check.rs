@@ -43,6 +43,7 @@ pub struct Args {
     runbook: RunbookArgs,
     /// Check the move of this release of HashiCorp Vault to the target, for `baoctl migrate-vault`
     #[arg(long, value_name = "RELEASE", conflicts_with = "from_snapshot")]
+    #[arg(visible_alias = "source")]
     vault: Option<String>,
     #[command(flatten)]
     snapshot: SnapshotArgs,

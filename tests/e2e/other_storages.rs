@@ -96,6 +96,12 @@ fn start(case: &str, manifest: &str, secret: &str) -> Release {
     let (manifest, _) = manifest.split_once("  volumeClaimTemplates").unwrap();
     let manifest = manifest.replace("- {name: data, mountPath: /vault/data}", "");
     cluster().apply(&namespace, &manifest.replace("replicas: 1", "replicas: 2"));
+    let selector = json!({"app.kubernetes.io/name": "vault", "vault-active": "true"});
+    let active = json!({
+        "apiVersion": "v1", "kind": "Service", "metadata": {"name": "vault-active"},
+        "spec": {"selector": selector, "ports": [{"port": 8200}]},
+    });
+    cluster().apply(&namespace, &active.to_string());
     let release = Release::fill(namespace, "vault-0", kind);
     unseal_followers(&release, 2);
     release
@@ -140,6 +146,12 @@ fn move_with_client(release: &Release, migrate: &[&str]) -> Figures {
     let outage = run(release, &["resume"]).expect(0).expect_parity();
     let gap = client.end();
     release.verify();
+    assert_eq!(
+        read_selector(release, "vault-active"),
+        read_selector(release, "vault")
+    );
+    let refusal = run(release, &["rollback", "--keep-writes"]).expect(5).text;
+    assert!(refusal.contains("returns only to a server"), "{refusal}");
 
     release.kubectl(&["scale", "statefulset", "vault", "--replicas=1"]);
     wait_for("the old server to refuse its storage", || {
@@ -153,8 +165,13 @@ fn move_with_client(release: &Release, migrate: &[&str]) -> Figures {
     }
 }
 
+fn read_selector(release: &Release, service: &str) -> String {
+    release.kubectl(&["get", "service", service, "-ojsonpath={.spec.selector}"])
+}
+
 fn roll_back(release: &Release, storage: &str, args: &[&str]) {
     run(release, args).expect(0);
+    assert!(read_selector(release, "vault-active").contains("vault-active"));
     for api in ["vault-0", "vault-1"].map(|it| release.api(it)) {
         assert_eq!(api.seal_status()["storage_type"], storage);
         wait_for("the old data", || {

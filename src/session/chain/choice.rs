@@ -31,6 +31,11 @@ impl Chain {
     /// Selects a run. Fails only for a name that fits none, or several.
     pub(crate) fn select(&mut self, choice: &Choice) -> Result<(), String> {
         let run = match &choice.name {
+            // `migrate-raft --source` starts such a run.
+            Some(name) if name == "migrate-raft" && choice.keep.is_some() => {
+                let beside = |why| self.find_named("migrate-vault").or(Err(why));
+                Some(self.find_named(name).or_else(beside)?)
+            }
             Some(name) => Some(self.find_named(name)?),
             None => self.find_default(choice.purpose),
         };

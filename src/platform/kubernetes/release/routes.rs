@@ -30,7 +30,7 @@ impl KubernetesPlatform {
         let all = call("listing Services", services.list(&ListParams::default())).await?;
         Ok(all
             .iter()
-            .filter_map(|it| client_service(it, &set))
+            .filter_map(|it| client_service(it, &set, self.successor.is_some()))
             .collect())
     }
 
@@ -79,17 +79,26 @@ fn selector_before(service: &Service) -> Labels {
 }
 
 /// Returns the service if it selects every pod of the StatefulSet, or did before the run.
-fn client_service(service: &Service, set: &StatefulSet) -> Option<ClientService> {
+///
+/// If the release `is_replaced`, also those of its leader and its standbys: an Ingress leads there.
+fn client_service(
+    service: &Service,
+    set: &StatefulSet,
+    is_replaced: bool,
+) -> Option<ClientService> {
     let spec = service.spec.as_ref()?;
     if spec.cluster_ip.as_deref() == Some("None") {
         return None;
     }
     let labels = pod_labels(set);
-    let selector = selector_before(service);
+    let mut selector = selector_before(service);
     // An upgrade of the release returns the selector, and leaves the annotations.
     let is_changed = spec.selector.as_ref() != Some(&selector);
     let only = service.annotations().get(ROUTED).cloned();
     let only = only.filter(|_| is_changed);
+    selector.retain(|key, _| {
+        !(is_replaced && ["vault-active", "openbao-active"].contains(&key.as_str()))
+    });
     let selects_all = !selector.is_empty()
         && selector
             .iter()
@@ -117,7 +126,7 @@ mod tests {
             let metadata = json!({"name": "bao", "annotations": annotations,
                 "managedFields": [{"manager": "helm", "operation": "Apply"}]});
             let service = json!({"metadata": metadata, "spec": spec});
-            client_service(&serde_json::from_value(service).unwrap(), &set).map(|it| it.only)
+            client_service(&serde_json::from_value(service).unwrap(), &set, false).map(|it| it.only)
         };
         assert_eq!(find(json!({"selector": {"app": "bao"}})), Some(None));
         let narrowed = json!({"selector": {"app": "bao", POD_NAME: "bao-0"}});
