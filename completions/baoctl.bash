@@ -519,7 +519,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__check)
-            opts="-n -q -v -h --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --vault --from-snapshot --cluster-id --cluster-dir --keys-file --keys-command --keys-fd --ask-keys --json --quiet --verbose --repo --help"
+            opts="-n -q -v -h --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --source --vault --from-snapshot --cluster-id --cluster-dir --keys-file --keys-command --keys-fd --ask-keys --json --quiet --verbose --repo --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -598,6 +598,10 @@ _baoctl() {
                     return 0
                     ;;
                 --vault)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --source)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
