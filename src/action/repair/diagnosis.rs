@@ -73,6 +73,9 @@ pub(super) async fn open_members(
                     platform.has_controller() || platform.volume(&member).await?.raft_files,
                     "it has no store"
                 );
+            }
+            // One that runs may be starting, or about to end again.
+            if !ctx.reports(&member, |_| true).await? {
                 platform.start_server(&member, armed).await?;
             }
             open_server(ctx, ctx.node(&member)?.as_ref(), &keys, false, armed).await
@@ -160,7 +163,10 @@ async fn examine_followers(ctx: &Context, leader: &dyn Node, found: &mut Diagnos
 
 /// Refuses a member whose files cannot move aside. It has to be replaced before the run stops any.
 async fn check_volume(ctx: &Context, member: &str, is_needed: bool) -> Result<()> {
-    let why = match ctx.platform.volume(member).await {
+    // A container that has just ended still counts as running for a moment.
+    let observe = async || Ok(Readiness::Ready(ctx.platform.volume(member).await?));
+    let (limit, pause) = (Duration::from_secs(30), Duration::from_secs(1));
+    let why = match ctx.wait_for("its volume", limit, pause, observe).await {
         Ok(volume) if volume.exists || !is_needed => return Ok(()),
         Ok(_) => "it does not exist".to_owned(),
         Err(error) => error.to_string(),
