@@ -83,6 +83,13 @@ impl Platform {
             .run(&["backup", "--schedule=yearly", "--yes", repository])
             .expect(0);
         self.merge();
+        // No kustomization.yaml is beside the release, which leaves a manual step.
+        assert!(
+            self.git(&["log", "-1"])
+                .contains("check that something applies")
+        );
+        self.shell(r"sed -i '/^resources:/a\  - openbao/openbao-raft-backup.yaml' infrastructure/kustomization.yaml");
+        self.git(&["commit", "--quiet", "-am", "list"]);
         self.publish();
         wait_for("Flux to apply the schedule", || {
             let labels = &self.get("cronjob/openbao-raft-backup")["metadata"]["labels"];
