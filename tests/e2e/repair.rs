@@ -6,8 +6,11 @@ use crate::client::Client;
 use crate::cluster::{cluster, wait_for};
 use crate::figures::Figures;
 use crate::operator::in_action;
-use crate::release::{Kind, PLAIN, Release};
+use crate::release::{Kind, PLAIN, Release, is_running};
 use crate::rolling::{await_serving, run};
+
+const HOLD: &str = r#"{"metadata": {"finalizers": ["example.com/hold"]}}"#;
+const RELEASE: &str = r#"{"metadata": {"finalizers": null}}"#;
 
 pub fn damage_store(release: &Release, member: &str) {
     let script = "cd /openbao/data && yes | head -c 16384 >broken && mv broken vault.db";
@@ -16,15 +19,29 @@ pub fn damage_store(release: &Release, member: &str) {
 }
 
 /// Deletes the volumes of all members but the leader, which has applied each acknowledged write.
+///
+/// An empty pod that finds the leader still active joins by itself, and the quorum returns. So a
+/// finalizer holds the old PVCs, and with them the new pods, until the leader has stepped down.
 fn lose_followers(release: &Release) {
-    let mut lost = release.members().to_vec();
-    lost.retain(|it| release.health_status(it) != Some(200));
+    let leads = |it: &String| release.health_status(it) == Some(200);
+    let (leader, lost): (Vec<_>, Vec<_>) = release.members().into_iter().partition(leads);
     assert_eq!(lost.len(), 2);
-    for member in &lost {
-        release.kubectl(&["delete", "pvc", &format!("data-{member}"), "--wait=false"]);
-    }
+    let change_pvcs = |words: &[&str]| {
+        for member in &lost {
+            release.kubectl(&[words, &[&format!("pvc/data-{member}")]].concat());
+        }
+    };
+    change_pvcs(&["patch", "-p", HOLD]);
+    change_pvcs(&["delete", "--wait=false"]);
     release.kubectl(&["delete", "pod", &lost[0], &lost[1]]);
+    wait_for("the leader to step down", || {
+        matches!(release.health_status(&leader[0]), Some(429 | 473 | 503))
+    });
+    change_pvcs(&["patch", "-p", RELEASE]);
     cluster().renew_volumes();
+    wait_for("an empty member", || {
+        is_running(&release.namespace, &lost[0])
+    });
 }
 
 /// Lets another member than the first lead.

@@ -5,7 +5,8 @@ use crate::machine::{Container, assert_ends};
 use crate::unit::{LOG_IN, LOST, WRITER};
 
 const DAMAGE: &str = "systemctl stop openbao; yes | head -c 16384 >/opt/openbao/data/vault.db";
-const LOSE_DISK: &str = "systemctl stop openbao; find /opt/openbao/data -mindepth 1 -delete; systemctl start --no-block openbao";
+const LOSE_DISK: &str = "systemctl stop openbao; find /opt/openbao/data -mindepth 1 -delete";
+const STATUS: &str = "bao status -tls-skip-verify -address=https://127.0.0.1:8200";
 
 /// Starts a cluster with a client on its second machine.
 fn start_cluster() -> Machines {
@@ -19,12 +20,28 @@ fn start_cluster() -> Machines {
 
 /// Returns all machines but the leader, which has applied each acknowledged write.
 fn list_followers(machines: &Machines) -> Vec<&Container> {
-    let status = "bao status -tls-skip-verify -address=https://127.0.0.1:8200";
     let all = machines.machines.iter();
     let followers: Vec<_> = all
-        .filter(|it| it.shell(status).contains("standby"))
+        .filter(|it| it.shell(STATUS).contains("standby"))
         .collect();
     assert_eq!(followers.len(), 2);
+    followers
+}
+
+/// Runs a script that stops each follower, and waits until the leader has stepped down.
+///
+/// Until then, an empty server could join it by itself.
+fn lose_quorum<'a>(machines: &'a Machines, script: &str) -> Vec<&'a Container> {
+    let followers = list_followers(machines);
+    for machine in &followers {
+        machine.shell(script);
+    }
+    let wait = format!(
+        "while systemctl -q is-active openbao && ! {STATUS} | grep -q standby; do sleep 0.3; done"
+    );
+    for machine in &machines.machines {
+        machine.shell(&format!("timeout 180 sh -c '{wait}'"));
+    }
     followers
 }
 
@@ -54,8 +71,8 @@ fn damaged_store_and_two_lost_disks_are_repaired() {
     repair_as_printed(&machines, "bao-1 is broken");
     // Its unseal script fails on an empty server, and is left out of that start alone.
     machines.machines[0].shell("systemctl show -P ExecStartPost openbao | grep -q unseal-openbao");
-    for machine in list_followers(&machines) {
-        machine.shell(LOSE_DISK);
+    for machine in lose_quorum(&machines, LOSE_DISK) {
+        machine.shell("systemctl start --no-block openbao");
     }
     repair_as_printed(&machines, "the quorum is lost");
     machines.machines[1].shell(&format!("{LOG_IN}\n{LOST}"));
@@ -66,9 +83,7 @@ fn damaged_store_and_two_lost_disks_are_repaired() {
 #[test]
 fn full_repair_of_machines_resumes_after_a_kill_in_each_step() {
     let machines = start_cluster();
-    for machine in list_followers(&machines) {
-        machine.shell(DAMAGE);
-    }
+    lose_quorum(&machines, DAMAGE);
     machines.run_until(&["repair"], Some("recover"), "0");
     machines.baoctl(&["rollback"]);
     for (command, step, wait) in [
