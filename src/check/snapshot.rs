@@ -22,7 +22,7 @@ use crate::context::{
     CONVERTED_DIRECTORY, Configuration, Context, Result, Snapshot, SnapshotSource, Source, blocking,
 };
 use crate::model::StorageKind;
-use crate::platform::{Platform, RaftSwitch, Release, find_auto_seal};
+use crate::platform::{Platform, RaftSwitch, Release, Volume, find_auto_seal};
 use crate::storage::AUDIT_TABLES;
 use crate::storage::barrier::{Barrier, BarrierError, UNSEAL_KEYS};
 
@@ -375,14 +375,21 @@ pub(super) async fn check_target(
     findings: &mut Findings,
     cluster_id: &str,
 ) -> Result<()> {
-    let existing = find_existing_data(ctx.platform.as_ref(), cluster_id).await?;
-    if existing.is_empty() {
-        findings.pass("snapshot-target-empty", "no member has any data");
-    } else {
+    let (id, platform) = ("snapshot-target-empty", ctx.platform.as_ref());
+    let (mut existing, mut read_all) = (Vec::new(), true);
+    for member in &platform.members() {
+        let volume = findings.read_volume(ctx, member, id).await?;
+        read_all &= volume.is_some();
+        let volume = volume.unwrap_or_default();
+        existing.extend(describe_data(platform, member, &volume, cluster_id).await?);
+    }
+    if !existing.is_empty() {
         let why = existing.join("; ");
         let hint = "baoctl does not restore over existing data. If you do not need it any more, stop the members and move `vault.db`, \
              `raft/`, the data directory and the files of a store away";
-        findings.fail("snapshot-target-empty", why, hint);
+        findings.fail(id, why, hint);
+    } else if read_all {
+        findings.pass(id, "no member has any data");
     }
     Ok(())
 }
@@ -392,39 +399,51 @@ pub async fn find_existing_data(platform: &dyn Platform, own: &str) -> Result<Ve
     let mut found = Vec::new();
     for member in platform.members() {
         let volume = platform.volume(&member).await?;
-        if volume.file_data {
-            found.push(format!("{member} has a data directory of file storage"));
-        }
-        let status = match platform.instance(&member).await? {
-            Some(_) => Some(platform.node(&member)?.seal_status().await?),
-            None => None,
-        };
-        let is_unused = |status: &SealStatus| {
-            status.storage_type == StorageKind::Pebbledb.name() && !status.initialized
-        };
-        // A server creates the store as soon as it starts.
-        if volume.pebbledb_data && !status.as_ref().is_some_and(is_unused) {
-            found.push(format!("{member} has a pebbledb store"));
-        }
-        // A Raft server creates the files as soon as it starts, and its status describes them.
-        let raft_files = match &status {
-            Some(status) if status.storage_type == StorageKind::Raft.name() => None,
-            Some(status) => Some(format!(
-                "{member} runs on {} storage, but has Raft files that a Raft server would open",
-                status.storage_type
-            )),
-            None => Some(format!("{member} has Raft files")),
-        };
-        found.extend(raft_files.filter(|_| volume.raft_files));
-        let Some(status) = status else {
-            continue;
-        };
-        found.push(match status.cluster_id {
-            Some(id) if id == own => format!("{member} serves the cluster that the snapshot is of"),
-            Some(id) => format!("{member} serves another cluster, {id}"),
-            None if status.initialized => format!("{member} is initialised and sealed"),
-            None => continue,
-        });
+        found.extend(describe_data(platform, &member, &volume, own).await?);
     }
+    Ok(found)
+}
+
+/// Describes the data on a member's volume, and that of its server.
+async fn describe_data(
+    platform: &dyn Platform,
+    member: &str,
+    volume: &Volume,
+    own: &str,
+) -> Result<Vec<String>> {
+    let mut found = Vec::new();
+    if volume.file_data {
+        found.push(format!("{member} has a data directory of file storage"));
+    }
+    let status = match platform.instance(member).await? {
+        Some(_) => Some(platform.node(member)?.seal_status().await?),
+        None => None,
+    };
+    let is_unused = |status: &SealStatus| {
+        status.storage_type == StorageKind::Pebbledb.name() && !status.initialized
+    };
+    // A server creates the store as soon as it starts.
+    if volume.pebbledb_data && !status.as_ref().is_some_and(is_unused) {
+        found.push(format!("{member} has a pebbledb store"));
+    }
+    // A Raft server creates the files as soon as it starts, and its status describes them.
+    let raft_files = match &status {
+        Some(status) if status.storage_type == StorageKind::Raft.name() => None,
+        Some(status) => Some(format!(
+            "{member} runs on {} storage, but has Raft files that a Raft server would open",
+            status.storage_type
+        )),
+        None => Some(format!("{member} has Raft files")),
+    };
+    found.extend(raft_files.filter(|_| volume.raft_files));
+    let Some(status) = status else {
+        return Ok(found);
+    };
+    found.push(match status.cluster_id {
+        Some(id) if id == own => format!("{member} serves the cluster that the snapshot is of"),
+        Some(id) => format!("{member} serves another cluster, {id}"),
+        None if status.initialized => format!("{member} is initialised and sealed"),
+        None => return Ok(found),
+    });
     Ok(found)
 }

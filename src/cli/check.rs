@@ -41,7 +41,7 @@ pub struct Args {
     target: TargetArgs,
     #[command(flatten)]
     runbook: RunbookArgs,
-    /// Check the move of this release of HashiCorp Vault to the target, for `baoctl migrate-vault`
+    /// Check the move of this other release to the target: a HashiCorp Vault, or an OpenBao on PostgreSQL
     #[arg(long, value_name = "RELEASE", conflicts_with = "from_snapshot")]
     #[arg(visible_alias = "source")]
     vault: Option<String>,

@@ -48,6 +48,13 @@ pub fn full_two_servers_on_postgresql_move_and_roll_back() -> Figures {
     assert!(text.contains("two copies of the storage differ"), "{text}");
     database.query("drop function noise cascade; delete from openbao_kv_store where key = 'noise'");
     roll_back(&release, "postgresql", &["rollback"]);
+    // The followers' PVCs stay, without pods.
+    let text = release.run(&["check", "--source=vault"]).expect(0).text;
+    assert!(
+        text.contains("cannot read the volume of openbao-1"),
+        "{text}"
+    );
+    assert!(!text.contains("no member has any data"), "{text}");
 
     let figures = move_with_client(&release, &migrate);
     // Tables in the wrong layout show at the second unseal.

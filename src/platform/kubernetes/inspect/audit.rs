@@ -24,7 +24,7 @@ pub(crate) async fn check_audit_space(platform: &KubernetesPlatform) -> Result<F
     for file in audit_files(platform).await? {
         // An image without a shell, or a member that is down.
         let Some(percent) = find_space(platform, &member, &file).await else {
-            return Ok(pass("the volume of the audit log cannot be examined"));
+            return Ok(warn_of_unknown_space(&member, &file));
         };
         if let Some(finding) = judge(percent, &file) {
             return Ok(finding);
@@ -64,10 +64,7 @@ pub(super) async fn check_audit_logs(
                     least = least.min(percent);
                     problems.extend(judge(percent, &format!("{file} of {member}")));
                 }
-                None => problems.push(warn(
-                    format!("cannot examine the volume of {file} of {member}"),
-                    "watch `kubelet_volume_stats_available_bytes` of its PVC",
-                )),
+                None => problems.push(warn_of_unknown_space(&member, file)),
             }
         }
     }
@@ -77,6 +74,13 @@ pub(super) async fn check_audit_logs(
         )));
     }
     Ok(problems)
+}
+
+fn warn_of_unknown_space(member: &str, file: &str) -> Finding {
+    warn(
+        format!("cannot examine the volume of {file} of {member}"),
+        "watch `kubelet_volume_stats_available_bytes` of its PVC",
+    )
 }
 
 async fn audit_files(platform: &KubernetesPlatform) -> Result<Vec<String>> {
