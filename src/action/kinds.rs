@@ -24,6 +24,8 @@ pub(crate) enum Property {
     Harmless,
     /// It finds problems that `baoctl check` does not.
     Unchecked,
+    /// It finds out what the run has to do. If it fails, a new run follows, with other flags.
+    Diagnosis,
     /// It is newer than the released [`ActionSpec`], which cannot grow: `Part` holds its name.
     Unlisted,
 }
@@ -444,11 +446,12 @@ kinds! { |voters|
     Pause { question, skippable }: "pause", Read, Ordered, []
         => pause::Pause { question, skippable };
 
-    Part { part } by part: "examine-members", Change, Leftover, [Unlisted, Single, Harmless]
+    Part { part } by part: "examine-members", Change, Leftover, [Unlisted, Single, Harmless, Diagnosis]
         => repair::Repair::Examine,
         Prerequisite("preflight", "the release must be on Raft");
 
-    Part { part } by part: "plan-repair", Read, Ordered, [Unlisted] => repair::Repair::Plan,
+    Part { part } by part: "plan-repair", Read, Ordered, [Unlisted, Diagnosis]
+        => repair::Repair::Plan,
         Prerequisite("examine-members", "it needs the diagnosis");
 
     Part { part } by part: "save-stores", Outage, Ordered, [Unlisted, Single] => repair::Repair::Save,

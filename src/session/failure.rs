@@ -17,7 +17,6 @@ use crate::model::{Failure, Finding, Impact, Mode, quote};
 use crate::operation::{RunKind, faster_runbook};
 
 const PREFLIGHT: &str = "preflight";
-const DIAGNOSIS: [&str; 2] = [context::EXAMINE_MEMBERS, "plan-repair"];
 const LOSE_WRITES: [&str; 2] = ["rollback --export FILE", "rollback --lose-writes"];
 const STILL_SERVES: &str = "still-serves";
 const ABANDON_DATA: &str = "abandon-data";
@@ -116,8 +115,7 @@ fn next_commands(
             [keep_writes(), lose_writes(), vec![command("report")]].concat()
         }
         (Error::ExportFailed { .. }, _) => lose_writes(),
-        // A new run examines the members again, and takes other flags.
-        (Error::Action { kind, .. }, _) if DIAGNOSIS.contains(&&**kind) => vec![start()],
+        (Error::Action { kind, .. }, _) if Property::Diagnosis.is_of(kind) => vec![start()],
         // The same keys would fail again.
         _ if needs_other_keys(error) => vec![other_keys],
         _ if error.to_string().ends_with("--seal-key-file") => keep_writes(),
@@ -296,7 +294,7 @@ fn exit_of(error: &Error, has_changes: bool) -> Exit {
         | Error::CleanedUp
         | Error::NothingToRollBack
         | Error::EstimateTooLong { .. } => Exit::Preflight,
-        Error::Action { kind, .. } if kind == PREFLIGHT || DIAGNOSIS.contains(&&**kind) => {
+        Error::Action { kind, .. } if kind == PREFLIGHT || Property::Diagnosis.is_of(kind) => {
             Exit::Preflight
         }
         Error::Conflict { .. } if !has_changes => Exit::Preflight,

@@ -3,7 +3,7 @@
 //! The first member always gets it: a StatefulSet may start no other pod before that one.
 
 use super::diagnosis::find_leader;
-use super::stores::{describe_stores, read_store, read_stores};
+use super::stores::{describe_stores, read_stores};
 use super::{broken_label, is_recovery};
 use crate::action::prelude::*;
 use crate::action::support::cluster::rollback_label;
@@ -51,14 +51,20 @@ fn find_chosen(ctx: &Context) -> Result<MemberStore> {
     chosen.ok_or_else(|| Error::refused("the run has chosen no store"))
 }
 
-/// Returns the Raft index of a stopped member; 0 without a store.
+/// Returns the Raft index of a stopped member; 0 without a store that can be read.
 async fn read_index(ctx: &Context, member: &str) -> Result<u64> {
-    let read = read_store(ctx, member, CLUSTER_SNAPSHOT).await;
-    remove_file(&ctx.file(CLUSTER_SNAPSHOT))?;
-    match read {
+    let (platform, file) = (&ctx.platform, ctx.file(CLUSTER_SNAPSHOT));
+    if !platform.volume(member).await?.raft_files {
+        return Ok(0);
+    }
+    let saved = platform
+        .save_moved_store(member, ".", &file, ctx.meter.as_ref())
+        .await;
+    remove_file(&file)?;
+    match saved {
         // The files of a member that was given up, or half of a move. The new store can be read.
-        Err(Error::Refused { why }) if why.contains("--gone") => Ok(0),
-        read => Ok(read?.map_or(0, |it| it.index)),
+        Err(error) if !error.is_transient() => Ok(0),
+        saved => Ok(saved?.map_or(0, |it| it.index)),
     }
 }
 

@@ -20,8 +20,8 @@ const ROUNDS: [(&str, [Option<&str>; 3]); 2] = [
 impl Hosts<'_> {
     /// Returns the command that is given, or that a machine has a run of, if it works in rounds.
     pub(super) fn find_rolling(&self) -> Result<Option<&'static str>> {
-        let commands = ["upgrade", "migrate-seal", "repair"];
-        let find = |name: &str| commands.into_iter().find(|it| *it == name);
+        let commands = ROUNDS.iter().map(|it| it.0).chain(["repair"]);
+        let find = |name: &str| commands.clone().find(|it| *it == name);
         if !["resume", "rollback"].contains(&self.command) {
             return Ok(find(self.command));
         }
