@@ -186,7 +186,8 @@ impl RunSession {
             }
             RunOutcome::CleanedUp => {
                 self.read_state(|state| note(Level::Info, describe_cleanup(state)));
-                if let Some(message) = self.describe_other_leftovers() {
+                let foreign = self.chain.describe_foreign_copies();
+                for message in itertools::chain(self.describe_other_leftovers(), foreign) {
                     note(Level::Info, message);
                 }
             }

@@ -112,5 +112,9 @@ pub fn full_repair_of_members_that_start_in_order_survives_kills_and_a_rollback(
     client.end();
     release.verify();
     release.expect_helm_agrees();
+    // The first repair was on the first member's old volume.
+    let cleanup = release.with_consent(&["cleanup", "--all", "--grace=0s"]);
+    let said = release.run(&cleanup).expect(0).text;
+    assert!(said.contains("copies of the data stay in"), "{said}");
     Figures::default()
 }

@@ -15,6 +15,7 @@ pub(crate) use self::choice::{Choice, Purpose};
 pub(crate) use self::run::ChainRun;
 use super::OpenTarget;
 use crate::action::KeepWrites;
+use crate::action::cleanup::list_copies_in;
 use crate::model::Target;
 use crate::operation::Profile;
 use crate::platform::kubernetes::read_earlier_copies;
@@ -142,6 +143,17 @@ impl Chain {
     /// Lists the runs that have leftovers to clean up.
     pub(crate) fn list_uncleaned(&self) -> impl Iterator<Item = &ChainRun> {
         self.runs.iter().filter(|it| it.needs_cleanup())
+    }
+
+    /// Names the copies of runs on another server. They may be its last, so no cleanup takes them.
+    pub(super) fn describe_foreign_copies(&self) -> Option<String> {
+        let runs = self.runs.iter().filter(|it| it.is_foreign);
+        let directories = runs.filter_map(|it| it.journal.parent());
+        let filled = directories.filter(|it| !list_copies_in(it).is_empty());
+        let paths = filled.map(Path::display).join(", ");
+        let why = "their runs were on a volume that is gone";
+        (!paths.is_empty())
+            .then(|| format!("copies of the data stay in {paths}, until you remove them: {why}"))
     }
 
     /// Returns what keeps a run from its rollback, as far as the journals show.
