@@ -38,7 +38,7 @@ steps:
 
   - id: migrate
     title: Write the data as a Raft store, start on it and unseal
-    rollback: possible until `baoctl cleanup`; loses what clients write after the unseal (`--export` saves it)
+    rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
     actions:
       - write-store: {}
       - replace-source: {}
@@ -49,7 +49,7 @@ steps:
 
   - id: verify
     title: Compare every entry with the source
-    rollback: possible until `baoctl cleanup`; loses what clients write after the unseal (`--export` saves it)
+    rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
     actions:
       - await-voters: {}
       - compare-configuration: {}
@@ -57,6 +57,6 @@ steps:
 
   - id: finish
     title: Resume the suspended automation
-    rollback: possible until `baoctl cleanup`; loses what clients write after the unseal (`--export` saves it)
+    rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
     actions:
       - resume-automation: {}

@@ -46,7 +46,7 @@ steps:
 
   - id: migrate
     title: Write the data as a Raft store, start on it and unseal
-    rollback: possible until `baoctl cleanup`; loses what clients write after the unseal (`--export` saves it)
+    rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
     actions:
       - write-store: {}
       - replace-source: {}
@@ -57,7 +57,7 @@ steps:
 
   - id: join
     title: Start every member and join it to the leader
-    rollback: possible until `baoctl cleanup`; loses what clients write after the unseal (`--export` saves it)
+    rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
     actions:
       - switch-to-raft: {}
       - await-storage: {storage: raft}
@@ -65,7 +65,7 @@ steps:
 
   - id: unseal
     title: Unseal every member and wait until all of them vote
-    rollback: possible until `baoctl cleanup`; loses what clients write after the unseal (`--export` saves it)
+    rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
     actions:
       - unseal: {members: followers, key: old}
       - route-to-all: {}
@@ -73,7 +73,7 @@ steps:
 
   - id: verify
     title: Compare every entry on every voter with the source
-    rollback: possible until `baoctl cleanup`; loses what clients write after the unseal (`--export` saves it)
+    rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
     manual: [check-clients]
     actions:
       - await-voters: {}
@@ -83,7 +83,7 @@ steps:
 
   - id: finish
     title: Resume the suspended Jobs, test the backup Jobs, and with --repo commit the change to Git
-    rollback: possible until `baoctl cleanup`; loses what clients write after the unseal (`--export` saves it)
+    rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
     manual: [update-git]
     actions:
       - resume-automation: {}

@@ -66,7 +66,7 @@ steps:
 
   - id: restore
     title: Restore the data and unseal it with the old keys
-    rollback: possible until `baoctl cleanup`; loses what clients write after the unseal (`--export` saves it)
+    rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
     actions:
       - restore: {rewind-to: init}
       - unseal: {members: all, key: old}
@@ -75,7 +75,7 @@ steps:
 
   - id: verify
     title: Compare every entry on every voter with the source
-    rollback: possible until `baoctl cleanup`; loses what clients write after the unseal (`--export` saves it)
+    rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
     manual: [check-clients]
     actions:
       - await-voters: {}
@@ -85,7 +85,7 @@ steps:
 
   - id: finish
     title: Resume the suspended Jobs, test the backup Jobs, and with --repo commit the change to Git
-    rollback: possible until `baoctl cleanup`; loses what clients write after the unseal (`--export` saves it)
+    rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
     manual: [update-git]
     actions:
       - resume-automation: {}

@@ -5,19 +5,19 @@
 # it again. One on Raft is not sealed: all its members stop at `seal-source`, and the newest store is copied.
 version: 1
 name: migrate-vault
-title: HashiCorp Vault to an OpenBao release beside it
+title: A Vault or an OpenBao to an OpenBao release beside it
 replicas: 3
 steps:
   - id: backup
-    title: Check everything and back up the live data of the Vault
-    rollback: nothing to undo, the Vault is unchanged
+    title: Check everything and back up the live data of the source
+    rollback: nothing to undo, the source is unchanged
     actions:
       - preflight: {}
       - back-up: {}
 
   - id: test-keys
     title: Test the unseal keys with a trial restore, and preview the switch
-    rollback: removes the run's NetworkPolicy, if it added one; the Vault is unchanged
+    rollback: removes the run's NetworkPolicy, if it added one; the source is unchanged
     actions:
       - read-keys: {}
       - trial-restore: {}
@@ -25,7 +25,7 @@ steps:
       - open-ports: {}
 
   - id: switch
-    title: Start empty Raft members, then stop the Vault and copy its data
+    title: Start empty Raft members, then stop the source and copy its data
     rollback: possible until `baoctl cleanup`, without data loss
     actions:
       - preview-switch: {}
@@ -61,7 +61,7 @@ steps:
       - await-voters: {}
 
   - id: restore
-    title: Restore the data and unseal it with the keys of the Vault
+    title: Restore the data and unseal it with the keys of the source
     rollback: possible until `baoctl cleanup`; loses what clients write after the unseal (`--export` saves it)
     actions:
       - restore: {rewind-to: init}
@@ -71,7 +71,7 @@ steps:
       - delete-temporary-keys: {}
 
   - id: verify
-    title: Compare every entry on every voter with the Vault
+    title: Compare every entry on every voter with the source
     rollback: possible until `baoctl cleanup`; loses what clients write after the unseal (`--export` saves it)
     manual: [check-clients]
     actions:

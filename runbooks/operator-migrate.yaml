@@ -45,7 +45,7 @@ steps:
 
   - id: migrate
     title: Migrate the data to a Raft store and unseal it with the old keys
-    rollback: possible until `baoctl cleanup`; loses what clients write after the unseal (`--export` saves it)
+    rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
     actions:
       - operator-migrate: {}
       - replace-source: {}
@@ -56,7 +56,7 @@ steps:
 
   - id: join
     title: Start every member and join it to the leader
-    rollback: possible until `baoctl cleanup`; loses what clients write after the unseal (`--export` saves it)
+    rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
     actions:
       - switch-to-raft: {}
       - await-storage: {storage: raft}
@@ -64,7 +64,7 @@ steps:
 
   - id: unseal
     title: Unseal every member and wait until all of them vote
-    rollback: possible until `baoctl cleanup`; loses what clients write after the unseal (`--export` saves it)
+    rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
     actions:
       - unseal: {members: followers, key: old}
       - route-to-all: {}
@@ -72,7 +72,7 @@ steps:
 
   - id: verify
     title: Compare every entry on every voter with the source
-    rollback: possible until `baoctl cleanup`; loses what clients write after the unseal (`--export` saves it)
+    rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
     manual: [check-clients]
     actions:
       - await-voters: {}
@@ -82,7 +82,7 @@ steps:
 
   - id: finish
     title: Resume the suspended Jobs, test the backup Jobs, and with --repo commit the change to Git
-    rollback: possible until `baoctl cleanup`; loses what clients write after the unseal (`--export` saves it)
+    rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
     manual: [update-git]
     actions:
       - resume-automation: {}

@@ -71,7 +71,7 @@ steps:
 
   - id: restore
     title: Restore the data and unseal it with the old keys
-    rollback: possible until `baoctl cleanup`; loses what clients write after the unseal (`--export` saves it)
+    rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
     actions:
       - restore: {rewind-to: init}
       - move-namespaces: {rewind-to: init}
@@ -81,7 +81,7 @@ steps:
 
   - id: join
     title: Start every member and join it to the leader
-    rollback: possible until `baoctl cleanup`; loses what clients write after the unseal (`--export` saves it)
+    rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
     actions:
       - switch-to-raft: {}
       - await-storage: {storage: raft}
@@ -89,7 +89,7 @@ steps:
 
   - id: unseal
     title: Unseal every member and wait until all of them vote
-    rollback: possible until `baoctl cleanup`; loses what clients write after the unseal (`--export` saves it)
+    rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
     actions:
       - unseal: {members: followers, key: old}
       - route-to-all: {}
@@ -97,7 +97,7 @@ steps:
 
   - id: verify
     title: Compare every entry on every voter with the source
-    rollback: possible until `baoctl cleanup`; loses what clients write after the unseal (`--export` saves it)
+    rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
     manual: [check-clients]
     actions:
       - await-voters: {}
@@ -107,7 +107,7 @@ steps:
 
   - id: finish
     title: Resume the suspended Jobs, test the backup Jobs, and with --repo commit the change to Git
-    rollback: possible until `baoctl cleanup`; loses what clients write after the unseal (`--export` saves it)
+    rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
     manual: [update-git]
     actions:
       - resume-automation: {}

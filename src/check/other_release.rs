@@ -168,7 +168,7 @@ async fn check_services(ctx: &Context, source: &Context, findings: &mut Findings
     if names.is_empty() {
         findings.fail(
             id,
-            "no Service leads to the Vault that baoctl may change: Flux, Argo CD or `kubectl apply` manage them",
+            "no Service leads to the source that baoctl may change: Flux, Argo CD or `kubectl apply` manage them",
             "leave out --take-services, and change the addresses of the clients",
         );
     } else {

@@ -36,7 +36,7 @@ pub(super) const VAULT: SourceOperation = SourceOperation {
 };
 
 fn list_leftovers(state: &State) -> Vec<String> {
-    let stopped = "the old Vault, stopped, with its data: `baoctl rollback` starts it again. \
+    let stopped = "the old server, stopped, with its data: `baoctl rollback` starts it again. \
                    Uninstall its release when you need no rollback";
     let all = [stopped].into_iter().chain(lasting_task(state));
     let external = fact::<ExternalStorage>(state).map(|it| it.describe_leftover());
