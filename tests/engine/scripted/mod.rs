@@ -10,6 +10,7 @@ mod raft;
 mod schedules;
 mod server;
 mod serving;
+mod volumes;
 mod world;
 
 pub use faults::{Fault, Faults, Loss, Witness};
