@@ -45,6 +45,12 @@ fn lose_quorum<'a>(machines: &'a Machines, script: &str) -> Vec<&'a Container> {
     followers
 }
 
+/// Returns a command that names only the first machine.
+fn on_first(machines: &Machines, words: &[&str]) -> Vec<String> {
+    let words = machines.command(words).into_iter();
+    words.map(|it| it.replace(",bao-2,bao-3", "")).collect()
+}
+
 /// Types the command that `check` prints last, with the consent.
 fn repair_as_printed(machines: &Machines, expected: &str) {
     let check = machines.command(&["check"]);
@@ -115,12 +121,7 @@ fn full_survivor_continues_alone_only_if_the_others_are_named_as_gone() {
     for machine in &machines.machines[1..] {
         machine.shell("systemctl stop openbao");
     }
-    let alone = |words: &[&str]| {
-        let words = machines.command(words).into_iter();
-        words
-            .map(|it| it.replace(",bao-2,bao-3", ""))
-            .collect::<Vec<_>>()
-    };
+    let alone = |words: &[&str]| on_first(&machines, words);
     assert_ends(
         &alone(&["repair"]),
         5,
@@ -138,4 +139,25 @@ fn full_survivor_continues_alone_only_if_the_others_are_named_as_gone() {
     machines.baoctl(&["repair", "--gone=bao-2,bao-3"]);
     machines.assert_one_cluster();
     machines.machines[1].shell(&format!("{LOG_IN}\n{LOST}"));
+}
+
+#[test]
+fn full_machines_that_are_installed_again_join_the_survivor() {
+    let machines = Machines::start();
+    let others = &machines.machines[1..];
+    for machine in others {
+        machine.shell("cp -a /etc/openbao/openbao.hcl /root/installed.hcl");
+    }
+    machines.baoctl(&["migrate-raft"]);
+    lose_quorum(&machines, LOSE_DISK);
+    let repair = on_first(&machines, &["repair", "--gone=bao-2,bao-3"]);
+    assert_ends(&repair, 0, &["1 of 1 peer(s)"]);
+    for machine in others {
+        machine.shell(
+            "rm -r /var/lib/baoctl; cp -a /root/installed.hcl /etc/openbao/openbao.hcl
+             systemctl start openbao",
+        );
+    }
+    machines.baoctl(&["migrate-raft"]);
+    machines.assert_one_cluster();
 }

@@ -43,6 +43,20 @@ fn full_three_voters_move_to_transit_unseal_themselves_and_return_to_their_share
             .expect_words(&["the seal's token will expire", "`transit` seal on 3 voters"]);
     });
     assert!(!has_share_in_secret(&target));
+    let before = target.pid("openbao-0");
+    run(
+        &target,
+        &[
+            "rollback",
+            "migrate-raft",
+            "--keep-writes",
+            "--keys-file",
+            &keys,
+        ],
+    )
+    .expect_code(5)
+    .expect_words(&["only a server opens them with a `transit` seal"]);
+    assert_eq!(target.pid("openbao-0"), before);
     let member = follower(&target);
     restart(&target, &member).unwrap();
     soon("its own unseal", || !status(&target, &member).sealed);
