@@ -7,11 +7,10 @@ mod checks;
 mod staging;
 
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use futures_util::future::try_join_all;
 use secrecy::SecretSlice;
-use tokio::sync::Mutex;
 
 use self::checks::list_stores;
 use self::staging::{check_manifest, check_space, plan_staging};
@@ -36,6 +35,11 @@ pub(crate) struct KeepWrites {
 }
 
 impl KeepWrites {
+    fn replace_staged(&self, manifest: DigestList) -> DigestList {
+        let mut staged = self.staged.lock().unwrap_or_else(PoisonError::into_inner);
+        std::mem::replace(&mut staged, manifest)
+    }
+
     /// Stages a snapshot of the leader, and lets a scratch node open its keyring.
     ///
     /// Without `armed` it only converts the snapshot, on this machine.
@@ -48,7 +52,7 @@ impl KeepWrites {
             let Some(armed) = armed else {
                 return check_space(ctx, &self.convert(ctx, DigestList::default()).await?).await;
             };
-            *self.staged.lock().await = self.stage(ctx, armed).await?;
+            self.replace_staged(self.stage(ctx, armed).await?);
             let sha256 = hash_run_file(&path).await?;
             let data = TrialData::Snapshot(Snapshot { path, sha256 });
             test_seal(ctx, data, None, armed).await

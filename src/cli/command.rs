@@ -279,6 +279,14 @@ mod tests {
         assert_eq!(listed, commands);
     }
 
+    /// The arguments hold types of lower layers, which can take away these released traits.
+    #[test]
+    fn parsed_command_line_can_cross_catch_unwind() {
+        let cli = Cli::try_parse_from(["baoctl", "rollback", "--keep-writes"]).unwrap();
+        assert!(std::panic::catch_unwind(|| format!("{cli:?}")).is_ok());
+        assert!(std::panic::catch_unwind(move || drop(cli)).is_ok());
+    }
+
     #[test]
     fn command_line_is_consistent() {
         command_line().debug_assert();

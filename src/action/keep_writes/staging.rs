@@ -55,7 +55,7 @@ pub(super) async fn check_space(ctx: &Context, files: &DigestList) -> Result<()>
 impl KeepWrites {
     /// Brings the staged directory up to date, compares it, and returns its manifest.
     pub(super) async fn stage(&self, ctx: &Context, armed: &Armed) -> Result<DigestList> {
-        let base = std::mem::take(&mut *self.staged.lock().await);
+        let base = self.replace_staged(DigestList::default());
         let (mut staged, wanted) = (plan_staging(ctx)?, self.convert(ctx, base.clone()).await?);
         let (platform, first, name) = (&ctx.platform, &staged.member, &staged.directory);
         if base.is_empty() {
