@@ -76,7 +76,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l work-dir -d 'Dir
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l journal -d 'Journal of the run, if it was moved' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l voters -d 'Members of the cluster afterwards: 1, 3 or 5 [default: as the runbook says, 3]. A single one has no failover: clients wait while it restarts' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l vault -l source -d 'Check the move of this release of HashiCorp Vault to the target, for `baoctl migrate-vault`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l vault -l source -d 'Check the move of this other release to the target: a HashiCorp Vault, or an OpenBao on PostgreSQL' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l from-snapshot -d 'Use this Raft snapshot instead of a server\'s data' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l cluster-id -d 'Id of the cluster that the snapshot must come from, as `bao status` shows it [default: that of the target\'s last run]' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l cluster-dir -d 'Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
