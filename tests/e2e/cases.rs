@@ -135,5 +135,6 @@ pub const EXCLUSIVE: &[Case] = cases![
     hindered::full_blocked_ports_missing_nodes_and_a_dead_ingress_are_named,
     max_outage::full_custom_runbook_rolls_back_after_max_outage,
     other_systems::full_velero_backup_needs_the_volume_of_the_source,
+    repair::full_repair_waits_for_a_member_that_the_leader_reaches_late,
     velero::full_real_velero_counts_only_with_the_data_and_restores_the_source,
 ];

@@ -1,6 +1,9 @@
 //! Members lose their stores while a client writes.
 
+use std::cell::Cell;
 use std::time::Duration;
+
+use serde_json::Value;
 
 use crate::client::Client;
 use crate::cluster::{cluster, wait_for};
@@ -9,6 +12,7 @@ use crate::operator::in_action;
 use crate::release::{Kind, PLAIN, Release, is_running};
 use crate::rolling::{await_serving, run};
 
+const NO_DATA: &str = "invalid key size 0";
 const HOLD: &str = r#"{"metadata": {"finalizers": ["example.com/hold"]}}"#;
 const RELEASE: &str = r#"{"metadata": {"finalizers": null}}"#;
 
@@ -117,4 +121,38 @@ pub fn full_repair_of_members_that_start_in_order_survives_kills_and_a_rollback(
     let said = release.run(&cleanup).expect(0).text;
     assert!(said.contains("copies of the data stay in"), "{said}");
     Figures::default()
+}
+
+/// A member that has joined refuses each share until it has the data.
+pub fn full_repair_waits_for_a_member_that_the_leader_reaches_late() -> Figures {
+    let overlays = &["ha-raft"];
+    let release = Release::install("repair-late", Kind { overlays, ..PLAIN });
+    await_serving(&release);
+    let member = release.member(2);
+    let read = |field: &str| release.kubectl(&["get", "pod", &member, "--template", field]);
+    let node = read("{{.spec.nodeName}}");
+    damage_store(&release, &member);
+    run(&release, &["repair", "--until=recover"]);
+    cluster().fault(&["block", "8201", &node]);
+
+    // Its hook or this process joins it, whichever is first.
+    let resume = release.with_consent(&["resume"]);
+    let has_joined = |it: &Value| is_waiting(it, NO_DATA) || is_waiting(it, "to be unsealed");
+    let killed = release.run_and_kill(&resume, |it| has_joined(it).then_some(Duration::ZERO));
+    assert_eq!(killed.code, -1, "{}", killed.text);
+    let (pod, refusals) = (read("{{.metadata.uid}}"), Cell::new(0));
+    let hear = |event: &Value| {
+        if is_waiting(event, NO_DATA) && refusals.replace(refusals.get() + 1) == 20 {
+            cluster().fault(&["unblock"]);
+        }
+    };
+    release.run_with_listener(&resume, hear).expect(0);
+    assert!(refusals.get() > 20);
+    assert_eq!(read("{{.metadata.uid}}"), pod);
+    release.verify();
+    Figures::default()
+}
+
+fn is_waiting(event: &Value, words: &str) -> bool {
+    event["what"].as_str().is_some_and(|it| it.contains(words))
 }

@@ -20,7 +20,7 @@ pub(super) const CLEAR_LIMIT: Duration = Duration::from_secs(90);
 /// Time after which a standby that redirects has a leader.
 const ELECTION_LIMIT: Duration = Duration::from_secs(15);
 /// Attempts to unseal a node that answers with a server error.
-const UNSEAL_ATTEMPTS: u32 = 10;
+const UNSEAL_ATTEMPTS: u64 = 10;
 
 /// Returns the member that leads, if there is one.
 pub async fn active_member(ctx: &Context) -> Result<Option<String>> {
@@ -272,10 +272,7 @@ pub async fn unseal_node(ctx: &Context, node: &dyn Node, keys: &Keys, armed: &Ar
                 Err(unknown) => error = unknown.into(),
             }
         }
-        // A follower whose join was interrupted together with the process that gave it the key
-        // answers 500 to the next one (`crypto/aes: invalid key size 0`), until its leader has sent
-        // it the barrier: within a second.
-        if !matches!(error.status(), Some(500 | 503)) || attempt >= UNSEAL_ATTEMPTS {
+        if !matches!(error.status(), Some(500 | 503)) || attempt >= count_attempts(&error) {
             return Err(error);
         }
         attempt += 1;
@@ -285,6 +282,18 @@ pub async fn unseal_node(ctx: &Context, node: &dyn Node, keys: &Keys, armed: &Ar
     let what = format!("{} to be unsealed", node.name());
     await_status(ctx, node, &what, JOIN_LIMIT, |it| !it.sealed).await?;
     Ok(())
+}
+
+/// Returns how often to give the shares, once a second, to a node that answers with this error.
+///
+/// A follower that a hook or a killed process has joined has no root key until its leader has sent
+/// the data. The leader may first dial the address of the old pod, which DNS still has.
+fn count_attempts(error: &Error) -> u64 {
+    if error.to_string().contains("invalid key size 0") {
+        JOIN_LIMIT.as_secs()
+    } else {
+        UNSEAL_ATTEMPTS
+    }
 }
 
 /// Lets an empty server ask a cluster for its challenge, and answer it.
