@@ -175,6 +175,7 @@ pub fn full_broken_seal_is_refused_and_its_stopped_server_rescued_scaled_and_res
     run(&["cleanup", "--grace=0s"]).expect(0);
     restored(&release, &run(&["scale"]).expect(0));
 
+    crate::backup::schedule(&release);
     restore_after_loss(&release);
     Figures::default()
 }
