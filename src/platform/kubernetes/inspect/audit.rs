@@ -21,16 +21,21 @@ const WRITTEN: &str = r#"find "$1" -size +0 -mmin -3"#;
 /// Checks the volume of each audit device of the source that writes to a file.
 pub(crate) async fn check_audit_space(platform: &KubernetesPlatform) -> Result<Finding> {
     let member = platform.layout.member(0);
+    let mut volumes = Vec::new();
     for file in audit_files(platform).await? {
-        // An image without a shell, or a member that is down.
-        let Some(percent) = find_space(platform, &member, &file).await else {
-            return Ok(warn_of_unknown_space(&member, &file));
-        };
-        if let Some(finding) = judge(percent, &file) {
-            return Ok(finding);
-        }
+        volumes.push((find_space(platform, &member, &file).await, file));
     }
-    Ok(pass("the volumes of the audit logs have room"))
+    Ok(judge_fullest(&member, volumes))
+}
+
+/// Judges the fullest volume. An image without a shell, or a member that is down, hides its space.
+fn judge_fullest(member: &str, mut volumes: Vec<(Option<u64>, String)>) -> Finding {
+    volumes.sort_by_key(|it| it.0.unwrap_or(u64::MAX));
+    let problem = volumes.iter().find_map(|(percent, file)| match percent {
+        Some(percent) => judge(*percent, file),
+        None => Some(warn_of_unknown_space(member, file)),
+    });
+    problem.unwrap_or_else(|| pass("the volumes of the audit logs have room"))
 }
 
 /// Checks that each member writes its audit logs, and has room for more.
@@ -168,5 +173,16 @@ mod tests {
             free_percent(&json!({}), "vault", "openbao-1", "audit"),
             None
         );
+    }
+
+    #[test]
+    fn volume_that_cannot_be_examined_warns_and_hides_no_full_one() {
+        let judge_all = |free: &[Option<u64>]| {
+            let volumes = free.iter().map(|it| (*it, "/audit/log".to_owned()));
+            judge_fullest("openbao-0", volumes.collect()).message
+        };
+        assert!(judge_all(&[Some(90), None]).starts_with("cannot examine"));
+        assert!(judge_all(&[None, Some(10), Some(1)]).ends_with(" 1 % left"));
+        assert!(judge_all(&[Some(90)]).ends_with("have room"));
     }
 }
