@@ -3,6 +3,7 @@
 use super::prelude::*;
 use super::support::cluster::start_and_unseal;
 use super::support::keys::current_keys;
+use super::support::restart::restart_twice_unsealed;
 use super::support::voters::{count_voters, observe_voters};
 use crate::context::AwaitedPromotion;
 
@@ -69,6 +70,10 @@ impl Action for AwaitVoters {
         let what = count_voters(self.voters);
         let (limit, pause) = (Duration::from_mins(3), Duration::from_millis(250));
         let evidence = ctx.wait_for(&what, limit, pause, &observe).await?;
+        // Other runs do that when they compare the entries. A reseed has none to compare.
+        if ctx.has_action("abandon-data") && voters == ctx.platform.members() {
+            restart_twice_unsealed(ctx, &keys, &armed).await?;
+        }
         if !self.needs_to_wait(ctx).await? {
             return Ok(evidence.into());
         }

@@ -9,12 +9,13 @@ use itertools::Itertools;
 
 use super::prelude::*;
 use super::support::auto_unseal::skip_without_token;
-use super::support::cluster::{start_and_unseal, start_cluster};
+use super::support::cluster::{await_active_member, start_and_unseal};
 use super::support::cluster_copy::list_leader_entries;
 use super::support::parity::replication::{StoreDigests, check_replication};
 use super::support::parity::{
     classify_entries, count_changes, parity_counts, source_configuration,
 };
+use super::support::restart::{restart_member, restart_twice_unsealed};
 use super::support::sealed_copy::ensure_sealed_copy;
 use super::support::source::is_data_as_copied;
 use super::support::voters::advance_index;
@@ -51,7 +52,7 @@ impl Action for CompareEntries {
         }
         calls.extend(calls![
             "each member: GET sys/leader, sys/storage/raft/snapshot",
-            "each follower that redirects reads to the leader: restart and unseal",
+            "each member that redirects reads or was unsealed twice: restart and unseal",
             "compare their entries with {values}, and with each other",
         ]);
         Ok(calls)
@@ -89,7 +90,12 @@ impl Action for CompareEntries {
             Some(ensure_sealed_copy(ctx).await?.entries)
         };
         let old = Keys::find_old(ctx).await?;
-        let leader = start_cluster(ctx, &old, &armed).await?;
+        let members = ctx.platform.members();
+        start_and_unseal(ctx, &members, &old, &armed).await?;
+        if members.len() > 1 {
+            restart_twice_unsealed(ctx, &old, &armed).await?;
+        }
+        let leader = await_active_member(ctx).await?;
         let entries = match sealed {
             Some(entries) => entries,
             None => list_leader_entries(ctx, &leader, &old.token).await?,
@@ -105,7 +111,6 @@ impl Action for CompareEntries {
             .await?
             .by_mount;
         let mut by_index = Vec::new();
-        let members = ctx.platform.members();
         for member in members.into_iter().filter(|it| *it != leader) {
             let Some(store) = read_follower(ctx, node, &member, &old, &armed).await? else {
                 by_index.push(member);
@@ -141,7 +146,7 @@ const STANDBY_TRIES: usize = 15;
 async fn read_follower(
     ctx: &Context,
     leader: &dyn Node,
-    member: &String,
+    member: &str,
     keys: &Keys,
     armed: &Armed,
 ) -> Result<Option<StoreDigests>> {
@@ -153,10 +158,7 @@ async fn read_follower(
     }
     // A follower that had a part of the entries when it was unsealed reads its store only after a
     // restart: `read-only post-unseal setup failed`.
-    let why = format!("{member} redirects reads to the leader: restarting it");
-    ctx.note(Level::Info, why);
-    ctx.platform.restart_server(member, armed).await?;
-    start_and_unseal(ctx, std::slice::from_ref(member), keys, armed).await?;
+    restart_member(ctx, member, "redirects reads to the leader", keys, armed).await?;
     advance_index(leader, &keys.token, armed).await?;
     // It follows the log before it has set up its mounts, and redirects until then.
     for _ in 0..STANDBY_TRIES {

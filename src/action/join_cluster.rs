@@ -6,6 +6,7 @@
 use super::prelude::*;
 use super::support::cluster::{join_and_unseal, rollback_label, unseal_node};
 use super::support::release::{apply_switch, start_dependents};
+use super::support::restart::{SECOND_UNSEAL, restart_member, restart_twice_unsealed};
 use super::support::voters::{advance_index, await_applied_index, find_remaining_members};
 use crate::bao::{self, Node, RaftServer};
 use crate::platform::{PreviousRelease, RaftSwitch};
@@ -110,10 +111,7 @@ async fn ensure_own_reads(ctx: &Context, keys: &Keys, armed: &Armed) -> Result<(
     let _ = std::fs::remove_file(&file);
     match saved {
         Err(bao::Error::Redirected { .. }) => {
-            let why = "redirects reads to the leader: restarting it";
-            ctx.note(Level::Info, format!("{first} {why}"));
-            ctx.platform.restart_server(&first, armed).await?;
-            unseal_node(ctx, node.as_ref(), keys, armed).await
+            restart_member(ctx, &first, "redirects reads to the leader", keys, armed).await
         }
         saved => Ok(saved.map(drop)?),
     }
@@ -161,6 +159,8 @@ impl Action for JoinCluster {
         if !is_member {
             start_member(ctx, &keys, &armed).await?;
         }
+        tokio::time::sleep(SECOND_UNSEAL).await;
+        restart_twice_unsealed(ctx, &keys, &armed).await?;
         ensure_own_reads(ctx, &keys, &armed).await?;
         start_dependents(ctx, &armed).await?;
         let what = "this server to vote, which takes some 15 s";

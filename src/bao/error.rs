@@ -110,6 +110,11 @@ impl Error {
         self.status() == Some(500) && self.to_string().contains("does not match loaded type")
     }
 
+    /// True for the answer to shares of a member that has joined, and waits for the leader's data.
+    pub(crate) fn is_awaiting_data(&self) -> bool {
+        self.status() == Some(500) && self.to_string().contains("invalid key size 0")
+    }
+
     /// True if the server may have carried out the call although no response came.
     pub const fn is_outcome_unknown(&self) -> bool {
         matches!(self, Self::Timeout { .. } | Self::Broken { .. })

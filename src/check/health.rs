@@ -74,12 +74,19 @@ impl HealthCheck<'_> {
         self.check_unsealer(status, &mut found).await;
         let (mut voters, mut bytes) = (None, 0);
         if let Some(keys) = self.find_keys(&serving[0].0, &mut found).await? {
+            let mut spokesman = None;
             for (member, _) in &serving {
+                if !self.check_leadership(member, &keys, &mut found).await? {
+                    continue;
+                }
+                spokesman.get_or_insert(member);
                 let size = self.check_snapshot(member, &keys, &mut found).await;
                 bytes = bytes.max(found.or_unknown("keys-snapshot", size).unwrap_or(0));
             }
-            let counted = self.check_voters(&serving[0].0, &keys, &mut found).await;
-            voters = found.or_unknown("raft-voters", counted);
+            if let Some(member) = spokesman {
+                let counted = self.check_voters(member, &keys, &mut found).await;
+                voters = found.or_unknown("raft-voters", counted);
+            }
         }
         let [land, schedule] = ["land --repo DIR", "backup --schedule"].map(self.command);
         match self.kubernetes {

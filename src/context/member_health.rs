@@ -10,6 +10,9 @@ use crate::bao::{Health, Node};
 /// Time for a new leader to learn who is up. Until then it calls all others unhealthy.
 const ELECTION: Duration = Duration::from_secs(15);
 
+/// The state of a member for which [`is_false_leader`] holds.
+pub(crate) const FALSE_LEADER: &str = "is active beside the leader, and serves old data";
+
 /// Members of a cluster by their Raft ids.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub struct MemberHealth {
@@ -49,8 +52,8 @@ pub async fn observe_member_health(
 
 /// True if the node leads or follows, as Raft itself sees it.
 ///
-/// `sys/leader` still names a leader that is lost, and one without a quorum can call itself active
-/// for minutes.
+/// `sys/leader` still names a leader that is lost, and a leader that was unsealed twice stays
+/// active without a quorum: see [`super::unseals`].
 pub(crate) async fn has_quorum(node: &dyn Node, token: &SecretString) -> bool {
     match node.raft_configuration(token).await {
         Ok(peers) => peers.servers.iter().any(|it| it.leader),
@@ -58,5 +61,23 @@ pub(crate) async fn has_quorum(node: &dyn Node, token: &SecretString) -> bool {
             matches!(node.health().await, Ok(Health::Active))
         }
         Err(_) => false,
+    }
+}
+
+/// True if the node calls itself the leader while Raft follows another one.
+///
+/// The autopilot of an active node always names that node as the leader.
+pub(crate) async fn is_false_leader(node: &dyn Node, token: &SecretString) -> bool {
+    let observe = async || {
+        node.leader().await.ok().filter(|it| it.is_self)?;
+        let peers = node.raft_configuration(token).await.ok()?.servers;
+        let elected = peers.into_iter().find(|it| it.leader)?.node_id;
+        let mut states = node.autopilot_state(token).await.ok()?.into_values();
+        states.find(|it| it.status == "leader" && it.id != elected)
+    };
+    // One that is stepping down looks the same for a moment.
+    observe().await.is_some() && {
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        observe().await.is_some()
     }
 }

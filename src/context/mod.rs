@@ -20,6 +20,7 @@ mod run_context;
 pub mod sealed_data;
 mod source_server;
 pub mod token;
+mod unseals;
 
 pub(crate) use auto_seal::{AutoSeal, AwaitedPromotion};
 pub use cluster_address::ClusterAddress;
@@ -30,7 +31,7 @@ pub use estimate::{EstimateBuilder, SLEEP, Timings};
 pub(crate) use external::{ExternalStorage, StorageLock};
 pub use facts::*;
 pub use keys::{Keys, ROOT_TOKEN, UNSEAL_KEY, decode_share, read_shares};
-pub(crate) use member_health::has_quorum;
+pub(crate) use member_health::{FALSE_LEADER, has_quorum, is_false_leader};
 pub use member_health::{MemberHealth, observe_member_health};
 pub(crate) use namespaces::{MountedPlugin, Namespaces, UNSEAL_NAMESPACE, name_all};
 pub use origin::{CheckGroup, DataOrigin};
@@ -50,3 +51,4 @@ pub use run_context::{
     SnapshotSource, blocking, free_bytes,
 };
 pub use source_server::{NO_FILE_STORAGE, SourceServer, lacks_file_storage, observe_source_server};
+pub(crate) use unseals::{RaftLog, UNSEALED_TWICE};

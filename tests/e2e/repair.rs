@@ -1,10 +1,13 @@
 //! Members lose their stores while a client writes.
 
-use std::cell::Cell;
+use std::sync::mpsc::channel;
+use std::thread::{scope, sleep};
 use std::time::Duration;
 
-use serde_json::Value;
+use reqwest::Method;
+use serde_json::{Value, json};
 
+use crate::api::runtime;
 use crate::client::Client;
 use crate::cluster::{cluster, wait_for};
 use crate::figures::Figures;
@@ -12,7 +15,6 @@ use crate::operator::in_action;
 use crate::release::{Kind, PLAIN, Release, is_running};
 use crate::rolling::{await_serving, run};
 
-const NO_DATA: &str = "invalid key size 0";
 const HOLD: &str = r#"{"metadata": {"finalizers": ["example.com/hold"]}}"#;
 const RELEASE: &str = r#"{"metadata": {"finalizers": null}}"#;
 
@@ -38,7 +40,7 @@ fn lose_followers(release: &Release) {
     change_pvcs(&["patch", "-p", HOLD]);
     change_pvcs(&["delete", "--wait=false"]);
     release.kubectl(&["delete", "pod", &lost[0], &lost[1]]);
-    wait_for("the leader to step down", || {
+    wait_for("step-down of the leader", || {
         matches!(release.health_status(&leader[0]), Some(429 | 473 | 503))
     });
     change_pvcs(&["patch", "-p", RELEASE]);
@@ -55,8 +57,8 @@ fn step_down_first(release: &Release) {
         if found[0] == Some(200) {
             release
                 .api(&release.member(0))
-                .put("sys/step-down", &serde_json::json!({}));
-            std::thread::sleep(Duration::from_secs(3));
+                .put("sys/step-down", &json!({}));
+            sleep(Duration::from_secs(3));
         }
         found[1..].contains(&Some(200))
     });
@@ -71,12 +73,29 @@ fn repair_as_printed(release: &Release, expected: &str) {
         .expect(0)
         .text;
     assert!(said.contains(expected), "{said}");
+    verify(release);
+}
+
+fn count_unseals(release: &Release, member: &str) -> usize {
+    release
+        .kubectl(&["logs", member])
+        .matches("vault is unsealed")
+        .count()
+}
+
+/// Expects all data, and no member that was unsealed twice: such a leader never steps down.
+fn verify(release: &Release) {
     release.verify();
+    assert_eq!(
+        release.members().map(|it| count_unseals(release, &it)),
+        [1; 3]
+    );
 }
 
 pub fn damaged_store_and_two_lost_disks_are_repaired() -> Figures {
     let release = Release::install("repair", PLAIN);
     run(&release, &["migrate-raft", "--runbook=migrate-raft-direct"]);
+    verify(&release);
     let client = Client::start(&release);
     damage_store(&release, &release.member(0));
     repair_as_printed(&release, "1 joined again");
@@ -123,7 +142,7 @@ pub fn full_repair_of_members_that_start_in_order_survives_kills_and_a_rollback(
     Figures::default()
 }
 
-/// A member that has joined refuses each share until it has the data.
+/// A member that has joined refuses each share until it has the data, and then takes one too many.
 pub fn full_repair_waits_for_a_member_that_the_leader_reaches_late() -> Figures {
     let overlays = &["ha-raft"];
     let release = Release::install("repair-late", Kind { overlays, ..PLAIN });
@@ -137,22 +156,40 @@ pub fn full_repair_waits_for_a_member_that_the_leader_reaches_late() -> Figures 
 
     // Its hook or this process joins it, whichever is first.
     let resume = release.with_consent(&["resume"]);
-    let has_joined = |it: &Value| is_waiting(it, NO_DATA) || is_waiting(it, "to be unsealed");
-    let killed = release.run_and_kill(&resume, |it| has_joined(it).then_some(Duration::ZERO));
+    let is_waiting = |it: &Value| it["what"].to_string().contains("to be unsealed");
+    let killed = release.run_and_kill(&resume, |it| is_waiting(it).then_some(Duration::ZERO));
     assert_eq!(killed.code, -1, "{}", killed.text);
-    let (pod, refusals) = (read("{{.metadata.uid}}"), Cell::new(0));
-    let hear = |event: &Value| {
-        if is_waiting(event, NO_DATA) && refusals.replace(refusals.get() + 1) == 20 {
+    let (pod, (sender, waits)) = (read("{{.metadata.uid}}"), channel());
+    let (release, member) = (&release, &member);
+    scope(|threads| {
+        let network = threads.spawn(move || {
+            waits.recv().unwrap();
+            sleep(Duration::from_secs(25));
             cluster().fault(&["unblock"]);
-        }
-    };
-    release.run_with_listener(&resume, hear).expect(0);
-    assert!(refusals.get() > 20);
-    assert_eq!(read("{{.metadata.uid}}"), pod);
-    release.verify();
+            repeat_share(release, member);
+            assert_eq!(read("{{.metadata.uid}}"), pod);
+        });
+        let hear = move |event: &Value| {
+            if is_waiting(event) {
+                let _ = sender.send(());
+            }
+        };
+        let said = release.run_with_listener(&resume, hear).expect(0).text;
+        println!(
+            "    unsealed twice: {}",
+            said.matches("unsealed twice").count()
+        );
+        network.join().unwrap();
+    });
+    verify(release);
     Figures::default()
 }
 
-fn is_waiting(event: &Value, words: &str) -> bool {
-    event["what"].as_str().is_some_and(|it| it.contains(words))
+/// Sends the share without a pause until the member is unsealed.
+fn repeat_share(release: &Release, member: &str) {
+    let template = r#"--template={{index .data "unseal-key" | base64decode}}"#;
+    let share = release.kubectl(&["get", "secret/openbao-unseal", template]);
+    let (api, body) = (release.api(member), json!({"key": share.trim()}));
+    let send = || runtime().block_on(api.send(Method::PUT, "sys/unseal", Some(&body)));
+    wait_for("unseal", || (0..500).any(|_| send().1["sealed"] == false));
 }

@@ -1,5 +1,10 @@
 //! Three machines lose their stores while a client writes.
 
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use tokio::runtime::Runtime;
+
 use crate::cluster::Machines;
 use crate::machine::{Container, assert_ends};
 use crate::unit::{LOG_IN, LOST, WRITER};
@@ -160,4 +165,54 @@ fn full_machines_that_are_installed_again_join_the_survivor() {
     }
     machines.baoctl(&["migrate-raft"]);
     machines.assert_one_cluster();
+}
+
+/// Sends the share to each empty machine 50 times a second, until the result is dropped.
+fn repeat_share(machines: &Machines) -> Runtime {
+    baoctl::bao::install_crypto();
+    let keys: Value = machines.machines[0]
+        .shell("cat /root/keys.json")
+        .parse()
+        .unwrap();
+    let client = reqwest::Client::builder()
+        .no_proxy()
+        .tls_danger_accept_invalid_certs(true);
+    let (client, runtime) = (client.build().unwrap(), Runtime::new().unwrap());
+    for machine in &machines.machines[1..] {
+        let url = format!(
+            "https://{}:8200/v1/sys/unseal",
+            machine.shell("hostname -I").trim()
+        );
+        let request = client
+            .put(url)
+            .json(&json!({"key": keys["unseal_keys_b64"][0]}));
+        runtime.spawn(async move {
+            loop {
+                let _ = request.try_clone().unwrap().send().await;
+                tokio::time::sleep(Duration::from_millis(20)).await;
+            }
+        });
+    }
+    runtime
+}
+
+#[test]
+fn full_machines_that_get_shares_while_they_join_end_unsealed_once() {
+    let machines = Machines::start();
+    let _shares = repeat_share(&machines);
+    let run = |command| {
+        let said = assert_ends(&machines.command(&[command]), 0, &[]);
+        machines.assert_one_cluster();
+        for machine in &machines.machines {
+            let log = machine.shell("journalctl _PID=$(systemctl show -P MainPID openbao)");
+            assert_eq!(log.matches("vault is unsealed").count(), 1, "{said}");
+        }
+        let restarts = said.matches("unsealed twice as").count();
+        println!("{command} restarted {restarts}");
+        restarts
+    };
+    let restarts = run("migrate-raft");
+    lose_quorum(&machines, LOSE_DISK);
+    // Of four joins, a busy machine may let some pass.
+    assert!(restarts + run("repair") > 0);
 }

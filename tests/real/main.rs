@@ -46,5 +46,6 @@ mod target;
 mod terminal;
 mod tokens;
 mod traps;
+mod unsealed_twice;
 mod watch;
 mod work;

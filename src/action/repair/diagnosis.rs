@@ -10,6 +10,7 @@ use super::stores::{describe_stores, read_store, read_stores};
 use crate::action::prelude::*;
 use crate::action::support::cluster::active_member;
 use crate::action::support::opening::{read_file, save_member};
+use crate::action::support::restart::restart_member;
 use crate::action::support::rolling::open_server;
 use crate::action::support::trial::{TrialData, test_seal};
 use crate::bao::{self, Node};
@@ -186,14 +187,19 @@ pub(super) async fn examine_members(ctx: &Context, armed: &Armed) -> Result<Outc
     }
     found.broken = open_members(ctx, &ctx.list_gone(), armed).await?;
     let may_elect = 2 * found.broken.len() < members.len() && ctx.cluster_address.is_none();
-    let leader = match find_leader(ctx).await? {
+    let mut leader = match find_leader(ctx).await? {
         None if may_elect => await_leader(ctx).await.ok(),
         leader => leader,
     };
+    let keys = Keys::find_old(ctx).await?;
     for member in &members {
         let name = ctx.platform.node_id(member)?;
         if found.broken.contains_key(&name) {
             check_volume(ctx, member, leader.is_none() && *member == members[0]).await?;
+        } else if is_false_leader(ctx.node(member)?.as_ref(), &keys.token).await {
+            // It would call all others broken.
+            restart_member(ctx, member, FALSE_LEADER, &keys, armed).await?;
+            leader = await_leader(ctx).await.ok();
         }
         found.members.push(name);
     }

@@ -262,8 +262,21 @@ pub async fn unseal_node(ctx: &Context, node: &dyn Node, keys: &Keys, armed: &Ar
     if ctx.auto_seal().is_some() {
         return await_own_unseal(ctx, node).await;
     }
+    let what = format!("{} to be unsealed", node.name());
+    let await_unseal = |limit| await_status(ctx, node, &what, limit, |it| !it.sealed);
+    // After the shares of a hook or a killed process, further ones could unseal it twice.
+    if !ctx.state.is_in_outage()
+        && node.seal_status().await.is_ok_and(|it| it.sealed)
+        && RaftLog::read(ctx, node.name()).await.is_joining()
+    {
+        let _ = await_unseal(Duration::from_secs(3)).await;
+    }
     let mut attempt = 1;
     while let Err(mut error) = give_shares(ctx, node, keys, armed).await {
+        if matches!(&error, Error::Node(it) if it.is_awaiting_data()) {
+            // The leader may first dial the address of the old pod, which DNS still has.
+            break;
+        }
         if matches!(error, Error::WrongKey { .. }) || error.status() == Some(400) {
             // An unseal hook may be quicker, and the server refuses all further shares then.
             match node.seal_status().await {
@@ -272,28 +285,14 @@ pub async fn unseal_node(ctx: &Context, node: &dyn Node, keys: &Keys, armed: &Ar
                 Err(unknown) => error = unknown.into(),
             }
         }
-        if !matches!(error.status(), Some(500 | 503)) || attempt >= count_attempts(&error) {
+        if !matches!(error.status(), Some(500 | 503)) || attempt >= UNSEAL_ATTEMPTS {
             return Err(error);
         }
         attempt += 1;
         ctx.meter.waiting(&error.to_string());
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
-    let what = format!("{} to be unsealed", node.name());
-    await_status(ctx, node, &what, JOIN_LIMIT, |it| !it.sealed).await?;
-    Ok(())
-}
-
-/// Returns how often to give the shares, once a second, to a node that answers with this error.
-///
-/// A follower that a hook or a killed process has joined has no root key until its leader has sent
-/// the data. The leader may first dial the address of the old pod, which DNS still has.
-fn count_attempts(error: &Error) -> u64 {
-    if error.to_string().contains("invalid key size 0") {
-        JOIN_LIMIT.as_secs()
-    } else {
-        UNSEAL_ATTEMPTS
-    }
+    await_unseal(JOIN_LIMIT).await.map(drop)
 }
 
 /// Lets an empty server ask a cluster for its challenge, and answer it.

@@ -22,6 +22,7 @@ pub(super) mod opening;
 pub(super) mod parity;
 pub(super) mod program;
 pub(super) mod release;
+pub(super) mod restart;
 pub(super) mod return_point;
 pub(crate) mod rollback_trial;
 pub(super) mod rolling;

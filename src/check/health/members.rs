@@ -8,7 +8,10 @@ use super::HealthCheck;
 use crate::bao::{SealStatus, VoterState};
 use crate::check::Findings;
 use crate::check::reachable::NO_LEADER;
-use crate::context::{Keys, Result, has_quorum, observe_member_health};
+use crate::context::{
+    FALSE_LEADER, Keys, RaftLog, Result, UNSEALED_TWICE, has_quorum, is_false_leader,
+    observe_member_health,
+};
 use crate::model::{Finding, parse_version, quote};
 use crate::platform::describe_unseal;
 
@@ -85,6 +88,29 @@ impl HealthCheck<'_> {
         let file = self.ctx.keys_file.as_ref();
         let flag = file.map(|it| format!(" --keys-file {}", quote(&it.to_string_lossy())));
         (self.command)("repair") + &flag.unwrap_or_default()
+    }
+
+    /// Checks that a member stops being active when Raft elects another. False if it has not.
+    pub(super) async fn check_leadership(
+        &self,
+        member: &str,
+        keys: &Keys,
+        found: &mut Findings,
+    ) -> Result<bool> {
+        let mut hint = format!("`{}` restarts it", self.repair_command());
+        let is_false = is_false_leader(self.ctx.node(member)?.as_ref(), &keys.token).await;
+        if is_false {
+            if self.ctx.platform.stops_sealed_source() {
+                hint = format!(
+                    "restart its server; {}",
+                    self.ctx.platform.unseal_hint(member)?
+                );
+            }
+            found.fail("raft-leader", format!("{member} {FALSE_LEADER}"), hint);
+        } else if RaftLog::read(self.ctx, member).await.is_unsealed_twice() {
+            found.warn("raft-leader", format!("{member} {UNSEALED_TWICE}"), hint);
+        }
+        Ok(!is_false)
     }
 
     /// Checks all peers, also those on other machines. Returns the number of voters.

@@ -37,8 +37,9 @@ impl Hosts<'_> {
         }
         let all = self.order()?;
         if all.iter().filter(|it| it.1.leads()).count() > 1 {
-            let why = "two machines lead: stop the servers with the wrong data, and name them with --gone";
-            return self.refuse(why, "status");
+            let why = "two machines lead. Restart the one that `baoctl check` names. If they are two clusters, stop the \
+                       servers with the wrong data, and name them with --gone";
+            return self.refuse(why, "check");
         }
         for (machine, status) in all.iter().rev() {
             if self.is_dry_run() || !is_under_way(status) {
