@@ -92,9 +92,7 @@ impl Action for CompareEntries {
         let old = Keys::find_old(ctx).await?;
         let members = ctx.platform.members();
         start_and_unseal(ctx, &members, &old, &armed).await?;
-        if members.len() > 1 {
-            restart_twice_unsealed(ctx, &old, &armed).await?;
-        }
+        restart_twice_unsealed(ctx, &old, &armed).await?;
         let leader = await_active_member(ctx).await?;
         let entries = match sealed {
             Some(entries) => entries,

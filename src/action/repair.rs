@@ -101,10 +101,11 @@ impl Action for Repair {
     fn describe_consequences(&self, ctx: &Context) -> Vec<String> {
         match self {
             Self::Examine => {
-                calls!["no member that serves today's data is stopped, and no store is replaced"]
+                calls!["no member that serves is stopped, and no store is replaced"]
             }
             Self::Save => plan_repair(ctx).unwrap_or_default(),
-            Self::Plan | Self::Recover | Self::Rejoin => Vec::new(),
+            Self::Rejoin => calls!["a member that was unsealed twice restarts, even if it leads"],
+            Self::Plan | Self::Recover => Vec::new(),
         }
     }
 

@@ -19,9 +19,10 @@ pub(crate) struct RaftLog(Vec<String>);
 
 impl RaftLog {
     fn new(mut lines: Vec<String>) -> Self {
-        let start = lines
-            .iter()
-            .rposition(|it| has_message(it, "creating Raft"));
+        // An earlier process may have had another `log_level`, or another storage.
+        let is_start =
+            |it: &String| has_message(it, "creating Raft") || it.ends_with("server configuration:");
+        let start = lines.iter().rposition(is_start);
         Self(lines.split_off(start.unwrap_or(0)))
     }
 
@@ -70,6 +71,7 @@ mod tests {
         assert!(read(&[START, JOIN, OPEN, OPEN]).is_unsealed_twice());
         assert!(read(&[JSON, JSON]).is_unsealed_twice());
         assert!(!read(&[START, OPEN, OPEN, START, OPEN]).is_unsealed_twice());
+        assert!(!read(&[OPEN, OPEN, "==> OpenBao server configuration:"]).is_unsealed_twice());
         assert!(!read(&[START, OPEN, AUDIT]).is_unsealed_twice());
     }
 

@@ -177,7 +177,7 @@ pub fn full_repair_waits_for_a_member_that_the_leader_reaches_late() -> Figures 
         let said = release.run_with_listener(&resume, hear).expect(0).text;
         println!(
             "    unsealed twice: {}",
-            said.matches("unsealed twice").count()
+            said.matches("unsealed twice as").count()
         );
         network.join().unwrap();
     });

@@ -55,6 +55,16 @@ fn migrate_until(step: &str) -> (TestTarget, String) {
     (target, leader)
 }
 
+/// Returns the next leader.
+fn step_down(target: &TestTarget, leader: &str) -> String {
+    soon("other leader", || {
+        target.send("PUT", leader, "sys/step-down", &target.token(), &json!({}));
+        sleep(Duration::from_secs(5));
+        target.leader() != leader
+    });
+    target.leader()
+}
+
 fn assert_sound(target: &TestTarget) {
     assert_eq!(MEMBERS.map(|it| count_unseals(target, it)), [1; 3]);
     for member in MEMBERS {
@@ -64,11 +74,12 @@ fn assert_sound(target: &TestTarget) {
 
 #[test]
 fn migration_restarts_members_that_were_unsealed_twice() {
-    let (target, _) = migrate_until("unseal");
+    let (target, first) = migrate_until("unseal");
+    step_down(&target, &first);
     target
         .run(&RESUME)
         .expect_code(0)
-        .expect_words(&["unsealed twice"]);
+        .expect_words(&["unsealed twice as"]);
     assert_sound(&target);
 }
 
@@ -80,12 +91,7 @@ fn full_member_that_stays_active_beside_the_leader_is_found_and_restarted() {
         .expect_code(0)
         .expect_words(&["unsealed twice", "baoctl repair"]);
 
-    soon("other leader", || {
-        target.send("PUT", &first, "sys/step-down", &target.token(), &json!({}));
-        sleep(Duration::from_secs(5));
-        target.leader() != first
-    });
-    let stale = target.leader();
+    let stale = step_down(&target, &first);
     let pid = target.pid(&stale);
     signal(pid, rustix::process::Signal::STOP.as_raw());
     soon("election", || {
@@ -102,10 +108,13 @@ fn full_member_that_stays_active_beside_the_leader_is_found_and_restarted() {
         .run(&["check"])
         .expect_code(5)
         .expect_words(&[&found]);
+    target.run(&REPAIR).expect_code(5).expect_words(&[&found]);
+    assert_eq!(target.pid(&stale), pid);
+    wait(target.platform().restart_server(&stale, &armed())).unwrap();
     target
         .run(&REPAIR)
         .expect_code(0)
-        .expect_words(&[&found, "0 joined again"]);
+        .expect_words(&["unsealed twice as", "0 joined again"]);
     assert_sound(&target);
     target.run(&["check"]).expect_code(0);
 }

@@ -10,9 +10,9 @@ use super::stores::{describe_stores, read_store, read_stores};
 use crate::action::prelude::*;
 use crate::action::support::cluster::active_member;
 use crate::action::support::opening::{read_file, save_member};
-use crate::action::support::restart::restart_member;
 use crate::action::support::rolling::open_server;
 use crate::action::support::trial::{TrialData, test_seal};
+use crate::action::support::voters::read_raft_id;
 use crate::bao::{self, Node};
 use crate::files::remove_file;
 use crate::platform::SuspendedBy;
@@ -45,14 +45,6 @@ pub(super) async fn await_leader(ctx: &Context) -> Result<Arc<dyn Node>> {
     };
     let pause = Duration::from_millis(500);
     ctx.wait_for("a leader", ELECTIONS, pause, observe).await
-}
-
-/// Returns the id of a member among the peers, which may differ from its name.
-pub(super) async fn read_raft_id(ctx: &Context, member: &str) -> Result<String> {
-    Ok(match ctx.platform.identify_voter(member).await {
-        Err(error) if !error.is_transient() => ctx.platform.node_id(member)?,
-        voter => voter?.id,
-    })
 }
 
 /// Starts and unseals the members. Returns the fault of each with which that fails.
@@ -187,7 +179,7 @@ pub(super) async fn examine_members(ctx: &Context, armed: &Armed) -> Result<Outc
     }
     found.broken = open_members(ctx, &ctx.list_gone(), armed).await?;
     let may_elect = 2 * found.broken.len() < members.len() && ctx.cluster_address.is_none();
-    let mut leader = match find_leader(ctx).await? {
+    let leader = match find_leader(ctx).await? {
         None if may_elect => await_leader(ctx).await.ok(),
         leader => leader,
     };
@@ -198,8 +190,7 @@ pub(super) async fn examine_members(ctx: &Context, armed: &Armed) -> Result<Outc
             check_volume(ctx, member, leader.is_none() && *member == members[0]).await?;
         } else if is_false_leader(ctx.node(member)?.as_ref(), &keys.token).await {
             // It would call all others broken.
-            restart_member(ctx, member, FALSE_LEADER, &keys, armed).await?;
-            leader = await_leader(ctx).await.ok();
+            bail!("{member} {FALSE_LEADER}. Restart it first: `baoctl check` says how");
         }
         found.members.push(name);
     }

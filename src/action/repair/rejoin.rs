@@ -1,13 +1,13 @@
 //! Lets members join the leader without their old Raft files, one at a time.
 
-use super::diagnosis::{await_leader, find_leader, open_members, read_raft_id};
+use super::diagnosis::{await_leader, find_leader, open_members};
 use super::{broken_label, is_recovery, list_lost_machines};
 use crate::action::prelude::*;
 use crate::action::support::cluster::{
     await_status, join_and_unseal, start_and_unseal, unseal_node,
 };
 use crate::action::support::restart::{SECOND_UNSEAL, restart_twice_unsealed};
-use crate::action::support::voters::find_remaining_members;
+use crate::action::support::voters::{find_remaining_members, read_raft_id};
 
 /// Time for `retry_join` to find the leader, if the configuration has it.
 const RETRY_JOIN: Duration = Duration::from_secs(15);
@@ -72,14 +72,6 @@ async fn replace_member(
     join(ctx, member, keys, armed).await
 }
 
-/// True if the voters on other machines keep a majority without this member.
-async fn can_restart(ctx: &Context, member: &str, keys: &Keys) -> Result<bool> {
-    let (id, leader) = (read_raft_id(ctx, member).await?, await_leader(ctx).await?);
-    let peers = leader.autopilot_state(&keys.token).await?;
-    let others = peers.values().filter(|it| it.healthy && it.id != id);
-    Ok(2 * others.count() > peers.len())
-}
-
 pub(super) async fn rejoin_members(ctx: &Context, armed: &Armed) -> Result<Outcome> {
     let (found, keys) = (ctx.fact::<Diagnosis>()?, Keys::find_old(ctx).await?);
     let (members, was_emptied) = (ctx.platform.members(), is_recovery(ctx, &found));
@@ -107,12 +99,9 @@ pub(super) async fn rejoin_members(ctx: &Context, armed: &Armed) -> Result<Outco
         ids.push(read_raft_id(ctx, member).await?);
     }
     // With several members, the comparison does this once all vote.
-    if let [only] = &members[..] {
+    if members.len() == 1 {
         tokio::time::sleep(SECOND_UNSEAL).await;
-        // One that has just joined does not vote yet.
-        if joined > 0 || can_restart(ctx, only, &keys).await? {
-            restart_twice_unsealed(ctx, &keys, armed).await?;
-        }
+        restart_twice_unsealed(ctx, &keys, armed).await?;
     }
     let observe = async || {
         start_and_unseal(ctx, &members, &keys, armed).await?;

@@ -20,7 +20,7 @@ pub(super) const CLEAR_LIMIT: Duration = Duration::from_secs(90);
 /// Time after which a standby that redirects has a leader.
 const ELECTION_LIMIT: Duration = Duration::from_secs(15);
 /// Attempts to unseal a node that answers with a server error.
-const UNSEAL_ATTEMPTS: u64 = 10;
+const UNSEAL_ATTEMPTS: u32 = 10;
 
 /// Returns the member that leads, if there is one.
 pub async fn active_member(ctx: &Context) -> Result<Option<String>> {
@@ -273,8 +273,10 @@ pub async fn unseal_node(ctx: &Context, node: &dyn Node, keys: &Keys, armed: &Ar
     }
     let mut attempt = 1;
     while let Err(mut error) = give_shares(ctx, node, keys, armed).await {
-        if matches!(&error, Error::Node(it) if it.is_awaiting_data()) {
-            // The leader may first dial the address of the old pod, which DNS still has.
+        // The leader may first dial the address of the old pod, which DNS still has.
+        if matches!(&error, Error::Node(it) if it.is_awaiting_data())
+            && await_unseal(JOIN_LIMIT / UNSEAL_ATTEMPTS).await.is_ok()
+        {
             break;
         }
         if matches!(error, Error::WrongKey { .. }) || error.status() == Some(400) {

@@ -1,11 +1,13 @@
 //! Restarts a member whose process is in a state that nothing else ends.
 
 use super::cluster::start_and_unseal;
-use super::rolling::await_write;
+use super::rolling::{await_write, find_leader, read_voters};
+use super::voters::read_raft_id;
 use crate::action::prelude::*;
+use crate::bao::Node;
 
 /// Time after the first unseal of a new member within which a second one shows.
-pub const SECOND_UNSEAL: Duration = Duration::from_millis(1500);
+pub const SECOND_UNSEAL: Duration = Duration::from_secs(2);
 
 /// Restarts and unseals a member that has its data, and notes why.
 pub async fn restart_member(
@@ -22,18 +24,35 @@ pub async fn restart_member(
 
 /// Restarts each member that was unsealed twice, while all others have the last write.
 ///
-/// No run can keep an unseal hook from doing that: see [`RaftLog`].
+/// No run can keep an unseal hook from doing that: see [`RaftLog`]. Such a leader ignores
+/// `sys/step-down`, so clients wait for one election.
 pub async fn restart_twice_unsealed(ctx: &Context, keys: &Keys, armed: &Armed) -> Result<()> {
-    let members = ctx.platform.members();
+    let (mut members, leader) = (ctx.platform.members(), find_leader(ctx).await?);
+    members.sort_by_key(|it| Some(it) == leader.as_ref());
     for member in &members {
-        if RaftLog::read(ctx, member).await.is_unsealed_twice() {
-            await_write(ctx, &members, &keys.token, armed).await?;
+        if !RaftLog::read(ctx, member).await.is_unsealed_twice() {
+            continue;
+        }
+        let (node, _) = await_write(ctx, &members, &keys.token, armed).await?;
+        if members.len() > 2 || has_majority_without(ctx, node.as_ref(), member).await? {
             restart_member(ctx, member, UNSEALED_TWICE, keys, armed).await?;
             await_write(ctx, &members, &keys.token, armed).await?;
             await_own_reads(ctx, member, keys).await;
+        } else {
+            let next = "to do: run `baoctl repair` once three voters are healthy";
+            ctx.note(Level::Warn, format!("{next}: {member} {UNSEALED_TWICE}"));
         }
     }
     Ok(())
+}
+
+/// True if the other healthy voters are a majority. One that has just joined does not vote yet.
+async fn has_majority_without(ctx: &Context, node: &dyn Node, member: &str) -> Result<bool> {
+    let id = read_raft_id(ctx, member).await?;
+    let mut voters = read_voters(ctx, node).await?;
+    voters.retain(|it| it["status"] == "leader" || it["status"] == "voter");
+    let others = voters.iter().filter(|it| it["id"] != *id);
+    Ok(2 * others.filter(|it| it["healthy"] == true).count() > voters.len())
 }
 
 /// Waits a moment for a restarted standby, which redirects until it has set up its mounts.

@@ -418,7 +418,8 @@ impl<'a> Pass<'a> {
         node.step_down(&keys.token, armed).await?;
         let observe = async || {
             let leads = node.leader().await.is_ok_and(|it| it.is_self);
-            Ok(Readiness::ready_if(!leads, (), "it leads"))
+            let seen = "it leads; restart it if `baoctl check` says that it was unsealed twice";
+            Ok(Readiness::ready_if(!leads, (), seen))
         };
         ctx.wait_for(&format!("{leader} to step down"), LIMIT, PAUSE, observe)
             .await

@@ -120,3 +120,11 @@ pub async fn find_remaining_members(
     );
     Ok(up)
 }
+
+/// Returns the id of a member among the peers, which may differ from its name.
+pub async fn read_raft_id(ctx: &Context, member: &str) -> Result<String> {
+    Ok(match ctx.platform.identify_voter(member).await {
+        Err(error) if !error.is_transient() => ctx.platform.node_id(member)?,
+        voter => voter?.id,
+    })
+}

@@ -97,17 +97,17 @@ impl HealthCheck<'_> {
         keys: &Keys,
         found: &mut Findings,
     ) -> Result<bool> {
-        let mut hint = format!("`{}` restarts it", self.repair_command());
+        let repair = self.repair_command();
         let is_false = is_false_leader(self.ctx.node(member)?.as_ref(), &keys.token).await;
         if is_false {
-            if self.ctx.platform.stops_sealed_source() {
-                hint = format!(
-                    "restart its server; {}",
-                    self.ctx.platform.unseal_hint(member)?
-                );
-            }
+            let restart = match self.kubernetes {
+                Some(it) => format!("`{} delete pod {member}`", it.cluster().kubectl()),
+                None => "restart its server".to_owned(),
+            };
+            let hint = format!("{restart}, then `{repair}`");
             found.fail("raft-leader", format!("{member} {FALSE_LEADER}"), hint);
         } else if RaftLog::read(self.ctx, member).await.is_unsealed_twice() {
+            let hint = format!("`{repair}` restarts it");
             found.warn("raft-leader", format!("{member} {UNSEALED_TWICE}"), hint);
         }
         Ok(!is_false)
