@@ -2,13 +2,16 @@
 
 use super::prelude::*;
 use super::support::cluster::{
-    active_member, await_active_member, call_each, clear_followers, start_and_unseal,
+    ELECTION_LIMIT, active_member, await_active_member, call_each, clear_followers,
+    start_and_unseal, start_majority,
 };
+use super::support::peers::remove_next_peer;
 use super::support::release::{
     apply_switch, is_switched, keep_reconcilers_suspended, note_manual_steps, raft_switch,
     route_clients,
 };
 use super::support::voters::{count_voters, find_remaining_members};
+use crate::bao::RaftServer;
 use crate::platform::{PreviousRelease, Release, ReleaseChange};
 
 /// See [`super::ActionSpec::AddMembers`].
@@ -20,23 +23,30 @@ fn new_members(ctx: &Context) -> Result<Vec<String>> {
     Ok(ctx.platform.members().into_iter().skip(existing).collect())
 }
 
-/// Returns the leader. Without one, it first unseals the members that have joined.
+/// Returns the leader. Without one, it unseals the members that have joined, then starts all.
 async fn find_leader(ctx: &Context, keys: &Keys, armed: &Armed) -> Result<String> {
     if let Some(leader) = active_member(ctx).await? {
         return Ok(leader);
     }
     let joined = ctx.find_members(|it| it.initialized).await?;
     start_and_unseal(ctx, &joined, keys, armed).await?;
-    await_active_member(ctx).await
+    match tokio::time::timeout(ELECTION_LIMIT, await_active_member(ctx)).await {
+        Ok(leader) => leader,
+        Err(_) => start_majority(ctx, armed).await,
+    }
 }
 
 /// Removes these members from the Raft configuration, one after the other.
 ///
-/// Each removal needs a majority of the voters, so no server may stop before it. A leader steps down
-/// first: one that removes itself leaves the cluster without a leader for 6 s.
+/// Each removal needs a majority of the voters, so no server may stop before it.
 async fn remove_peers(ctx: &Context, members: &[String], armed: &Armed) -> Result<()> {
     let keys = Keys::find_old(ctx).await?;
-    let observe = async || match remove_peer(ctx, members, &keys, armed).await {
+    let is_new = |peer: &RaftServer| members.iter().any(|member| peer.is_of(member));
+    let remove = async || {
+        let leader = ctx.node(&find_leader(ctx, &keys, armed).await?)?;
+        remove_next_peer(leader.as_ref(), is_new, &keys.token, armed).await
+    };
+    let observe = async || match remove().await {
         // Another member becomes the leader.
         Err(error) if matches!(error.status(), Some(500 | 503)) => {
             Ok(Readiness::NotYet(error.to_string()))
@@ -46,30 +56,6 @@ async fn remove_peers(ctx: &Context, members: &[String], armed: &Armed) -> Resul
     let what = "the new members to leave the cluster";
     let (limit, pause) = (Duration::from_mins(1), Duration::from_millis(500));
     ctx.wait_for(what, limit, pause, observe).await
-}
-
-/// Removes the next of these members; ready if none is left.
-async fn remove_peer(
-    ctx: &Context,
-    members: &[String],
-    keys: &Keys,
-    armed: &Armed,
-) -> Result<Readiness<()>> {
-    let leader = find_leader(ctx, keys, armed).await?;
-    let node = ctx.node(&leader)?;
-    let mut peers = node.raft_configuration(&keys.token).await?.servers;
-    peers.retain(|peer| members.iter().any(|member| peer.is_of(member)));
-    let Some(peer) = peers.iter().min_by_key(|peer| peer.leader) else {
-        return Ok(Readiness::Ready(()));
-    };
-    let id = &peer.node_id;
-    Ok(Readiness::NotYet(if peer.leader {
-        node.step_down(&keys.token, armed).await?;
-        format!("{id} steps down")
-    } else {
-        node.remove_peer(&keys.token, id, armed).await?;
-        format!("{id} is removed")
-    }))
 }
 
 #[async_trait]
@@ -120,11 +106,13 @@ impl Action for AddMembers {
         // The undo of `route-to-first` lets them reach all remaining members again.
         route_clients(ctx, remaining.into_iter().next(), &armed).await?;
         remove_peers(ctx, &new, &armed).await?;
-        for member in new.iter().rev() {
-            ctx.platform.stop_server(member, &armed).await?;
+        // One may join until it stops. If it votes by then, it has to run again for its removal.
+        for _ in 0..2 {
+            for member in new.iter().rev() {
+                ctx.platform.stop_server(member, &armed).await?;
+            }
+            remove_peers(ctx, &new, &armed).await?;
         }
-        // An unseal hook may have let one join until it stopped. It does not vote yet.
-        remove_peers(ctx, &new, &armed).await?;
         note_manual_steps(ctx, ReleaseChange::SwitchBack).await?;
         let meter = ctx.meter.as_ref();
         ctx.platform.switch_back(&before, meter, &armed).await?;

@@ -5,6 +5,7 @@
 
 use super::prelude::*;
 use super::support::cluster::{join_and_unseal, rollback_label, unseal_node};
+use super::support::peers::remove_follower;
 use super::support::release::{apply_switch, start_dependents};
 use super::support::restart::{SECOND_UNSEAL, restart_member, restart_twice_unsealed};
 use super::support::voters::{advance_index, await_applied_index, find_remaining_members};
@@ -52,12 +53,15 @@ async fn observe_member(ctx: &Context) -> Result<Readiness<Evidence>> {
 
 /// Removes this server from the members of the cluster, if it is one.
 async fn remove_member(ctx: &Context, armed: &Armed) -> Result<()> {
-    let Some(member) = find_member(ctx).await? else {
-        return Ok(());
-    };
+    let id = ctx.fact::<JoiningServer>()?.node_id;
     let token = Keys::find_old(ctx).await?.token;
-    let (own, cluster) = (ctx.node(&ctx.first()?)?, ctx.cluster()?.connect()?);
-    find_remaining_members(ctx, &cluster, &token, std::slice::from_ref(&member.node_id)).await?;
+    let cluster = ctx.cluster()?.connect()?;
+    if find_member(ctx).await?.is_none() {
+        // A process that has just died may have removed it.
+        return remove_follower(ctx, &cluster, &id, armed).await;
+    }
+    find_remaining_members(ctx, &cluster, &token, std::slice::from_ref(&id)).await?;
+    let own = ctx.node(&ctx.first()?)?;
     // Without its leader the cluster would serve again only after half a minute.
     if own.leader().await.is_ok_and(|it| it.is_self) {
         own.step_down(&token, armed).await?;
@@ -70,7 +74,7 @@ async fn remove_member(ctx: &Context, armed: &Armed) -> Result<()> {
         let what = "another member to lead";
         ctx.wait_for(what, limit, pause, observe).await?;
     }
-    Ok(cluster.remove_peer(&token, &member.node_id, armed).await?)
+    remove_follower(ctx, &cluster, &id, armed).await
 }
 
 /// Starts the server on Raft, and brings it into the cluster unless it is there.

@@ -1,9 +1,10 @@
 //! How often a server on Raft was unsealed. Only its log shows that.
 //!
-//! A member that joins with shares looks for its data once a second, and then unseals itself without
-//! asking if it is still sealed. So shares that arrive in that second unseal it twice. Two loops then
-//! wait for leadership, and the idle one takes the message that it is lost. The member stays active
-//! beside the new leader, and serves from an old cache. Source: `unsealWithRaft` of OpenBao.
+//! A member that joins with shares looks for its data once a second, and then unseals itself
+//! without asking if it is still sealed. So shares that arrive in that second unseal it twice. Two
+//! loops then wait for leadership, and the idle one takes the message that it is lost. The member
+//! stays active beside the new leader, and serves from an old cache. Source: `unsealWithRaft` of
+//! OpenBao.
 
 use super::Context;
 

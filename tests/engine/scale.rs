@@ -1,6 +1,7 @@
 //! Members are added to a cluster that serves clients, and removed again by a rollback.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use baoctl::engine::{RollbackOptions, RunOutcome};
 
@@ -146,4 +147,36 @@ fn leader_among_the_new_members_steps_down_before_it_is_removed() {
         ];
         assert_eq!(calls.collect::<Vec<_>>(), expected);
     });
+}
+
+/// Autopilot may promote a member that the rollback has just removed.
+#[test]
+fn rollback_keeps_the_majority_whenever_the_new_members_are_promoted() {
+    let faults = Arc::new(Faults::none());
+    in_virtual_time(async { scaling(false).process(&faults).await });
+    let points = faults.points();
+    let is_share = |it: &String| it.contains("openbao-2") && it.contains("unseal");
+    let joined = points.iter().rposition(is_share).unwrap();
+    for delay in 5..12 {
+        in_virtual_time(async {
+            let mut lab = scaling(false);
+            let crash = Arc::new(Faults::at(joined, Fault::Crash));
+            lab.process(&crash).await;
+            assert_eq!(lab.world().group_of("openbao-0").unwrap().peers.len(), 3);
+            tokio::time::sleep(Duration::from_secs(delay)).await;
+            let votes = lab
+                .world()
+                .group_of("openbao-0")
+                .unwrap()
+                .votes("openbao-2");
+            assert_eq!(votes, delay >= 10);
+            lab.rollback = Some(RollbackOptions::default());
+            let ended = run_process(&lab).await;
+            let is_back = matches!(ended, ProcessEnd::Returned(Ok(RunOutcome::RolledBack)));
+            assert!(is_back, "after {delay} s: {}", ended.message());
+            tokio::time::sleep(Duration::from_secs(5)).await;
+            lab.world().elect(tokio::time::Instant::now());
+            check_former_members(&lab);
+        });
+    }
 }

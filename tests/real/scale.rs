@@ -1,9 +1,11 @@
 //! One voter becomes three, and three become one again, while clients are served.
 
 use baoctl::bao::{Health, Node};
+use baoctl::platform::Servers;
 use serde_json::{Value, json};
 
-use crate::target::{MIGRATE, ROLLBACK, TestTarget, WORD, assert_compared, wait};
+use crate::behaviour::armed;
+use crate::target::{MIGRATE, ROLLBACK, TestTarget, WORD, assert_compared, soon, wait};
 
 const SCALE: [&str; 4] = ["scale", "--yes", "--confirm-outage", WORD];
 
@@ -77,5 +79,28 @@ fn each_of_five_voters_has_every_entry() {
     assert_eq!(summary["parity"]["missing"], 0);
     for member in &voters {
         target.assert_data(member);
+    }
+}
+
+#[test]
+fn rollback_of_scale_starts_the_stopped_voters_that_a_majority_needs() {
+    let target = TestTarget::with_source(&["--entries", "30"]);
+    target
+        .run(&[&MIGRATE[..], &["--voters", "1"]].concat())
+        .expect_code(0);
+    target.run(&SCALE).expect_code(0);
+    let new = ["openbao-1", "openbao-2"];
+    for member in new {
+        wait(target.platform().stop_server(member, &armed())).unwrap();
+    }
+    soon("loss of the quorum", || {
+        !matches!(wait(target.node("openbao-0").health()), Ok(Health::Active))
+    });
+
+    target.run(&ROLLBACK).expect_code(0);
+    assert_eq!(voters(&target), ["openbao-0"]);
+    target.assert_data("openbao-0");
+    for member in new {
+        assert!(wait(target.platform().instance(member)).unwrap().is_none());
     }
 }

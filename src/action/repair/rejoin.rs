@@ -6,6 +6,7 @@ use crate::action::prelude::*;
 use crate::action::support::cluster::{
     await_status, join_and_unseal, start_and_unseal, unseal_node,
 };
+use crate::action::support::peers::remove_follower;
 use crate::action::support::restart::{SECOND_UNSEAL, restart_twice_unsealed};
 use crate::action::support::voters::{find_remaining_members, read_raft_id};
 
@@ -22,12 +23,11 @@ async fn is_peer(ctx: &Context, id: &str, keys: &Keys) -> Result<bool> {
 
 /// Removes a peer. One that forgets its log while it votes could elect a leader that lacks writes.
 async fn remove_peer(ctx: &Context, id: &str, keys: &Keys, armed: &Armed) -> Result<()> {
+    let leader = await_leader(ctx).await?;
     if is_peer(ctx, id, keys).await? {
-        let leader = await_leader(ctx).await?;
         find_remaining_members(ctx, leader.as_ref(), &keys.token, &[id.to_owned()]).await?;
-        leader.remove_peer(&keys.token, id, armed).await?;
     }
-    Ok(())
+    remove_follower(ctx, leader.as_ref(), id, armed).await
 }
 
 /// Starts a member without its old files, and brings it into the cluster unless it is there.

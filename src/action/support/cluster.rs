@@ -18,7 +18,7 @@ const JOIN_LIMIT: Duration = Duration::from_mins(2);
 /// Time to move a follower's Raft files aside; a helper pod may have to start.
 pub(super) const CLEAR_LIMIT: Duration = Duration::from_secs(90);
 /// Time after which a standby that redirects has a leader.
-const ELECTION_LIMIT: Duration = Duration::from_secs(15);
+pub(crate) const ELECTION_LIMIT: Duration = Duration::from_secs(15);
 /// Attempts to unseal a node that answers with a server error.
 const UNSEAL_ATTEMPTS: u32 = 10;
 

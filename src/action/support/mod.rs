@@ -20,6 +20,7 @@ pub(crate) mod mounts;
 pub(crate) mod new_cluster;
 pub(super) mod opening;
 pub(super) mod parity;
+pub(super) mod peers;
 pub(super) mod program;
 pub(super) mod release;
 pub(super) mod restart;

@@ -1,6 +1,6 @@
 //! Restarts a member whose process is in a state that nothing else ends.
 
-use super::cluster::start_and_unseal;
+use super::cluster::{ELECTION_LIMIT, start_and_unseal};
 use super::rolling::{await_write, find_leader, read_voters};
 use super::voters::read_raft_id;
 use crate::action::prelude::*;
@@ -61,7 +61,7 @@ async fn await_own_reads(ctx: &Context, member: &str, keys: &Keys) {
         let answer = ctx.node(member)?.lookup_self(&keys.token).await;
         Ok(Readiness::ready_if(answer.is_ok(), (), "it does not"))
     };
-    let (limit, pause) = (Duration::from_secs(15), Duration::from_millis(250));
+    let (limit, pause) = (ELECTION_LIMIT, Duration::from_millis(250));
     let _ = ctx
         .wait_for(&format!("{member} to serve"), limit, pause, observe)
         .await;

@@ -16,6 +16,8 @@ use super::world::{MEMBERS, Mishap, SCRATCH, World};
 const JOIN_TIME: Duration = Duration::from_secs(1);
 const ELECTION_TIME: Duration = Duration::from_secs(1);
 const STABILIZATION_TIME: Duration = Duration::from_secs(10);
+/// Age of the view by which autopilot promotes, at most.
+const AUTOPILOT_LAG: Duration = Duration::from_secs(2);
 const RESTORE_TIME: Duration = Duration::from_millis(700);
 const SEAL_TIME: Duration = Duration::from_secs(5);
 const LAG: Duration = Duration::from_millis(200);
@@ -40,6 +42,8 @@ pub struct Group {
     pub diverged: Option<String>,
     /// The time that a new peer is watched before it votes, if it was set.
     stabilization: Option<Duration>,
+    /// Removed peers that autopilot still lists: until when, and if it then adds them as voters.
+    removed: BTreeMap<String, (Instant, bool)>,
     last: Option<String>,
     election: Option<Instant>,
 }
@@ -63,6 +67,24 @@ impl Group {
     /// Lets another peer lead.
     pub(super) fn step_down(&mut self) {
         self.last = self.leader.take();
+    }
+
+    fn remove(&mut self, peer: &str) {
+        let (voted, until) = (self.votes(peer), Instant::now() + AUTOPILOT_LAG);
+        let watched = self.stabilization.unwrap_or(STABILIZATION_TIME);
+        let due = self.peers.remove(peer).flatten().map(|it| it + watched);
+        let due = due.filter(|it| !voted && *it < until);
+        let listed = (due.unwrap_or(until), due.is_some());
+        self.removed.insert(peer.to_owned(), listed);
+    }
+
+    fn run_autopilot(&mut self, now: Instant) {
+        self.removed.retain(|peer, (until, is_promoted)| {
+            if *until <= now && *is_promoted {
+                self.peers.insert(peer.clone(), None);
+            }
+            *until > now
+        });
     }
 
     pub fn votes(&self, name: &str) -> bool {
@@ -112,6 +134,7 @@ impl World {
 
     pub fn elect(&mut self, now: Instant) {
         for id in self.groups.keys().copied().collect::<Vec<_>>() {
+            self.groups.get_mut(&id).unwrap().run_autopilot(now);
             let live = self.live(id);
             let group = &self.groups[&id];
             let voting: Vec<&String> = live.iter().filter(|name| group.votes(name)).collect();
@@ -268,7 +291,7 @@ impl World {
             self.violation("a leader removed itself: clients wait longer than after a step-down");
         }
         let id = self.group_id(name).unwrap();
-        self.groups.get_mut(&id).unwrap().peers.remove(peer);
+        self.groups.get_mut(&id).unwrap().remove(peer);
         Ok(())
     }
 
@@ -304,7 +327,8 @@ impl World {
             status: String::new(),
             last_index: 1,
         };
-        let peers = self.groups[&id].peers.keys();
+        let group = &self.groups[&id];
+        let peers = group.peers.keys().chain(group.removed.keys());
         Ok(peers.map(|peer| (peer.clone(), state(peer))).collect())
     }
 
