@@ -133,6 +133,7 @@ pub fn file_storage_becomes_three_voters_on_2_7_whose_snapshot_restores() -> Fig
         &[
             "1 may fail",
             "on 3 node(s)",
+            "would still get clients of the Service(s) openbao",
             "the seal unseals",
             "openbao-raft-backup last succeeded",
         ],

@@ -19,6 +19,7 @@ use crate::platform::kubernetes::api::exec::Shell;
 use crate::platform::kubernetes::api::fields::selector_of;
 use crate::platform::kubernetes::network::policy::{Members, selects};
 use crate::platform::kubernetes::network::ports::may_select;
+use crate::platform::kubernetes::pods::probe::fails_while_sealed;
 use crate::platform::{Result, Servers};
 
 /// The kinds that lead clients from outside to a Service, with their API groups.
@@ -56,7 +57,26 @@ pub(super) async fn check_addresses(platform: &KubernetesPlatform) -> Result<Vec
     for checked in join_all(checks).await {
         findings.push(checked.unwrap_or_else(|it| failed_check(&it)));
     }
+    let own = services
+        .iter()
+        .filter(|it| client_port(it, &members, platform.port).is_some());
+    let blind = own.filter(|it| keeps_sealed_members(it, fails_while_sealed(&set)));
+    let names = blind.map(ResourceExt::name_any).join(", ");
+    if !names.is_empty() && platform.members().len() > 1 {
+        let message = format!("a sealed member would still get clients of the Service(s) {names}");
+        let hint = "give clients the leader's Service, or see `baoctl docs health`";
+        findings.push(warn(message, hint));
+    }
     Ok(findings)
+}
+
+/// True if a Service spreads clients over all members, also over those that are sealed.
+fn keeps_sealed_members(service: &Service, probe_sees_seal: bool) -> bool {
+    let spec = service.spec.clone().unwrap_or_default();
+    let is_by_state = |label: &String| label.ends_with("-active") || label.ends_with("-sealed");
+    spec.cluster_ip.as_deref() != Some("None")
+        && !selector_of(service).keys().any(is_by_state)
+        && (spec.publish_not_ready_addresses == Some(true) || !probe_sees_seal)
 }
 
 /// Returns the name and the `spec` of each route of a kind in the release's namespace.
@@ -158,6 +178,33 @@ async fn check_service(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn service_keeps_sealed_members_unless_a_probe_or_a_label_removes_them() {
+        for (spec, probe_sees_seal, keeps) in [
+            (json!({"publishNotReadyAddresses": true}), true, true),
+            (json!({"publishNotReadyAddresses": false}), true, false),
+            (json!({}), false, true),
+            (json!({"clusterIP": "None"}), false, false),
+            (
+                json!({"selector": {"openbao-active": "true"}}),
+                false,
+                false,
+            ),
+            (
+                json!({"selector": {"openbao-sealed": "false"}}),
+                false,
+                false,
+            ),
+        ] {
+            let service = serde_json::from_value(json!({"spec": spec})).unwrap();
+            assert_eq!(
+                keeps_sealed_members(&service, probe_sees_seal),
+                keeps,
+                "{spec}"
+            );
+        }
+    }
 
     #[test]
     fn backend_is_found_in_each_kind_of_route() {

@@ -36,7 +36,7 @@ pub(crate) fn has_ordered_start(set: &StatefulSet) -> bool {
 }
 
 /// True if the readiness probe fails while the server is sealed or not initialised.
-fn fails_while_sealed(set: &StatefulSet) -> bool {
+pub(crate) fn fails_while_sealed(set: &StatefulSet) -> bool {
     let Some(probe) = server_of(set).and_then(|it| it.readiness_probe.as_ref()) else {
         return false;
     };
