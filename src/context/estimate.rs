@@ -49,6 +49,13 @@ impl Timings {
     pub fn rollback(&self) -> f64 {
         3.0 * (self.end + self.start) + self.reopen + 10.0 * self.read_entry
     }
+
+    /// Estimates the seconds that `--keep-writes` adds.
+    ///
+    /// Helper pods read the stores, and the newest is converted, written and compared.
+    pub(crate) fn keep_writes(&self) -> f64 {
+        self.migrator + self.copy + self.convert + self.manifest + 20.0 * self.read_entry
+    }
 }
 
 /// Seconds that the server waits after a restore before it seals itself.

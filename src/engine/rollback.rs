@@ -289,7 +289,8 @@ impl Engine {
         consequences.push(end.to_owned());
         let timings = fact::<Timings>(&self.state()).filter(|_| !is_down);
         if let Some(timings) = timings.filter(|_| loss.is_some() || self.state().is_in_outage()) {
-            let seconds = timings.rollback();
+            let kept = loss.filter(|_| !is_lossy);
+            let seconds = timings.rollback() + kept.map_or(0.0, |_| timings.keep_writes());
             consequences.push(format!(
                 "estimated time until the source serves again: {seconds:.0}s"
             ));
