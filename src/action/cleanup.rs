@@ -202,7 +202,7 @@ impl Action for RemoveMovedRaftFiles {
         for (member, from) in &removed {
             platform.remove_raft_aside(member, from, &armed).await?;
         }
-        Ok(Evidence::new(format!("{} directories removed", removed.len())).into())
+        Ok(Evidence::new(format!("directories removed: {}", removed.len())).into())
     }
 }
 

@@ -198,7 +198,7 @@ async fn fetch(args: &Args, target: &OpenTarget, day: &str, directory: &Path) ->
     files::rename(&part, &file)?;
     let file = file.to_string_lossy();
     let restore = target.command(&format!("restore {}", quote(&file)));
-    let text = format!("copied {file}, whose checksums match; next: `{restore}`");
+    let text = format!("copied {file}, whose checksums match; after a loss: `{restore}`");
     Ok(args.finish(&text, json!({"file": file})))
 }
 

@@ -100,6 +100,8 @@ pub(super) fn list_leftovers(state: &State, journal: &Path) -> Vec<String> {
     if header.target.platform == "kubernetes" && !state.is_cleaning_up() {
         let lock = "Lease and journal copy in the namespace, until `baoctl cleanup` removes them";
         leftovers.push(lock.to_owned());
+        let values = "values that you saved after the run are outdated: do not deploy them";
+        leftovers.extend(state.lost_writes().map(|_| values.to_owned()));
     }
     leftovers
 }

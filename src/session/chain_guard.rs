@@ -86,7 +86,13 @@ pub(super) fn check_selected(
         }
         (RunCommand::RollBack(_), Some(RollbackObstacle::LaterRun(later))) => {
             let why = format!("{later} follows {run}: roll that back first");
-            Err(target.error_of(later, why, &["rollback", "history"]))
+            if chain.keep.is_some() && later.profile.loses_writes() {
+                return refuse(format!(
+                    "{why}. That can lose writes: it has no --keep-writes"
+                ));
+            }
+            let next = ["rollback", "rollback --dry-run"][usize::from(command.is_dry_run())];
+            Err(target.error_of(later, why, &[next, "history"]))
         }
         (RunCommand::Land(_), _) if chain.find_last_change().is_some_and(|it| it.id == run.id) => {
             Ok(())

@@ -99,7 +99,9 @@ impl RunSession {
         if self.cleanup.all_since.is_some() {
             let more = self.chain.list_uncleaned().filter(|it| it.id > own.id);
             let more = more.count();
-            return Some(format!("this is the cleanup of {own}; {more} more follow"));
+            return Some(format!(
+                "this is the cleanup of {own}; runs after it: {more}"
+            ));
         }
         let names = self.chain.name_reversible(self.run);
         let names = names.filter(|_| own.has_finished())?;

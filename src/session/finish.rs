@@ -224,7 +224,11 @@ impl RunSession {
     async fn show_failure(&self, engine: &Engine, error: &Error) -> Exit {
         let members = self.observe_service(engine).await;
         let (mut failure, exit) = describe_failure(self, engine, self.state().as_deref(), error);
-        if !members.is_empty() {
+        let is_followed = self.chain.list_finished_after(self.run).next().is_some();
+        if is_followed && matches!(self.command, RunCommand::CleanUp { .. }) {
+            // The journal of this run does not know who serves today.
+            failure.changed = "the servers are as the later runs left them".into();
+        } else if !members.is_empty() {
             let plan = self.plan_of_run(engine);
             let lines = self.read_state(|state| describe_service(&plan, state, &members));
             failure.changed = lines.join("; ");

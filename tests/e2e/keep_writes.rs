@@ -98,7 +98,10 @@ pub fn full_kept_writes_survive_a_kill_in_each_step() -> Figures {
 pub fn full_kept_writes_reach_pebbledb() -> Figures {
     let overlays = &["pebbledb"];
     let release = Release::install("keep-pebbledb", Kind { overlays, ..PLAIN });
-    return_and_migrate(&release, "pebbledb", || run(&release, &KEEP))
+    return_and_migrate(&release, "pebbledb", || {
+        let said = release.run(&release.with_consent(&KEEP)).expect(0).text;
+        assert!(said.contains("values that you saved"), "{said}");
+    })
 }
 
 pub fn full_kept_writes_have_new_keys_and_need_the_seal_of_the_old_release() -> Figures {

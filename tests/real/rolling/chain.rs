@@ -63,6 +63,12 @@ fn chain_is_rolled_back_run_by_run_to_file_storage() {
     run(&target, &["rollback", "migrate-raft", "--lose-writes"])
         .expect_code(5)
         .expect_words(&["roll that back first"]);
+    run(&target, &["rollback", "migrate-raft", "--dry-run"])
+        .expect_code(5)
+        .expect_words(&["next: baoctl rollback --dry-run"]);
+    run(&target, &["rollback", "migrate-raft", "--keep-writes"])
+        .expect_code(5)
+        .expect_words(&["That can lose writes"]);
     run(&target, &["rollback", "scale"])
         .expect_code(2)
         .expect_words(&["baoctl history"]);

@@ -87,6 +87,18 @@ fn kept_writes_reach_file_storage_and_raft_again() {
 }
 
 #[test]
+fn cleanup_of_a_rolled_back_run_does_not_contradict_the_next_migration() {
+    let target = TestTarget::with_source(&["--entries=30"]);
+    migrate(&target, "1");
+    run(&target, &KEEP).expect_code(0);
+    migrate(&target, "1");
+    target
+        .run(&["cleanup", "--all", "--grace=0s"])
+        .expect_code(3)
+        .expect_words(&["changed: the servers are as the later runs left them"]);
+}
+
+#[test]
 fn full_kept_writes_of_another_leader_survive_a_kill_in_each_step() {
     let (target, writes) = used_cluster(&[], "3");
     while target.leader() == FIRST {

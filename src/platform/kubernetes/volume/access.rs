@@ -431,7 +431,7 @@ fn describe_lack(pod: &str) -> String {
 
 fn dry_run_error(member: &str, why: &str) -> Error {
     Error::NotInDryRun(format!(
-        "cannot read the volume of {member}: {why}, and this command creates no helper pod. A run with `--until backup` creates one, \
-         checks everything and seals nothing"
+        "cannot read the volume of {member}: {why}, and this command creates no helper pod. `baoctl repair` creates one. So does \
+         a migration with `--until backup`, which checks everything and seals nothing"
     ))
 }
