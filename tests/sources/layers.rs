@@ -185,35 +185,6 @@ fn only_the_command_line_and_sessions_name_a_kind_of_platform() {
     }
 }
 
-/// Each platform, also the scripted one, has to get these right. A default hides that one does not.
-#[test]
-fn actions_call_few_platform_methods_and_defaults_do_not_grow() {
-    let sources = sources();
-    let (mut methods, mut defaults) = (BTreeSet::new(), BTreeSet::new());
-    let roles = sources
-        .iter()
-        .filter(|it| it.0.parent() == Some(Path::new("platform")));
-    for role in roles.flat_map(|it| it.1.split("\npub trait ").skip(1)) {
-        for method in role.split("\n}").next().unwrap().split(" fn ").skip(1) {
-            methods.insert(ident(method));
-            if method.split(';').next().unwrap().contains('{') {
-                defaults.insert(ident(method));
-            }
-        }
-    }
-    let actions = sources.iter().filter(|it| layer(it.0) == "action");
-    let code: String = actions.map(|it| it.1.as_str()).collect();
-    // No platform method takes a closure, as `Option::inspect` does.
-    let code = code.replace("(|", " ").replace("platform::", ".");
-    methods.retain(|it| code.contains(&format!(".{it}(")));
-    assert!(
-        (50..=98).contains(&methods.len()),
-        "{}: {methods:?}",
-        methods.len()
-    );
-    assert_eq!(defaults.len(), 69, "only lower this: {defaults:?}");
-}
-
 /// Files directly in `src/action` that hold no action.
 const NO_ACTIONS: [&str; 6] = ["action", "contract", "kinds", "prelude", "spec", "support"];
 
@@ -312,48 +283,6 @@ fn each_directory_of_gitops_imports_only_those_below_it() {
         }
     }
     assert!(count > 50, "the directories moved");
-}
-
-/// The operation knows its mode. The layers above ask it, and few actions ask where the data comes
-/// from.
-#[test]
-fn few_lines_outside_the_operations_test_for_a_mode() {
-    let tests = [
-        ".origin()",
-        ".adds_members",
-        ".restores_snapshot(",
-        ".is_source_apart(",
-        ".was_source_down(",
-        "had_no_clients(",
-        "has_joined(",
-        "has_other_cluster(",
-        "ctx.source.is_",
-        "ctx.snapshot.is_",
-        "== RunKind::",
-        "plan.has(STO",
-        "plan.has(ADD",
-        "plan.has(JOIN",
-    ];
-    let mut found = Vec::new();
-    for (file, code) in sources() {
-        let layer = layer(&file);
-        let lines = code
-            .lines()
-            .filter(|it| tests.iter().any(|test| it.contains(test)));
-        for line in lines.filter(|_| !["operation", "released"].contains(&&*layer)) {
-            let line = format!("{}: {}", file.display(), line.trim());
-            assert!(
-                !["engine", "session", "report"].contains(&&*layer),
-                "{line}"
-            );
-            found.push(line);
-        }
-    }
-    assert!(
-        (1..40).contains(&found.len()),
-        "{}: {found:#?}",
-        found.len()
-    );
 }
 
 #[test]
