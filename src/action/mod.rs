@@ -19,6 +19,7 @@ mod delete_temporary_keys;
 mod init;
 mod join;
 mod join_cluster;
+mod keep_revisions;
 mod keep_writes;
 mod kinds;
 mod list_lost_data;
@@ -34,6 +35,7 @@ mod read_keys;
 mod repair;
 mod replace_source;
 mod restore;
+mod return_repository;
 mod return_to_source;
 mod roll_members;
 mod rotate_keys;
@@ -63,13 +65,16 @@ mod write_store;
 
 pub use contract::{Action, Evidence, Observation, Outcome};
 pub(crate) use delete_temporary_keys::DeleteRetiredKeys;
+pub(crate) use keep_revisions::{KEEP_REVISIONS, KeepRevisions, RemoveKept};
 pub(crate) use keep_writes::KeepWrites;
 pub(crate) use kinds::{Property, Rule, UndoRole};
+pub(crate) use return_repository::{RETURN_REPOSITORY, ReturnRepository};
 pub use return_to_source::ReturnToSource;
 pub use spec::{
     ADD_MEMBERS, ActionSpec, DeclaredImpact, JOIN_CLUSTER, Key, Members, RollTo, STOP_SOURCE,
     STORE_KEYS,
 };
+pub(crate) use support::previous_release;
 pub(crate) use support::{credentials, last_writes, mounts, rollback_trial};
 pub use support::{live_copy::copy_live_data, lost_writes, program::OUTPUT_DIRECTORY};
 pub(crate) use support::{new_cluster, return_point::RETURN_POINT, source::ROLLBACK_HINT};

@@ -3,6 +3,7 @@
 use itertools::Itertools;
 
 use super::prelude::*;
+use super::support::previous_release::keep_revisions;
 use super::support::release::join_names;
 use crate::check::{compare_unseal_key, list_key_writers, split_source_reconcilers};
 use crate::gitops;
@@ -99,6 +100,10 @@ impl Action for ReturnToSource {
                  replicas in Git. Then resume it yourself: {}",
                 found.command
             );
+        }
+        if !ctx.state.is_rolling_back() && !ctx.state.is_cleaning_up() {
+            // A run of an earlier version has no copy, and Flux is about to remove old revisions.
+            keep_revisions(ctx, &armed).await?;
         }
         // Flux writes the Secret as soon as it is resumed.
         let file = compare_unseal_key(ctx).await?;

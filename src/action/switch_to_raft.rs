@@ -6,6 +6,7 @@ use super::support::cluster::{
 };
 use super::support::keys::check_old_key_is_stashed;
 use super::support::new_cluster::is_serving;
+use super::support::previous_release::keep_services;
 use super::support::release::{
     apply_switch, is_switched, keep_reconcilers_suspended, list_switches, note_manual_steps,
     raft_switch, tidy_up_release,
@@ -238,11 +239,15 @@ impl Action for SwitchToRaft {
             }
             clear_raft_files(ctx, &armed).await?;
         }
+        let task = keep_services(ctx, &armed).await;
         note_manual_steps(ctx, ReleaseChange::SwitchBack).await?;
         let meter = ctx.meter.as_ref();
         ctx.platform.switch_back(&before, meter, &armed).await?;
         let revision = before.revision;
-        Ok(format!("the release is back at revision {revision}"))
+        Ok(match task {
+            Some(task) => format!("to do: {task}"),
+            None => format!("the release is back at revision {revision}"),
+        })
     }
 }
 

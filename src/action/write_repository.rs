@@ -77,7 +77,7 @@ impl Action for WriteRepository {
 
     fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {
         let repository = ctx.repository.iter();
-        let remove = |_| "git branch --delete the change, if it is still there".to_owned();
+        let remove = |_| "git branch --delete the change, unless it is merged".to_owned();
         Ok(repository.map(remove).collect())
     }
 
@@ -95,10 +95,17 @@ impl Action for WriteRepository {
             None => (Branch::of_run(&release, ctx.run), "start an empty server"),
         };
         let name = branch.clone();
-        let removed = blocking(move || gitops::remove_branch(&path, &name)).await;
-        Ok(match removed {
-            Ok(false) => format!("branch {branch} is removed"),
-            Ok(true) => format!(
+        let removed = blocking(move || -> gitops::Result<_> {
+            // The commit that undoes it needs it: a squash may have lost its message.
+            if !gitops::has_branch(&path, &name)? || gitops::is_merged(&path, &name)? {
+                return Ok(None);
+            }
+            gitops::remove_branch(&path, &name).map(Some)
+        });
+        Ok(match removed.await {
+            Ok(None) => format!("branch {branch} is merged or gone"),
+            Ok(Some(false)) => format!("branch {branch} is removed"),
+            Ok(Some(true)) => format!(
                 "branch {branch} is removed here. It was pushed: close its pull request, because the merge would {effect}"
             ),
             Err(error) => format!("branch {branch} stays: {error}"),

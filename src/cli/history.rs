@@ -4,21 +4,22 @@ use serde_json::{Value, json};
 
 use super::keys::KeysArgs;
 use super::target::TargetArgs;
+use crate::engine::RollbackVerdict;
 use crate::operation;
-use crate::session::{Chain, ChainRun, Exit, Result, RollbackObstacle};
+use crate::session::{Chain, ChainRun, Exit, Purpose, Result, RollbackObstacle, RunOptions};
 use crate::ui;
 
 /// List the runs of a server, and what each can still undo
 ///
 /// `report`, `rollback` and `cleanup` take a run from this list: by its id, the start or the end of
-/// that, or by its command. It shows what the journals say; `rollback --dry-run` also asks the
-/// servers.
+/// that, or by its command. It calls a rollback possible only after the checks that the rollback makes
+/// before its question. They read the old data, and need the keys.
 #[derive(Debug, clap::Args)]
 pub struct Args {
     #[command(flatten)]
     target: TargetArgs,
     #[command(flatten)]
-    _keys: KeysArgs,
+    keys: KeysArgs,
     /// Print one JSON object
     #[arg(long)]
     json: bool,
@@ -26,9 +27,18 @@ pub struct Args {
 
 pub(super) async fn run(args: Args) -> Result<Exit> {
     let chain = args.target.read_history().await?;
+    let mut checked = Vec::new();
+    for run in &chain.runs {
+        let mut verdict = None;
+        if run.has_finished() && chain.find_obstacle(run).is_none() {
+            let result = Box::pin(check_rollback(&args, run)).await;
+            verdict = Some(result.unwrap_or_else(|it| RollbackVerdict::Unchecked(it.to_string())));
+        }
+        checked.push((run, verdict));
+    }
     if args.json {
-        let describe = |run| describe_run(&chain, run);
-        let runs: Vec<Value> = chain.runs.iter().map(describe).collect();
+        let describe = |(run, verdict): (_, Option<_>)| describe_run(&chain, run, verdict.as_ref());
+        let runs: Vec<Value> = checked.into_iter().map(describe).collect();
         ui::print_json(&json!({"version": 1, "runs": runs}));
     } else if chain.runs.is_empty() {
         ui::print_line("no run");
@@ -41,16 +51,29 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
             "LEFTOVERS",
             "ROLLBACK",
         ]);
-        for run in &chain.runs {
+        for (run, verdict) in checked {
             let started = run.state.started_at().map(|it| format!("{it:.0}"));
             let (id, started) = (run.id.to_string(), started.unwrap_or_default());
             let leftovers = if run.needs_cleanup() { "kept" } else { "-" };
-            let rollback = describe_rollback(&chain, run);
+            let rollback = describe_rollback(&chain, run, verdict.as_ref());
             let (command, status) = (run.name(), run.status());
             print_row([&id, &started, command, status, leftovers, &rollback]);
         }
     }
     Ok(Exit::Done)
+}
+
+async fn check_rollback(args: &Args, run: &ChainRun) -> Result<RollbackVerdict> {
+    if run.newer_copy.is_some() {
+        return Ok(RollbackVerdict::Unchecked(
+            "another machine has its files".to_owned(),
+        ));
+    }
+    let mut flags = args.target.clone();
+    (flags.choice.name, flags.choice.purpose) = (Some(run.id.to_string()), Purpose::RollBack);
+    let (target, _) = flags.open_run(true, |_| true).await?;
+    let options = args.keys.add_to(RunOptions::default(), &target).await?;
+    run.check_rollback(target, options).await
 }
 
 fn print_row([id, started, command, status, leftovers, rollback]: [&str; 6]) {
@@ -59,26 +82,36 @@ fn print_row([id, started, command, status, leftovers, rollback]: [&str; 6]) {
     ));
 }
 
-fn describe_rollback(chain: &Chain, run: &ChainRun) -> String {
+fn describe_rollback(chain: &Chain, run: &ChainRun, verdict: Option<&RollbackVerdict>) -> String {
     let state = &run.state;
     let loses_writes =
         state.may_have_client_writes() || run.has_finished() && run.profile.loses_writes();
+    let lead = match verdict {
+        Some(RollbackVerdict::Possible) => "possible".to_owned(),
+        Some(RollbackVerdict::Refused(why)) => return format!("not now: {why}"),
+        Some(RollbackVerdict::Unchecked(why)) => format!("not checked: {why}"),
+        None => "`rollback --dry-run` checks it".to_owned(),
+    };
     match chain.find_obstacle(run) {
         Some(RollbackObstacle::Final(why)) => format!("no: {why}"),
         Some(RollbackObstacle::LaterRun(later)) => format!("after that of `{}`", later.name()),
         None if loses_writes && run.name() == "migrate-raft" => {
-            "possible; it loses what clients wrote since, unless --keep-writes applies".to_owned()
+            format!("{lead}; it loses what clients wrote since, unless --keep-writes applies")
         }
-        None if loses_writes => "possible; it loses what clients wrote since".to_owned(),
+        None if loses_writes => format!("{lead}; it loses what clients wrote since"),
         None => format!(
-            "possible; then {}",
+            "{lead}; then {}",
             operation::of_run(state).describe_rollback(state)
         ),
     }
 }
 
 /// Describes a run for `--json`.
-pub(super) fn describe_run(chain: &Chain, run: &ChainRun) -> Value {
+pub(super) fn describe_run(
+    chain: &Chain,
+    run: &ChainRun,
+    verdict: Option<&RollbackVerdict>,
+) -> Value {
     let obstacle = chain.find_obstacle(run);
     let after = match obstacle {
         Some(RollbackObstacle::LaterRun(later)) => Some(later.id),
@@ -93,9 +126,10 @@ pub(super) fn describe_run(chain: &Chain, run: &ChainRun) -> Value {
         "started_at": run.state.started_at(),
         "ended_at": run.state.ended_at(),
         "needs_cleanup": run.needs_cleanup(),
-        "can_roll_back": obstacle.is_none(),
+        "can_roll_back": obstacle.is_none() && !matches!(verdict, Some(RollbackVerdict::Refused(_))),
+        "rollback_checked": matches!(verdict, Some(RollbackVerdict::Possible | RollbackVerdict::Refused(_))),
         "roll_back_first": after,
-        "rollback": describe_rollback(chain, run),
+        "rollback": describe_rollback(chain, run, verdict),
         "journal": run.newer_copy.is_none().then(|| run.journal.to_string_lossy()),
         "journal_error": run.error,
     })

@@ -7,6 +7,7 @@ use super::args::{absolute, parse_duration, parse_voters, print_document};
 use super::run::ReopenArgs;
 use super::target::DEFAULT_VOTERS;
 use serde_json::json;
+use uuid::Uuid;
 
 use crate::check::wanted_update;
 use crate::context::{RepositorySource, Source};
@@ -17,6 +18,11 @@ use crate::session::{
     Exit, OrExit, Purpose, Result, RunCommand, RunOptions, find_request, recorded_voters,
 };
 use crate::ui;
+
+const MERGE_IT: &str =
+    "\nmerge it, then pull and repeat the command: Flux or Argo CD then manages the release again";
+const STILL_IN_GIT: &str =
+    "the run was rolled back, but Git has its change, which Flux or Argo CD would apply again";
 
 /// Write the change of the last run to Git, then let Flux or Argo CD manage the release again
 ///
@@ -30,7 +36,8 @@ use crate::ui;
 /// Once it is merged, pull and repeat the command. It compares the release in Git with the one that runs, lets Flux or
 /// Argo CD manage the release again, and watches until they have applied Git.
 ///
-/// After a rollback it commits nothing, and resumes Flux or Argo CD once Git has the release as it runs.
+/// After a rollback it does the same with the commit that undoes the change. It exits with 5 until that is merged, unless
+/// it shows or publishes the commit.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
@@ -103,7 +110,7 @@ async fn land_in_git(args: &Args) -> Result<bool> {
     let is_harmless = args.network_only || args.dry_run;
     let state = find_run(args)?;
     let has_moved = |it: &State| it.ended_at().is_some() || it.has_started_landing();
-    let is_undone = !is_harmless && state.as_ref().is_some_and(State::is_rolling_back);
+    let is_undone = !args.network_only && state.as_ref().is_some_and(State::is_rolling_back);
     let update = find_update(args, state.as_ref()).await?;
     if !is_harmless && !is_undone && !state.as_ref().is_some_and(has_moved) {
         return refuse_unfinished(update.is_some());
@@ -137,8 +144,15 @@ async fn land_in_git(args: &Args) -> Result<bool> {
         network_only: args.network_only,
         ..GitPlan::new(args.repo.clone(), release)
     };
-    if is_undone {
-        return check_is_reverted(args, plan).await.map(|()| false);
+    let run = state.as_ref().and_then(State::header).map(|it| it.run);
+    if let Some(run) = run.filter(|_| is_undone) {
+        if let Some((change, branch)) = prepare_return(args, plan.clone(), run).await? {
+            drop(shown);
+            return publish_return(args, &change, branch).map(|()| true);
+        }
+        if !args.dry_run {
+            return Ok(false);
+        }
     }
     // On a thread of its own, so that a signal stops the command.
     let (change, plan) = tokio::task::spawn_blocking(move || (plan.prepare(), plan)).await?;
@@ -157,25 +171,52 @@ async fn land_in_git(args: &Args) -> Result<bool> {
         print_change(args, &change, "dry run: nothing was changed")?;
         return Ok(true);
     }
-    let run = state.as_ref().and_then(State::header).map(|it| it.run);
     let branch = plan.name_branch(&change, run);
     publish(args, &change, branch).await?;
     Ok(true)
 }
 
-/// Refuses a checkout that has the change of a run that is rolled back.
+/// Prepares the undo of a run that is rolled back; `None` if the checkout does not have its change.
 ///
 /// The cluster does not show that while the parent of what makes the release is suspended.
-async fn check_is_reverted(args: &Args, plan: GitPlan) -> Result<()> {
+async fn prepare_return(args: &Args, plan: GitPlan, run: Uuid) -> Result<Option<(Change, Branch)>> {
     let (target, _) = args.run.target.open_run(true, |_| true).await?;
     let now = target.platform.release().await.or_exit(Exit::Failed, &[])?;
-    let has_change = tokio::task::spawn_blocking(move || gitops::has_undone_change(&plan, &now));
-    if has_change.await?.or_exit(Exit::Usage, &[])? {
-        let why = "the run was rolled back, but Git has its change, which Flux or Argo CD would apply again";
-        let next = "`git revert` that commit and push, then the same command";
-        return Exit::Preflight.refuse(why, next);
+    let prepare = move || {
+        let has_change = gitops::has_undone_change(&plan, &now).or_exit(Exit::Usage, &[])?;
+        let prepared = has_change
+            .then(|| gitops::prepare_return(&plan, run))
+            .transpose();
+        let prepared =
+            prepared.map_err(|why| format!("{STILL_IN_GIT}. baoctl cannot undo it: {why}"));
+        prepared.or_exit(
+            Exit::Preflight,
+            &["`git revert` that commit and push, then the same command"],
+        )
+    };
+    tokio::task::spawn_blocking(prepare).await?
+}
+
+/// Commits that undo unless the rollback has, and publishes it as the flags say.
+fn publish_return(args: &Args, change: &Change, mut branch: Branch) -> Result<()> {
+    if args.dry_run {
+        return print_change(args, change, "dry run: nothing was changed");
     }
-    Ok(())
+    (branch.push, branch.pull_request) = (args.push, args.pull_request);
+    let commit = || gitops::commit(&args.repo, change, &branch).or_exit(Exit::Failed, &[]);
+    if args.push || args.pull_request {
+        return print_change(args, change, &(commit()? + MERGE_IT));
+    }
+    if !gitops::has_branch(&args.repo, &branch.name).or_exit(Exit::Usage, &[])? {
+        commit()?;
+    }
+    let why = change.add_verdict(&format!("{STILL_IN_GIT}. Branch {} undoes it", branch.name));
+    let next = [
+        "merge that branch, or `git revert` the change, and push; then the same command",
+        "the same command with --pull-request    # publishes the branch",
+        "the same command with --dry-run    # shows it",
+    ];
+    Err(why).or_exit(Exit::Preflight, &next)
 }
 
 /// Commits the change to its branch, and publishes that as the flags say.
@@ -194,7 +235,7 @@ async fn publish(args: &Args, change: &Change, mut branch: Branch) -> Result<()>
     }
     let mut result = gitops::commit(&args.repo, change, &branch).or_exit(Exit::Failed, &[])?;
     if !args.network_only {
-        result += "\nmerge it, then pull and repeat the command: Flux or Argo CD then manages the release again";
+        result += MERGE_IT;
     }
     print_change(args, change, &result)
 }

@@ -47,7 +47,7 @@ pub(super) fn run(mut args: Args) -> Result<Exit> {
     let runbook = runbook.map(load_recorded).transpose()?;
     let plan = runbook.map(|it| ExecutionPlan::new(&it.runbook));
     let summary = plan.map(|it| report::summarize(&it, &state, journal, BTreeMap::new()));
-    let run = run.map(|it| describe_run(&chain, it));
+    let run = run.map(|it| describe_run(&chain, it, None));
     ui::print_json(&json!({"version": 1, "run": run, "summary": summary, "markdown": report}));
     Ok(Exit::Done)
 }

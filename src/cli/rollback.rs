@@ -5,7 +5,9 @@ use std::path::PathBuf;
 use super::args::absolute;
 use super::run::ReopenArgs;
 use super::snapshot::read_seal_key;
+use super::target::PlatformKind;
 use crate::action::KeepWrites;
+use crate::context::RepositorySource;
 use crate::engine::RollbackOptions;
 use crate::session::{Exit, Result, RunCommand, RunOptions};
 
@@ -38,7 +40,7 @@ pub struct Args {
     /// Print each call and change nothing
     #[arg(long)]
     pub(super) dry_run: bool,
-    /// Undo `migrate-raft` with today's data and keys, also after later runs: no write is lost
+    /// Undo `migrate-raft` with today's data and keys, also after later runs but `upgrade`: no write is lost
     #[arg(long, conflicts_with_all = ["export", "lose_writes"])]
     keep_writes: bool,
     /// File or pipe with the key of a `static` seal, for --keep-writes
@@ -51,6 +53,13 @@ pub struct Args {
     /// Accept the loss of what clients wrote to the new cluster, and save nothing
     #[arg(long, conflicts_with = "export")]
     lose_writes: bool,
+    /// Checkout of the Git repository that Flux or Argo CD reads. If it has the change of the run, the rollback commits its
+    /// undo to a new branch [default: that of the run]
+    #[arg(long, value_name = "DIR")]
+    repo: Option<PathBuf>,
+    /// Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod
+    #[arg(long, value_name = "DIR", requires = "repo")]
+    cluster_dir: Option<PathBuf>,
     #[command(flatten)]
     pub(super) run: ReopenArgs,
 }
@@ -69,5 +78,21 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
         export: absolute("--export", args.export.as_deref())?,
         overrun: None,
     });
-    args.run.reopen(command, RunOptions::default()).await
+    let mut options = RunOptions::default();
+    if let Some(path) = absolute("--repo", args.repo.as_deref())? {
+        let next = "the same command without --repo";
+        if args.run.target.kind() != PlatformKind::Kubernetes {
+            return Exit::Usage.refuse("--repo is only for a release on Kubernetes", next);
+        }
+        if !path.is_dir() {
+            return Exit::Usage.refuse(format!("--repo: {} is no directory", path.display()), next);
+        }
+        let (cluster, branch) = (args.cluster_dir, None);
+        options.repository = Some(RepositorySource {
+            path,
+            cluster,
+            branch,
+        });
+    }
+    args.run.reopen(command, options).await
 }

@@ -119,9 +119,14 @@ facts! {
     Diagnosis: "diagnosis" from "examine-members",
     ChosenStore: "chosen-store" from "save-stores",
     RecoveredIndex: "recovered-index" from "recover-quorum",
+    UnkeptRevision: "unkept-revision" from "keep-revisions",
     KeptSnapshot: "kept-snapshot" from "keep-snapshot",
     Achievement: "achievement" from "roll-members` or `activate-keys",
 }
+
+/// The manual step for a revision of `helm` that the run could not copy; `None` once it has.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct UnkeptRevision(pub(crate) Option<String>);
 
 /// Says which copy of the data a cleanup has kept.
 #[derive(Debug, Serialize, Deserialize)]

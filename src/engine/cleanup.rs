@@ -6,7 +6,7 @@ use crate::action::cleanup::{
     CheckNewCluster, KeepSnapshot, RemoveDataCopies, RemoveLeftovers, RemoveMovedRaftFiles,
     RemoveSourceData,
 };
-use crate::action::{Action, ActionSpec, DeleteRetiredKeys, Observation};
+use crate::action::{Action, ActionSpec, DeleteRetiredKeys, Observation, RemoveKept};
 use crate::event::{Confirmation, Level, Question};
 use crate::journal::{CLEANUP, KEEP_SNAPSHOT, Record};
 use crate::model::Impact;
@@ -65,6 +65,7 @@ impl ExecutionPlan {
             add("remove-leftovers", Box::new(RemoveLeftovers));
         }
         add("remove-copies", Box::new(RemoveDataCopies));
+        add("remove-kept", Box::new(RemoveKept));
         Self {
             name: CLEANUP.to_owned(),
             steps: vec![Step {

@@ -62,10 +62,12 @@ impl Engine {
             keep.run_trial(&ctx, None).await.map_err(fails)?;
         }
         if dry_run {
-            return Ok(self.show_undos(actions));
+            return Ok(self.show_undos(actions).await);
         }
         if !actions.is_empty() {
-            let question = self.rollback_question(&actions, Some(&LostWrites::kept()));
+            let question = self
+                .rollback_question(&actions, Some(&LostWrites::kept()))
+                .await;
             let by = self.ask_operator(&question, None).await?;
             if serves {
                 let what = "write a copy of today's data beside the old data, and test the keys on a scratch node";
@@ -76,6 +78,7 @@ impl Engine {
                 .await?;
         }
         self.undo_actions(&actions).await?;
+        self.return_repository().await?;
         self.record(Record::RolledBack)?;
         Ok(RunOutcome::RolledBack)
     }

@@ -1,6 +1,7 @@
 //! Runs a plan: order, confirmations, retries, resume, rollback and dry run.
 
 mod apply;
+mod check_rollback;
 mod cleanup;
 mod confirm;
 mod describe_plan;
@@ -11,6 +12,7 @@ mod keep_writes;
 mod land;
 mod max_outage;
 mod meter;
+mod previous_release;
 mod replicate;
 mod rollback;
 mod run;
@@ -19,6 +21,7 @@ mod verify_keys;
 
 pub use crate::context::fact;
 pub use crate::operation::{had_no_clients, has_joined, has_other_cluster};
+pub(crate) use check_rollback::RollbackVerdict;
 pub(crate) use cleanup::{CleanupScope, RunSecrets};
 pub(crate) use confirm::EARLIER_ROLLBACKS;
 pub use describe_plan::describe_plan;

@@ -6,7 +6,9 @@ use super::confirm::describe_approval;
 use super::execution_plan::StepAction;
 use super::undo::Undo;
 use super::{Engine, Error, Result, RunOutcome};
-use crate::action::{credentials, last_writes, lost_writes, mounts, new_cluster, rollback_trial};
+use crate::action::{
+    credentials, last_writes, lost_writes, mounts, new_cluster, previous_release, rollback_trial,
+};
 use crate::context::{self, Context, DATA_ACTIONS, Timings, fact};
 use crate::event::{ApprovedBy, Confirmation, Level, Question};
 use crate::journal::{self, Armed, LostWrites, Mark, Record};
@@ -47,6 +49,8 @@ impl Engine {
         if self.state().is_cleaning_up() {
             return Err(Error::CleanedUp);
         }
+        let checked = previous_release::check_revision(&self.observing_context()).await;
+        checked.map_err(|source| Error::CannotRollBack { source })?;
         let loss = self.check_lost_writes(options).await?;
         let actions = self.actions_to_undo();
         if actions.is_empty() && self.state().ended_at().is_some() {
@@ -54,7 +58,7 @@ impl Engine {
         }
         if options.dry_run {
             credentials::warn_of_rollback(&self.observing_context(), loss.as_ref()).await;
-            return Ok(self.show_undos(actions));
+            return Ok(self.show_undos(actions).await);
         }
         if !actions.is_empty() {
             self.start_rollback(options, loss, &actions).await?;
@@ -71,6 +75,7 @@ impl Engine {
             last_writes::save_last_writes(&self.observing_context(), &export).await;
         }
         self.verify_keys_after_rollback().await?;
+        self.return_repository().await?;
         self.record(Record::RolledBack)?;
         Ok(RunOutcome::RolledBack)
     }
@@ -82,7 +87,7 @@ impl Engine {
         loss: Option<LostWrites>,
         actions: &[Undo<'_>],
     ) -> Result<()> {
-        let mut question = self.rollback_question(actions, loss.as_ref());
+        let mut question = self.rollback_question(actions, loss.as_ref()).await;
         let broken = credentials::warn_of_rollback(&self.observing_context(), loss.as_ref()).await;
         question.consequences.extend(broken);
         let seals = mounts::describe_own_seals(&self.observing_context()).await;
@@ -274,7 +279,7 @@ impl Engine {
         Ok(None)
     }
 
-    pub(super) fn rollback_question(
+    pub(super) async fn rollback_question(
         &self,
         actions: &[Undo<'_>],
         loss: Option<&LostWrites>,
@@ -287,6 +292,7 @@ impl Engine {
         let is_lossy = loss.is_some_and(|it| *it != LostWrites::kept());
         let end = operation.announce_rollback(&self.state(), is_lossy);
         consequences.push(end.to_owned());
+        consequences.extend(previous_release::note_later_values(&self.observing_context()).await);
         let timings = fact::<Timings>(&self.state()).filter(|_| !is_down);
         if let Some(timings) = timings.filter(|_| loss.is_some() || self.state().is_in_outage()) {
             let kept = loss.filter(|_| !is_lossy);

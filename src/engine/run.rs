@@ -210,10 +210,10 @@ impl Engine {
         }
     }
 
-    /// Returns the state of the run; empty without a journal.
+    /// Returns the state of the run; that of the context without a journal.
     pub(super) fn state(&self) -> Arc<State> {
         self.journal()
-            .map_or_else(Arc::default, |journal| journal.snapshot())
+            .map_or_else(|| self.ctx.state.clone(), |journal| journal.snapshot())
     }
 
     pub(super) fn note(&self, level: Level, message: String) {

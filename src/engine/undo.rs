@@ -5,7 +5,7 @@ use tokio::time::Instant;
 use super::execution_plan::StepAction;
 use super::replicate::IntentKind;
 use super::{Engine, Error, Result, RunOutcome};
-use crate::action::{UndoRole, new_cluster};
+use crate::action::{UndoRole, new_cluster, previous_release};
 use crate::event::Level;
 use crate::journal::{KEEP_WRITES, Record, VERIFY_KEYS};
 use crate::model::ActionStatus;
@@ -16,9 +16,17 @@ pub(super) type Undo<'a> = (&'a StepAction, Vec<String>);
 
 impl Engine {
     /// Shows the calls of a dry run.
-    pub(super) fn show_undos(&self, actions: Vec<Undo<'_>>) -> RunOutcome {
+    pub(super) async fn show_undos(&self, actions: Vec<Undo<'_>>) -> RunOutcome {
+        let ctx = self.observing_context();
+        previous_release::note_later_values(&ctx).await;
         for (action, calls) in actions {
             self.show_calls(action, calls);
+        }
+        if let Some(action) = self.find_repository_undo() {
+            self.show_calls(
+                &action,
+                action.inner.describe_undo(&ctx).unwrap_or_default(),
+            );
         }
         RunOutcome::Planned
     }

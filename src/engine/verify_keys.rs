@@ -30,6 +30,7 @@ impl Engine {
             return Ok(());
         }
         self.stop_if_interrupted()?;
+        self.keep_revisions().await?;
         let ctx = self.context(&action);
         self.show_start(&action, action.inner.title(&ctx));
         match &self.journal {

@@ -2,7 +2,7 @@
 //!
 //! [`prepare`] reads a checkout and returns its change. [`compare_maker`] and [`compare_secret`]
 //! compare with what the cluster has. `update` prepares the change for another version, seal or
-//! key. Nothing here needs the cluster.
+//! key, and `undo` that of a rollback. Nothing here needs the cluster.
 //!
 //! Each directory imports only those after it: `publish`, `render`, `edit`, `find`, `text`.
 
@@ -14,6 +14,7 @@ mod program;
 mod publish;
 mod render;
 mod text;
+mod undo;
 mod update;
 
 use std::collections::BTreeMap;
@@ -32,6 +33,7 @@ use self::find::document::{Document, Edit};
 use self::find::installer::Rank;
 use self::find::values::Values;
 pub(crate) use self::plan::GitPlan;
+pub(crate) use self::publish::branch::is_merged;
 pub use self::publish::branch::{
     Branch, check_branch, check_is_current, current_branch, has_branch, remove_branch,
 };
@@ -40,6 +42,7 @@ pub use self::render::compare::compare_maker;
 pub use self::render::secrets::compare_secret;
 pub(crate) use self::render::secrets::{has_same_file, try_secret};
 use self::render::{compare, flux, helm};
+pub(crate) use self::undo::prepare_return;
 pub(crate) use self::update::{UnsealField, Update};
 use crate::model::StorageKind;
 use crate::{files, platform};

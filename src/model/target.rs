@@ -88,6 +88,12 @@ pub fn parse_version(version: &str) -> Vec<u64> {
         .collect()
 }
 
+/// True if two versions differ at most in their patch, so that each reads the data of the other.
+pub(crate) fn is_same_series(one: &str, other: &str) -> bool {
+    let [one, other] = [one, other].map(|it| parse_version(it).into_iter().take(2));
+    one.eq(other)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

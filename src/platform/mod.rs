@@ -15,6 +15,7 @@ mod network;
 mod next_start;
 mod pebbledb;
 mod release;
+mod rollback;
 pub(crate) mod schedule;
 mod scratch;
 mod secrets;
@@ -38,6 +39,8 @@ pub use release::{
     Release, ReleaseChange, ReleaseControl, SwitchPlan,
 };
 pub(crate) use release::{describe_unseal, find_auto_seal};
+#[doc(hidden)]
+pub use rollback::RollbackKeeper;
 pub(crate) use scratch::start_trial;
 #[doc(hidden)]
 pub use scratch::{ScratchOptions, StartedScratch};

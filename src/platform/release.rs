@@ -315,6 +315,11 @@ pub trait ReleaseControl: Send + Sync {
     fn in_cluster(&self) -> Option<&dyn ClusterRelease> {
         None
     }
+    /// Returns what keeps revisions and addresses for a rollback; `None` if nothing removes them.
+    #[doc(hidden)]
+    fn rollback_keeper(&self) -> Option<&dyn super::RollbackKeeper> {
+        None
+    }
     /// Returns what changes the version and the seal; `None` if the platform cannot.
     #[doc(hidden)]
     fn settings(&self) -> Option<&dyn ServerSettings> {

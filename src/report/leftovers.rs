@@ -7,7 +7,7 @@ use itertools::Itertools;
 use crate::action::{OUTPUT_DIRECTORY, RETURN_POINT, cleanup::COPIES, last_writes::last_export};
 use crate::context::{
     BackupJobs, KeptSnapshot, LostData, Source, StoppedCluster, SuspendedReconcilers,
-    SyncedClients, VerifiedBackups, VerifiedKeys, fact,
+    SyncedClients, UnkeptRevision, VerifiedBackups, VerifiedKeys, fact,
 };
 use crate::event::RolledBack;
 use crate::journal::State;
@@ -54,7 +54,7 @@ pub(super) fn list_leftovers(state: &State, journal: &Path) -> Vec<String> {
         // It removes its servers with their data.
         return Vec::new();
     }
-    let mut leftovers = state.undo_summaries().to_vec();
+    let mut leftovers: Vec<String> = state.undo_summaries().iter().unique().cloned().collect();
     let has_landed = leftovers.join("").contains("manage the release again");
     leftovers.retain(|it| it.starts_with("to do: ") && !(has_landed && it.contains("baoctl land")));
     let operation = operation::of_run(state);
@@ -136,6 +136,7 @@ fn list_migration_leftovers(state: &State, platform: &str) -> Vec<String> {
     leftovers.extend(downgrade.map(|version| {
         format!("to do: the release now runs OpenBao {version}. Read `baoctl docs rescue` before you upgrade it again")
     }));
+    leftovers.extend(fact::<UnkeptRevision>(state).and_then(|it| it.0));
     let suspended: Option<SuspendedReconcilers> = fact(state);
     leftovers.extend(suspended.into_iter().flat_map(|it| it.reminders));
     if state.count_intents("back-up-volume") > 0 {

@@ -100,6 +100,9 @@ impl RunOptions {
             cluster: file(CLUSTER_DIRECTORY),
             branch: header.inputs.get(REPOSITORY_BRANCH).cloned(),
         });
+        if let Some(given) = &mut self.repository {
+            given.cluster = given.cluster.take().or(file(CLUSTER_DIRECTORY));
+        }
         self.repository = self.repository.take().or(recorded);
         if let Some(token) = &mut self.cli_token {
             token.replaces = header.inputs.get(REFUSED_TOKEN).cloned();

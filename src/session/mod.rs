@@ -4,6 +4,7 @@
 
 mod chain;
 mod chain_guard;
+mod check_rollback;
 mod cleanup;
 mod cluster_lock;
 mod error;

@@ -69,10 +69,21 @@ impl Release {
         );
     }
 
-    /// Rolls a finished migration back, and expects the release as it was installed.
+    /// Rolls a finished migration back, cleans up, and expects the release as it was installed.
     pub fn roll_back_to_first_revision(&self) {
         self.expect_ca_bundle();
         self.run(&self.with_consent(&["rollback", "--lose-writes"]))
+            .expect(0);
+        let kept = [
+            "get",
+            "endpoints",
+            "-l=openbao-active",
+            "-o=jsonpath={..targetRef.name}",
+        ];
+        wait_for("the leader's Service to lead to the source", || {
+            self.kubectl(&kept) == self.member(0)
+        });
+        self.run(&self.with_consent(&["cleanup", "--grace=0s"]))
             .expect(0);
         self.expect_first_revision();
         self.expect_ca_bundle();

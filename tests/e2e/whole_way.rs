@@ -54,7 +54,9 @@ fn list_own_objects(release: &Release) -> Vec<String> {
 /// A machine without any journal removes the old storage, and the first one the rest.
 fn clean_up_from_two_machines(release: &Release) {
     release.run(&release.with_consent(&["scale"])).expect(5);
-    assert_eq!(list_own_objects(release), ["secret/baoctl-openbao-runs"]);
+    let mut own = list_own_objects(release);
+    own.retain(|it| !it.contains("-revision-"));
+    assert_eq!(own, ["secret/baoctl-openbao-runs"]);
     let other = release.directory.path().join("other");
     let history = release
         .run_in(&["history", "--json"], &other)

@@ -7,6 +7,7 @@ use crate::action::prelude::*;
 use crate::action::support::cluster::list_unsealed_members;
 use crate::action::support::lost_writes::check_program_opens_source;
 use crate::action::support::new_cluster::is_serving;
+use crate::model::is_same_series;
 use crate::platform::Release;
 use crate::storage::data_dir::STORES;
 use crate::storage::key::split;
@@ -45,7 +46,10 @@ impl KeepWrites {
         // On a machine the program and the seal stay as they are.
         if let Some(cluster) = ctx.platform.in_cluster() {
             let (old, new) = (ctx.fact::<Release>()?.version, release.version);
-            ensure!(old == new, "OpenBao {old} may not read the data of {new}");
+            ensure!(
+                is_same_series(&old, &new),
+                "OpenBao {old} may not read the data of {new}"
+            );
             ensure!(
                 cluster.has_same_seal(&ctx.fact()?).await?,
                 "the old release has another seal than today's data. Return to that seal first, which loses \

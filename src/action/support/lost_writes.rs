@@ -161,6 +161,12 @@ pub(crate) async fn check_program_opens_source(ctx: &Context) -> Result<()> {
     Ok(())
 }
 
+/// True if [`check_source_is_intact`] has to copy the old data first.
+pub(crate) fn needs_new_copy(ctx: &Context) -> bool {
+    let is_gone = |it: SealedCopy| !SealedCopyFiles::of(ctx).are_complete(&it);
+    ctx.has_external_storage() || ctx.find().is_some_and(is_gone)
+}
+
 /// Refuses a rollback unless the sealed data is unchanged and the old keys open it.
 pub async fn check_source_is_intact(ctx: &Context) -> Result<()> {
     let (was_served, has_stores) = match ctx.origin() {

@@ -21,6 +21,7 @@ pub(crate) mod new_cluster;
 pub(super) mod opening;
 pub(super) mod parity;
 pub(super) mod peers;
+pub(crate) mod previous_release;
 pub(super) mod program;
 pub(super) mod release;
 pub(super) mod restart;

@@ -1,5 +1,6 @@
 //! The addresses of clients, and of Jobs that initialise.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use serde_json::Value;
@@ -87,6 +88,36 @@ pub fn use_leader(found: &Values<'_>) -> Result<Part> {
         }
     }
     Ok(part)
+}
+
+/// Sends the leader's clients to the release's own Service, and names those that it cannot change.
+///
+/// `texts` has the new texts of scripts.
+pub fn leave_leader(found: &Values<'_>, texts: &BTreeMap<PathBuf, String>) -> Part {
+    let (name, from) = (&found.fullname, leader(&found.fullname));
+    let mut part = Part::new(format!("send clients of {from} to {name}"), Vec::new());
+    let mut places = Vec::new();
+    for document in clients(found) {
+        let text = &document.text;
+        let mut changes = replace_hosts(
+            text,
+            found.is_near(document),
+            found,
+            "-active",
+            str::to_owned,
+        );
+        changes.retain(|it| it.range.len() > it.text.len());
+        let mut left = text.match_indices(&from).map(|it| it.0);
+        let left = left.find(|at| !changes.iter().any(|it| it.range.contains(at)));
+        places.extend(left.map(|at| document.place(at)));
+        part.edits.extend(document.edit_all(changes));
+    }
+    let mut scripts = found.checkout.other_files_with(&from);
+    scripts.retain(|it| texts.get(it).is_none_or(|text| text.contains(&from)));
+    places.extend(scripts.iter().map(|it| it.display().to_string()));
+    let describe =
+        |place| format!("{place} names {from}, which a server without Raft lacks: use {name}");
+    part.with_notes(places.into_iter().map(describe).collect())
 }
 
 /// Names the address for clients among the release's own objects. Helm cannot change a Job that exists.
@@ -179,15 +210,26 @@ pub fn change_hosts(document: &Document, found: &Values<'_>, to: Host) -> Vec<Ed
 
 /// Returns the changes of the addresses in a text. One of the release's namespace may leave that out.
 pub fn find_hosts(text: &str, is_near: bool, found: &Values<'_>, to: Host) -> Vec<Change> {
+    replace_hosts(text, is_near, found, "-ui", to)
+}
+
+/// Does that for the release's own Service, and for the one whose name continues with `suffix`.
+fn replace_hosts(
+    text: &str,
+    is_near: bool,
+    found: &Values<'_>,
+    suffix: &str,
+    to: Host,
+) -> Vec<Change> {
     let variables = &found.checkout.variables;
     let name = variables.pattern_of(&found.fullname);
     let namespace = variables.pattern_of(&found.release.namespace);
     // A public name may begin alike: openbao.vault.example.org.
     let mut pattern = format!(
-        r#"(?:^|[\s"'/=@\[,])(?<long>{name})(?:-ui)?\.{namespace}(?:\.svc\b|[:/\s"'}}\],]|$)"#
+        r#"(?:^|[\s"'/=@\[,])(?<long>{name})(?:{suffix})?\.{namespace}(?:\.svc\b|[:/\s"'}}\],]|$)"#
     );
     if is_near {
-        pattern = format!(r"{pattern}|://(?<short>{name})(?:-ui)?:[\d$]");
+        pattern = format!(r"{pattern}|://(?<short>{name})(?:{suffix})?:[\d$]");
     }
     let Some(pattern) = compile(&pattern) else {
         return Vec::new();
@@ -196,8 +238,8 @@ pub fn find_hosts(text: &str, is_near: bool, found: &Values<'_>, to: Host) -> Ve
     let hosts = hosts.filter_map(|it| it.name("long").or_else(|| it.name("short")));
     let hosts = hosts.filter(|it| !matches(PASSWORD, &text[it.end()..]));
     let change = |it: regex::Match<'_>| {
-        let is_ui = text[it.end()..].starts_with("-ui");
-        let end = it.end() + if is_ui { 3 } else { 0 };
+        let has_suffix = text[it.end()..].starts_with(suffix);
+        let end = it.end() + if has_suffix { suffix.len() } else { 0 };
         Change::new(it.start()..end, to(it.as_str()))
     };
     hosts.map(change).collect()

@@ -226,6 +226,27 @@ impl Checkout {
         &self,
         edits: impl IntoIterator<Item = &'a Edit>,
     ) -> Result<BTreeMap<PathBuf, String>> {
+        Ok(self.with_line_ends(self.change_lines(edits)?))
+    }
+
+    /// Gives new texts the line ends that their files have.
+    pub fn with_line_ends(
+        &self,
+        mut texts: BTreeMap<PathBuf, String>,
+    ) -> BTreeMap<PathBuf, String> {
+        for (file, new) in &mut texts {
+            let [as_is, old] =
+                [self.read_as_is(file), self.read(file)].map(Option::unwrap_or_default);
+            *new = keep_line_ends(&as_is, &old, new);
+        }
+        texts
+    }
+
+    /// Returns the texts of [`Self::change`] with `\n` as their line end.
+    pub fn change_lines<'a>(
+        &self,
+        edits: impl IntoIterator<Item = &'a Edit>,
+    ) -> Result<BTreeMap<PathBuf, String>> {
         let mut changes: BTreeMap<&Path, Vec<Change>> = BTreeMap::new();
         for edit in edits {
             let of_file = changes.entry(&edit.file).or_default();
@@ -246,8 +267,7 @@ impl Checkout {
                     "{file} cannot be changed safely: change it by hand, or write it one value per line"
                 )));
             };
-            let as_is = self.read_as_is(file).unwrap_or_default();
-            Ok((file.to_owned(), keep_line_ends(&as_is, old, &new)))
+            Ok((file.to_owned(), new))
         };
         changes.into_iter().map(change).collect()
     }

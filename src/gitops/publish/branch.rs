@@ -65,6 +65,20 @@ impl Branch {
         }
     }
 
+    /// Names the branch that undoes the change of a run, and writes its message.
+    pub(crate) fn of_return(release: &Release, change: &Change, run: Uuid) -> Self {
+        let (name, id) = (&release.name, Self::id(Some(run)));
+        let body = format!(
+            "`baoctl` has rolled back run {run}.\nWithout this, Git would apply its change again."
+        );
+        Self::with_message(
+            format!("baoctl/{name}-rollback{id}"),
+            &format!("Roll back {name}"),
+            &body,
+            change,
+        )
+    }
+
     /// Returns the name of the branch for another version, another seal or other keys.
     pub(crate) fn name_update(release: &Release, servers: &ServerChange, run: Uuid) -> String {
         let of = match (&servers.version, &servers.seal) {
@@ -99,6 +113,11 @@ impl Branch {
 /// True if the checkout has a branch of this name.
 pub fn has_branch(root: &Path, name: &str) -> Result<bool> {
     Ok(!git(root, &["branch", "--list", name])?.is_empty())
+}
+
+/// True if the checkout has the commit of a branch, or another one with the same change.
+pub(crate) fn is_merged(root: &Path, name: &str) -> Result<bool> {
+    Ok(!git(root, &["cherry", "HEAD", name])?.contains('+'))
 }
 
 /// Removes a branch of the checkout. Returns true if it was pushed: the remote keeps it.

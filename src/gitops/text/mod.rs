@@ -3,5 +3,6 @@
 pub mod dollar;
 pub mod shell;
 pub mod style;
+pub mod undo;
 pub mod value;
 pub mod yaml;

@@ -5,6 +5,7 @@ pub(in crate::platform) mod hcl;
 mod metrics;
 mod new_seal;
 pub(in crate::platform) mod seal;
+mod undo;
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -15,6 +16,7 @@ use self::hcl::{Block, Object, is_json, is_true};
 pub(crate) use self::metrics::MetricsAccess;
 pub(crate) use self::new_seal::{SHAMIR, change_seals, has_raw_endpoint, list_seals};
 pub(crate) use self::seal::{have_same_seals, is_reference};
+pub(crate) use self::undo::restore_storage;
 use crate::bao::AuditDevice;
 use crate::model::StorageKind;
 use crate::platform::{AUTOPILOT_INTERVAL, Error, RaftSwitch, Result, refused};

@@ -33,3 +33,4 @@ pub use release::driver::DriverKind;
 pub(crate) use release::layout::named_host;
 pub(crate) use release::monitoring::{MonitoringEdit, is_filled};
 pub(crate) use release::server_change::change_values;
+pub(crate) use release::undo;

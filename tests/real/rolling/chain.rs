@@ -26,6 +26,18 @@ fn has_old_data(target: &TestTarget) -> bool {
         .file_data
 }
 
+fn expect_that_history_reads_the_old_data(target: &TestTarget) {
+    let keyring = target.work().join("nodes/openbao-0/data/core/_keyring");
+    let (aside, verdict) = (target.path("keyring"), || {
+        history(target, "rollback")[0].to_string()
+    });
+    fs::rename(&keyring, &aside).unwrap();
+    assert!(verdict().starts_with("\"not "), "{}", verdict());
+    assert_eq!(history(target, "can_roll_back"), [false]);
+    fs::rename(&aside, &keyring).unwrap();
+    assert!(verdict().starts_with("\"possible"), "{}", verdict());
+}
+
 fn migrated() -> TestTarget {
     let target = wrapped_source(&work::bao(), "", &["--shares=1", "--threshold=1"]);
     run(
@@ -119,6 +131,7 @@ fn chain_is_rolled_back_run_by_run_to_file_storage() {
 #[test]
 fn new_keys_end_earlier_rollbacks_and_the_cleanup_keeps_a_snapshot_that_they_open() {
     let target = migrated();
+    expect_that_history_reads_the_old_data(&target);
     let out = target.path("new.json").display().to_string();
     let rotate = ["rotate-keys", "--shares=3", "--threshold=2", "--out", &out];
     run(&target, &[&rotate[..], &["--until=trial"]].concat()).expect_code(0);

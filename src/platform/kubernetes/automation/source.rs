@@ -22,10 +22,11 @@ use crate::platform::kubernetes::api::client::call;
 use crate::platform::kubernetes::api::dynamic::{ready_condition, short_message};
 use crate::platform::kubernetes::api::fields::list;
 use crate::platform::kubernetes::api::wait::wait_for;
+use crate::platform::kubernetes::release::return_plan::LaterEdits;
 use crate::platform::kubernetes::release::spec::ReleaseSpec;
 use crate::platform::{
-    Automation, AutomationControl, ClusterRelease, Error, Instance, PreviousRelease,
-    ReleaseControl, ReleaseMaker, Result, Servers, SuspendedBy, bail, ensure, refused,
+    Automation, AutomationControl, Error, Instance, PreviousRelease, ReleaseControl, ReleaseMaker,
+    Result, Servers, SuspendedBy, bail, ensure, refused,
 };
 
 /// Time for the source to be fetched. Flux does that each minute to each hour.
@@ -292,8 +293,11 @@ impl KubernetesPlatform {
                 && !self.is_as_before(before).await?
             {
                 self.suspend_again(armed).await?;
-                self.switch_back(&before.release, meter, armed).await?;
-                let step = self.tidy_up(&before.release, armed).await;
+                self.return_to(&before.release, LaterEdits::Undone, meter, armed)
+                    .await?;
+                let step = self
+                    .complete_return(&before.release, LaterEdits::Undone, armed)
+                    .await;
                 let step = step.map_or_else(String::new, |it| format!(". Also {it}"));
                 bail!(
                     "Flux or Argo CD changed the release. baoctl suspended them and returned to revision {}. \

@@ -6,7 +6,7 @@ use crate::platform::kubernetes::automation::owners::is_applied_by_reconciler;
 use crate::platform::kubernetes::inspect::permissions::{HELM, MANIFESTS, Permission};
 
 /// The annotation that `helm` sets on what it installs.
-const HELM_RELEASE: &str = "meta.helm.sh/release-name";
+pub(super) const HELM_RELEASE: &str = "meta.helm.sh/release-name";
 
 /// The tool that changes the release.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

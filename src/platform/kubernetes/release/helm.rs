@@ -83,6 +83,16 @@ impl History {
         numbers.filter(|it| *it > revision).collect()
     }
 
+    /// Lists the numbers of the revisions that are or were in force.
+    pub(crate) fn list_applied(&self) -> Vec<u64> {
+        let is_applied = |it: &&Revision| ["deployed", "superseded"].contains(&&*it.status);
+        self.0
+            .iter()
+            .filter(is_applied)
+            .map(|it| it.number)
+            .collect()
+    }
+
     /// Returns the number of the revision in force.
     pub(crate) fn deployed(&self) -> Option<u64> {
         let deployed = self.0.iter().rev().find(|it| it.status == "deployed");
@@ -95,7 +105,7 @@ impl History {
             return Ok(());
         }
         bail!(
-            "helm no longer has revision {revision}, the release before the migration: `helm` keeps the last 10, and Flux \
+            "helm no longer has revision {revision}, the release before the run, and the run has no copy: `helm` keeps the last 10, and Flux \
              the last 5 (`maxHistory`). `baoctl docs roll-back-by-hand` says how to return without it"
         )
     }

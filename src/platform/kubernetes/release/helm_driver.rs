@@ -255,8 +255,11 @@ impl KubernetesPlatform {
             return Ok(vec!["the pods would get an unseal hook".to_owned()]);
         }
         let fields = self.changes_of_pods(&rendered.set).await?;
-        let describe = |it| format!("{it} of the pods would change");
-        Ok(fields.iter().map(describe).collect())
+        let change = format!(
+            "{} of the pods would change, by a commit that the cluster lacks. Revert that commit now, and apply it again after `land`",
+            fields.join(", ")
+        );
+        Ok(Vec::from_iter((!fields.is_empty()).then_some(change)))
     }
 
     /// Returns the calls of an upgrade, and tries it unless an earlier try still fits.
@@ -305,8 +308,13 @@ impl KubernetesPlatform {
         let tried = self.tried_upgrade.lock().await.take();
         let tried =
             tried.ok_or_else(|| refused!("the upgrade was not tried; run the command again"))?;
-        let webhooks = list_webhooks(&tried.plan.rendered.objects);
-        let upgrade = self.helm.upgrade(&tried.plan.upgrade, armed);
+        self.apply_plan(&tried.plan, armed).await
+    }
+
+    /// Calls `helm upgrade` with what was rendered.
+    pub(super) async fn apply_plan(&self, plan: &UpgradePlan, armed: &Armed) -> Result<()> {
+        let webhooks = list_webhooks(&plan.rendered.objects);
+        let upgrade = self.helm.upgrade(&plan.upgrade, armed);
         keep_ca_bundles(&self.cluster, &webhooks, upgrade, armed).await
     }
 

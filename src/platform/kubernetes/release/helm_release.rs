@@ -54,7 +54,7 @@ impl KubernetesPlatform {
 }
 
 /// Merges values as Flux does: maps by key, the rest whole. A null stays, and removes a default.
-fn merge(values: &mut Value, over: &Value) {
+pub(super) fn merge(values: &mut Value, over: &Value) {
     let (Value::Object(values), Value::Object(over)) = (&mut *values, over) else {
         if !over.is_null() {
             *values = over.clone();

@@ -1,34 +1,44 @@
-//! Returns a Helm release to an earlier revision: first its objects, later helm's history.
+//! Undoes a run's change of a Helm release: first in its objects, later in helm's history.
 //!
 //! `helm` may be what stopped the run, so it is not called while clients wait.
 
+use k8s_openapi::api::core::v1::Secret;
+use kube::api::DeleteParams;
 use serde_json::Value;
 
 use super::ca_bundles::{keep_ca_bundles, list_webhooks};
 use super::chart_object::{ChartObject, is_same_object};
 use super::dry_run::check_answers;
+use super::helm::Values;
+use super::record::secret_name;
+use super::return_plan::LaterEdits;
 use super::spec::ReleaseSpec;
 use crate::journal::Armed;
 use crate::model::StorageKind;
 use crate::platform::config::ServerConfig;
 use crate::platform::kubernetes::KubernetesPlatform;
-use crate::platform::{Result, bail, refused};
+use crate::platform::{Result, RollbackKeeper, bail, ensure, refused};
 
 impl KubernetesPlatform {
     /// Writes the objects of this revision again, as far as servers and clients need them.
-    pub(super) async fn restore_objects(&self, revision: &str, armed: &Armed) -> Result<()> {
+    pub(super) async fn restore_objects(
+        &self,
+        revision: &str,
+        later: LaterEdits,
+        armed: &Armed,
+    ) -> Result<()> {
         let number = parse_revision(revision)?;
         let history = self.await_revisions().await?;
-        history.check_has(revision)?;
+        self.check_revision(revision).await?;
         // A failed revision may have changed some objects, too.
         let mut applied = Vec::new();
-        for later in history.after(number) {
-            applied.extend(self.read_objects(later).await?);
+        for newer in history.after(number) {
+            applied.extend(self.read_objects(newer).await?);
         }
         if applied.is_empty() {
             return Ok(());
         }
-        let objects = self.read_objects(number).await?;
+        let objects = self.plan_return(number, later).await?.objects;
         let wanted = self.release_in(&objects)?.spec();
         let (map, set) = (self.config_map_in(&objects)?, self.set_in(&objects)?);
         let write = async |manifest| {
@@ -82,15 +92,58 @@ impl KubernetesPlatform {
         check_answers("a rollback would fail", answers)
     }
 
-    /// Lets `helm` return to this revision too, unless that is done.
-    pub(super) async fn restore_history(&self, revision: &str, armed: &Armed) -> Result<()> {
-        let number = parse_revision(revision)?;
-        if self.list_revisions().await?.after(number).is_empty()
-            || self.helm.history().await?.has_content_of(number)
+    /// Gives `helm` a revision with what [`Self::restore_objects`] wrote, unless that is done.
+    pub(super) async fn restore_history(
+        &self,
+        revision: &str,
+        later: LaterEdits,
+        armed: &Armed,
+    ) -> Result<()> {
+        let (number, history) = (parse_revision(revision)?, self.list_revisions().await?);
+        if history.after(number).is_empty() {
+            return Ok(());
+        }
+        let values = self.plan_return(number, later).await?.values;
+        let upgraded = match values {
+            Some(values) => Some(Box::pin(self.upgrade_back(values, armed)).await),
+            None => None,
+        };
+        // The manual step after a failure needs it too.
+        if !matches!(upgraded, Some(Ok(()))) && history.check_has(revision).is_err() {
+            self.put_back_revision(number, armed).await?;
+        }
+        match upgraded {
+            Some(result) => result.map_err(|it| {
+                refused!("{it}. That command also undoes later values: apply them again")
+            }),
+            None if self.helm.history().await?.has_content_of(number) => Ok(()),
+            None => self.roll_back_revision(number, armed).await,
+        }
+    }
+
+    /// Upgrades to today's values without the run's change.
+    async fn upgrade_back(&self, values: Value, armed: &Armed) -> Result<()> {
+        let history = self.await_revisions().await?;
+        if let Some(killed) = history.pending() {
+            // `helm` allows only a rollback now, which would bring the run's change back.
+            let name = secret_name(&self.options.release, killed.number);
+            self.records()
+                .delete::<Secret>(&name, &DeleteParams::default(), armed)
+                .await?;
+        } else if history.is_settled()
+            && self.read_values(self.deployed_in(&history)?).await?.own == values
         {
             return Ok(());
         }
-        self.roll_back_revision(number, armed).await
+        let plan = self.plan_upgrade(Values::Whole(values), None).await?;
+        let rendered = self.release_in(&plan.rendered.objects)?.spec();
+        let changes = self.release_spec().await?.list_changes(&rendered)?;
+        ensure!(
+            changes.is_empty(),
+            "the chart does not render what runs: {}",
+            changes.join("; ")
+        );
+        self.apply_plan(&plan, armed).await
     }
 
     /// Calls `helm rollback`.

@@ -100,8 +100,10 @@ impl KubernetesPlatform {
         previous: &ReleaseSpec,
         armed: &Armed,
     ) -> Result<()> {
-        // An object that baoctl never applied belongs to others.
-        if !is_applied(&self.stateful_set().await?.metadata) {
+        // An object that baoctl never applied belongs to others. A sync may have replaced one that it did.
+        let now = self.read_release().await?;
+        let [was, is] = [&previous.config, &now.config].map(|it| ServerConfig::parse(it));
+        if !is_applied(&now.set.metadata) && was?.storage == is?.storage {
             return Ok(());
         }
         let objects = self.previous_objects(previous).await?;

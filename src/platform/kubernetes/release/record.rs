@@ -6,7 +6,9 @@ use flate2::{Compression, read::GzDecoder, write::GzEncoder};
 use k8s_openapi::ByteString;
 use secrecy::{ExposeSecret, SecretString};
 use serde::Deserialize;
-use serde_json::Value;
+use serde_json::{Value, json};
+
+use super::helm_release::merge;
 
 /// The field of the Secret with the record.
 pub(crate) const FIELD: &str = "release";
@@ -16,10 +18,13 @@ pub(crate) fn secret_name(release: &str, revision: u64) -> String {
     format!("sh.helm.release.v1.{release}.v{revision}")
 }
 
-/// The parts of a record that are needed. The others may hold secrets, as the manifest may.
+/// The parts of a record that are needed. Values and manifest may hold secrets.
 #[derive(Deserialize)]
 struct Record {
     chart: Chart,
+    /// The values that it was given.
+    #[serde(default)]
+    config: Value,
     manifest: SecretString,
     #[serde(default)]
     hooks: Vec<Hook>,
@@ -68,6 +73,30 @@ pub(crate) fn read_manifest(record: &[u8]) -> Option<SecretString> {
     Record::decode(record).map(|it| it.manifest)
 }
 
+/// The values of a revision. They may hold secrets.
+pub(super) struct RevisionValues {
+    /// Those that it was given.
+    pub(super) own: Value,
+    /// Those with the chart's defaults.
+    pub(super) all: Value,
+    /// The version of its chart, without a build; empty if that is not known.
+    pub(super) chart: String,
+}
+
+/// Returns the values in a record; `None` if it cannot be read.
+pub(super) fn read_values(record: &[u8]) -> Option<RevisionValues> {
+    let Record { chart, config, .. } = Record::decode(record)?;
+    let own = if config.is_null() { json!({}) } else { config };
+    let mut all = chart.values;
+    merge(&mut all, &own);
+    let chart = chart.metadata["version"]
+        .as_str()?
+        .split('+')
+        .next()?
+        .to_owned();
+    Some(RevisionValues { own, all, chart })
+}
+
 /// Packs the chart in a record like `helm package`, or returns why it cannot.
 pub(crate) fn pack_chart(record: &[u8]) -> Result<Vec<u8>, &'static str> {
     let record = Record::decode(record).ok_or("baoctl cannot read helm's record of the release")?;
@@ -101,8 +130,6 @@ fn pack(chart: &Chart) -> io::Result<Vec<u8>> {
 mod tests {
     use std::collections::BTreeMap;
     use std::io::{Read, Write};
-
-    use serde_json::json;
 
     use super::*;
 

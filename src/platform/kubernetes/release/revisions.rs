@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use itertools::Itertools;
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;
 use kube::api::{Api, ListParams};
@@ -11,9 +12,9 @@ use secrecy::ExposeSecret;
 use serde_json::Value;
 
 use super::helm::{History, Revision, parse_manifest};
-use super::record;
+use super::record::{self, RevisionValues};
 use crate::platform::kubernetes::KubernetesPlatform;
-use crate::platform::kubernetes::api::client::call;
+use crate::platform::kubernetes::api::client::{Cluster, call};
 use crate::platform::kubernetes::api::wait::wait_for;
 use crate::platform::{Result, refused};
 
@@ -21,10 +22,15 @@ use crate::platform::{Result, refused};
 const PENDING_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl KubernetesPlatform {
+    /// Returns the namespace with the records.
+    pub(super) fn records(&self) -> Cluster {
+        self.cluster.in_namespace(self.helm.namespace())
+    }
+
     /// Lists the revisions. Their descriptions may be missing.
     pub(super) async fn list_revisions(&self) -> Result<History> {
         let labels = format!("owner=helm,name={}", self.options.release);
-        let secrets: Api<Secret> = self.cluster.in_namespace(self.helm.namespace()).api();
+        let secrets: Api<Secret> = self.records().api();
         let params = ListParams::default().labels(&labels);
         let listed = secrets.list_metadata(&params);
         let found = call("listing the release's revisions", listed).await?;
@@ -70,12 +76,51 @@ impl KubernetesPlatform {
         })
     }
 
-    /// Reads the record of a revision; `None` if no Secret has it.
+    /// Finds the revision with a run's change: the first after `before` that took effect with other values.
+    pub(super) async fn find_change(&self, before: u64) -> Result<Option<u64>> {
+        let history = self.list_revisions().await?;
+        let mut later = history.list_applied();
+        let (last, kept) = (later.last().copied(), self.list_kept_revisions().await?);
+        // A higher one is of a release that was uninstalled.
+        later.extend(
+            kept.iter()
+                .map(|it| it.number)
+                .filter(|it| Some(*it) < last),
+        );
+        let old = self.read_values(before).await?.own;
+        for number in later.into_iter().filter(|it| *it > before).sorted() {
+            if self.read_values(number).await?.own != old {
+                return Ok(Some(number));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Reads the record of a revision, or else a run's copy of it; `None` if no Secret has it.
     pub(super) async fn read_record(&self, revision: u64) -> Result<Option<Vec<u8>>> {
         let name = record::secret_name(&self.options.release, revision);
-        let cluster = self.cluster.in_namespace(self.helm.namespace());
-        let found = cluster.find::<Secret>(&name).await?;
+        let mut found = self.records().find::<Secret>(&name).await?;
+        if found.is_none()
+            && let Some(kept) = self
+                .list_kept_revisions()
+                .await?
+                .iter()
+                .find(|it| it.number == revision)
+        {
+            found = self.records().find(&kept.secret).await?;
+        }
         Ok(found.and_then(|it| Some(it.data?.remove(record::FIELD)?.0)))
+    }
+
+    /// Reads the values of a revision.
+    pub(super) async fn read_values(&self, revision: u64) -> Result<RevisionValues> {
+        let record = self.read_record(revision).await?;
+        if let Some(values) = record.and_then(|it| record::read_values(&it)) {
+            return Ok(values);
+        }
+        let (own, all) = self.helm.values_at(&revision.to_string()).await?;
+        let chart = String::new();
+        Ok(RevisionValues { own, all, chart })
     }
 
     /// Reads the objects of a revision. They may hold secrets.

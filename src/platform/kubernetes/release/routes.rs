@@ -8,6 +8,7 @@ use kube::ResourceExt;
 use kube::api::ListParams;
 use serde_json::json;
 
+use super::kept_services::find_kept_role;
 use crate::journal::Armed;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::apply::merge_or_try;
@@ -87,7 +88,9 @@ fn client_service(
     is_replaced: bool,
 ) -> Option<ClientService> {
     let spec = service.spec.as_ref()?;
-    if spec.cluster_ip.as_deref() == Some("None") {
+    // The switch to Raft gives one that a rollback has kept its role again.
+    let gets_role = !is_replaced && find_kept_role(service).is_some();
+    if gets_role || spec.cluster_ip.as_deref() == Some("None") {
         return None;
     }
     let labels = pod_labels(set);

@@ -5,7 +5,9 @@ use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::change::{CONFIG, IMAGE_TAG, config_value, find_config, is_on};
+use super::change::{CONFIG, IMAGE_TAG, config_value, find_config, is_on, set_values};
+use super::record::RevisionValues;
+use super::undo::copy_value;
 use crate::platform::config::{ServerConfig, change_seals, has_raw_endpoint, list_seals};
 use crate::platform::image::{change_image, is_image, split_image, tag_of_version};
 use crate::platform::kubernetes::api::fields::list;
@@ -14,6 +16,19 @@ use crate::platform::{Result, ServerChange, refused};
 
 /// Answers 200 on every unsealed member, while `sys/health` and `bao status` fail in a migration.
 const UNSEALED: &str = "/v1/sys/leader";
+
+/// The values below `server` that [`change_values`] may set, beside the configuration.
+const CHANGED_VALUES: [&str; 9] = [
+    "image.registry",
+    "image.repository",
+    IMAGE_TAG,
+    "postStart",
+    "extraSecretEnvironmentVars",
+    "livenessProbe.enabled",
+    "startupProbe.enabled",
+    "readinessProbe.enabled",
+    "readinessProbe.path",
+];
 
 /// The parts of a release that a change touches. They may hold credentials.
 #[derive(Clone, Serialize, Deserialize)]
@@ -153,9 +168,7 @@ pub(crate) fn change_values(
         refused!("the release's values have no server configuration (server.ha.raft.config)")
     })?;
     let config = change_seals(&before, &before, change)?;
-    let is_ha = is_on(&server["ha"]["enabled"]) && is_on(&server["ha"]["raft"]["enabled"]);
-    let path = if is_ha { CONFIG } else { "standalone.config" };
-    values.push((path, config_value(&config)));
+    values.push((locate_config(server), config_value(&config)));
     if is_unseal_hook(&server["postStart"]) {
         values.push(("postStart", json!([])));
     }
@@ -178,6 +191,45 @@ pub(crate) fn change_values(
         } else {
             ("readinessProbe.path", json!(UNSEALED))
         });
+    }
+    Ok(values)
+}
+
+/// Returns the path of the configuration below `server`.
+fn locate_config(server: &Value) -> &'static str {
+    let is_ha = is_on(&server["ha"]["enabled"]) && is_on(&server["ha"]["raft"]["enabled"]);
+    if is_ha { CONFIG } else { "standalone.config" }
+}
+
+/// Returns today's values with what a change makes of the `old` ones, which are from before the run.
+///
+/// So its rollback leaves alone what [`change_values`] never sets.
+pub(super) fn change_todays_values(
+    old: RevisionValues,
+    today: RevisionValues,
+    image: &str,
+    change: &ServerChange,
+) -> Result<Value> {
+    let (server, mut values) = (&old.all["server"], today.own);
+    let mut changed = change_values(server, image, change)?;
+    if let Some((before, now)) = find_config(server).zip(find_config(&today.all["server"]))
+        && before != now
+        && change_seals(&now, &before, &ServerChange::default())?
+            .split_whitespace()
+            .ne(before.split_whitespace())
+    {
+        changed.push((
+            locate_config(server),
+            config_value(&change_seals(&now, &before, change)?),
+        ));
+    }
+    // A later chart has another default version.
+    if old.chart != today.chart && change.version.is_none() {
+        changed.push((IMAGE_TAG, json!(split_image(image).1)));
+    }
+    let wanted = set_values(old.own, changed);
+    for path in CHANGED_VALUES.into_iter().chain([locate_config(server)]) {
+        copy_value(&wanted, &mut values, &format!("server.{path}"));
     }
     Ok(values)
 }
@@ -226,6 +278,41 @@ mod tests {
         assert_eq!(settings().list_changes(&done).unwrap().len(), 3);
         let back = settings().change(&done, &ServerChange::default()).unwrap();
         assert_eq!(json!(back), json!(settings()));
+    }
+
+    #[test]
+    fn rollback_undoes_each_value_of_a_change_and_keeps_later_ones() {
+        let revision = |own: &Value| RevisionValues {
+            own: own.clone(),
+            all: own.clone(),
+            chart: String::new(),
+        };
+        let raft = json!({"enabled": true, "config": "ui = true\nstorage \"raft\" {}\n"});
+        let old =
+            json!({"server": {"postStart": ["unseal"], "ha": {"enabled": true, "raft": raft}}});
+        let apply = |now: &Value, change| {
+            change_todays_values(revision(&old), revision(now), "bao:2.6.2", &change).unwrap()
+        };
+        let seal = NewSeal {
+            secret: Some("kms".to_owned()),
+            ..NewSeal::parse("seal \"transit\" {}").unwrap()
+        };
+        let change = ServerChange {
+            version: Some("a/b:2.7.2".to_owned()),
+            seal: Some((seal, SealStage::Forward)),
+        };
+        let changed = set_values(
+            old.clone(),
+            change_values(&old["server"], "", &change).unwrap(),
+        );
+        assert_eq!(apply(&old, change), changed);
+        assert_eq!(apply(&changed, ServerChange::default()), old);
+        let later = changed.to_string().replace("ui = true", "ui = false");
+        let later = set_values(later.parse().unwrap(), vec![("logLevel", json!("warn"))]);
+        let server = apply(&later, ServerChange::default())["server"].take();
+        let config = find_config(&server).unwrap();
+        assert_eq!(config.trim(), "ui = false\nstorage \"raft\" {}");
+        assert_eq!(server["logLevel"], "warn");
     }
 
     #[test]

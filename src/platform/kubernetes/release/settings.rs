@@ -9,13 +9,12 @@ use k8s_openapi::api::core::v1::ConfigMap;
 use kube::ResourceExt;
 use serde_json::{Value, json};
 
-use super::change::set_values;
 use super::driver::DriverKind;
 use super::helm::Values;
 use super::helm_driver::{UpgradePlan, WantedServers};
 use super::helm_rollback::parse_revision;
 use super::manual::await_change;
-use super::server_change::{PodSettings, change_values};
+use super::server_change::{PodSettings, change_todays_values};
 use super::target::ReleaseState;
 use crate::bao::{Keys, Node};
 use crate::journal::Armed;
@@ -32,8 +31,8 @@ use crate::platform::kubernetes::pods::scratch;
 use crate::platform::next_start::{FIND_UNWRITABLE, check_audit, list_written, read_audit};
 use crate::platform::settings::{keep, name_of, recall};
 use crate::platform::{
-    NewSeal, Platform, Result, ScratchOptions, ServerChange, ServerSettings, SwitchPlan,
-    TransitAccess, bail, refused,
+    NewSeal, Platform, Result, RollbackKeeper, ScratchOptions, ServerChange, ServerSettings,
+    SwitchPlan, TransitAccess, bail, refused,
 };
 
 const READ_AT_TRANSIT: &str = include_str!("read_at_transit.sh");
@@ -178,7 +177,7 @@ impl KubernetesPlatform {
     async fn plan_change(&self, before: &str, change: &ServerChange) -> Result<PlannedChange> {
         let now = self.read_release().await?;
         let before = if self.driver.uses_helm() {
-            self.list_revisions().await?.check_has(before)?;
+            self.check_revision(before).await?;
             let objects = self.read_objects(parse_revision(before)?).await?;
             self.release_in(&objects)?.settings()
         } else {
@@ -190,16 +189,17 @@ impl KubernetesPlatform {
         Ok(PlannedChange { before, now, then })
     }
 
-    /// Renders the values from before the run with a change. Refuses a chart that makes something else of them.
+    /// Renders today's values with a change. Refuses a chart that makes something else of them.
     pub(super) async fn render_change(
         &self,
         before: &str,
         change: &ServerChange,
     ) -> Result<UpgradePlan> {
         let plan = self.plan_change(before, change).await?;
-        let (own, all) = self.helm.values_at(before).await?;
+        let old = self.read_values(parse_revision(before)?).await?;
+        let today = self.read_values(self.deployed_revision().await?).await?;
         let image = plan.before.server.image.as_deref().unwrap_or_default();
-        let values = set_values(own, change_values(&all["server"], image, change)?);
+        let values = change_todays_values(old, today, image, change)?;
         let upgrade = self.plan_upgrade(Values::Whole(values), None).await?;
         let after = self.release_in(&upgrade.rendered.objects)?;
         let mut problems = plan.list_missing(&after)?;

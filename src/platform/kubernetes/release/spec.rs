@@ -10,9 +10,9 @@ use sha2::{Digest, Sha256};
 use super::change::ON_DELETE;
 use super::isolation::is_isolated;
 use super::layout::{CLUSTER_ADDRESS, NODE_ID, first_env, has_env, server_in};
-use crate::model::StorageKind;
+use crate::model::{StorageKind, is_same_series};
 use crate::platform::config::{ServerConfig, have_same_seals, seal};
-use crate::platform::image::image_of_version;
+use crate::platform::image::{image_of_version, split_image};
 use crate::platform::kubernetes::api::fields::pvc_templates;
 use crate::platform::kubernetes::pods::members::wanted_replicas;
 use crate::platform::{PreviousRelease, RaftSwitch, ReleaseChange, Result, refused};
@@ -139,6 +139,11 @@ impl ReleaseSpec {
     /// True if its image is the one that the switch leaves.
     pub(crate) fn has_version_of(&self, switch: &RaftSwitch) -> bool {
         self.image == image_of_version(&self.image, switch.version.as_deref())
+    }
+
+    /// True if both images have the same version, but for its patch.
+    pub(super) fn has_series_of(&self, other: &Self) -> bool {
+        is_same_series(split_image(&self.image).1, split_image(&other.image).1)
     }
 
     /// Lists what differs although this change must not touch it.

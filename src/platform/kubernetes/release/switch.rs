@@ -10,6 +10,8 @@ use super::change::{
 use super::driver::DriverKind;
 use super::helm_driver::WantedServers;
 use super::isolation::is_isolated;
+use super::kept_services::find_kept_role;
+use super::return_plan::LaterEdits;
 use super::spec::{ReleaseSpec, fingerprint, is_rolling};
 use crate::journal::Armed;
 use crate::model::{Finding, Meter, StorageKind};
@@ -22,7 +24,7 @@ use crate::platform::kubernetes::pods::members::spec_replicas;
 use crate::platform::kubernetes::pods::probe;
 use crate::platform::{
     Automation, ClientService, ClusterRelease, Error, PreviousRelease, RaftSwitch, Release,
-    ReleaseChange, ReleaseControl, Result, ServerSettings, SwitchPlan,
+    ReleaseChange, ReleaseControl, Result, RollbackKeeper, ServerSettings, SwitchPlan,
 };
 
 /// The label by which a Service selects the leader, and the one with its release.
@@ -123,7 +125,12 @@ impl ReleaseControl for KubernetesPlatform {
         if self.driver != DriverKind::Manual {
             return Ok(None);
         }
-        let previous = self.previous_spec(previous).await?;
+        let previous = match change {
+            ReleaseChange::SwitchToRaft(_) => self.previous_spec(previous).await?,
+            ReleaseChange::SwitchBack => {
+                self.plan_previous_spec(previous, LaterEdits::Kept).await?
+            }
+        };
         self.write_instructions(change, &previous).await
     }
 
@@ -138,6 +145,7 @@ impl ReleaseControl for KubernetesPlatform {
         meter: &dyn Meter,
         armed: &Armed,
     ) -> Result<()> {
+        self.restore_roles(armed).await?;
         match self.driver {
             DriverKind::Helm | DriverKind::Flux => {
                 let history = self.await_revisions().await?;
@@ -160,10 +168,7 @@ impl ReleaseControl for KubernetesPlatform {
     }
 
     async fn check_previous(&self, previous: &PreviousRelease) -> Result<()> {
-        if self.driver.uses_helm() {
-            self.list_revisions().await?.check_has(&previous.revision)?;
-        }
-        Ok(())
+        self.check_return(previous).await
     }
 
     async fn switch_back(
@@ -172,29 +177,8 @@ impl ReleaseControl for KubernetesPlatform {
         meter: &dyn Meter,
         armed: &Armed,
     ) -> Result<()> {
-        match self.driver {
-            DriverKind::Helm | DriverKind::Flux => {
-                self.restore_objects(&previous.revision, armed).await?;
-            }
-            DriverKind::Manifests => {
-                let previous = self.previous_spec(previous).await?;
-                self.apply_previous_manifests(&previous, armed).await?;
-            }
-            DriverKind::Manual => {
-                let previous = self.previous_spec(previous).await?;
-                let change = ReleaseChange::SwitchBack;
-                let now = self.release_spec().await?;
-                if previous.problems_after(change, &now).is_empty() {
-                    // It was switched back before members were scaled away, so they have to be
-                    // scaled up again.
-                    self.scale(previous.replicas, armed).await?;
-                }
-                self.await_manual_change(change, &previous, meter).await?;
-            }
-        }
-        self.end_scale_away(armed).await?;
-        let set = self.stateful_set().await?;
-        self.stop_surplus(spec_replicas(&set), &[], armed).await
+        self.return_to(previous, LaterEdits::Kept, meter, armed)
+            .await
     }
 
     async fn client_services(&self) -> Result<Vec<ClientService>> {
@@ -206,6 +190,10 @@ impl ReleaseControl for KubernetesPlatform {
     }
 
     fn in_cluster(&self) -> Option<&dyn ClusterRelease> {
+        Some(self)
+    }
+
+    fn rollback_keeper(&self) -> Option<&dyn RollbackKeeper> {
         Some(self)
     }
 
@@ -250,7 +238,7 @@ impl ClusterRelease for KubernetesPlatform {
     fn describe_tidy_up(&self, previous: &PreviousRelease) -> Option<String> {
         match self.driver {
             DriverKind::Helm | DriverKind::Flux => Some(format!(
-                "helm rollback to revision {}, for helm's history",
+                "helm rollback to revision {}, for helm's history; with later values, helm upgrade",
                 previous.revision
             )),
             DriverKind::Manifests => {
@@ -261,24 +249,8 @@ impl ClusterRelease for KubernetesPlatform {
     }
 
     async fn tidy_up(&self, previous: &PreviousRelease, armed: &Armed) -> Option<String> {
-        let (error, step) = match self.driver {
-            DriverKind::Helm | DriverKind::Flux => (
-                self.restore_history(&previous.revision, armed)
-                    .await
-                    .err()?,
-                self.helm.describe_manual_rollback(&previous.revision).await,
-            ),
-            DriverKind::Manifests => (
-                self.remove_needless_budget(armed).await.err()?,
-                format!(
-                    "run `{} delete poddisruptionbudget {}` if the run added it",
-                    self.cluster.kubectl(),
-                    self.layout.set
-                ),
-            ),
-            DriverKind::Manual => return None,
-        };
-        Some(format!("{step}. baoctl could not: {error}"))
+        self.complete_return(previous, LaterEdits::Kept, armed)
+            .await
     }
 
     async fn has_same_seal(&self, previous: &PreviousRelease) -> Result<bool> {
@@ -376,7 +348,7 @@ impl KubernetesPlatform {
     }
 
     /// Returns the release of the journal, with the credentials of the seal that it has now.
-    async fn previous_spec(&self, previous: &PreviousRelease) -> Result<ReleaseSpec> {
+    pub(super) async fn previous_spec(&self, previous: &PreviousRelease) -> Result<ReleaseSpec> {
         let mut spec = recorded_spec(previous)?;
         spec.config = seal::from_record(&spec.config, &self.config_text().await?)?;
         Ok(spec)
@@ -428,7 +400,8 @@ impl KubernetesPlatform {
     /// True if a Service selects the leader of this release by its labels.
     pub(crate) fn is_leader_service(&self, service: &Service) -> bool {
         let selector = selector_of(service);
-        selector.contains_key(ACTIVE) && selector.get(INSTANCE) == Some(&self.options.release)
+        let has_role = selector.contains_key(ACTIVE) || find_kept_role(service).is_some();
+        has_role && selector.get(INSTANCE) == Some(&self.options.release)
     }
 
     /// Reads the release as it is now.

@@ -1,0 +1,59 @@
+//! Makes the checks of a rollback without starting one, for `history`.
+
+use super::{Engine, Error};
+use crate::action::{lost_writes, previous_release};
+use crate::context::{self, Keys};
+use crate::platform;
+
+/// The result of the checks that a rollback makes before its question.
+pub(crate) enum RollbackVerdict {
+    Possible,
+    Refused(String),
+    /// The checks could not be made, for this reason.
+    Unchecked(String),
+}
+
+impl From<context::Error> for RollbackVerdict {
+    fn from(error: context::Error) -> Self {
+        match error {
+            context::Error::Refused { .. }
+            | context::Error::WrongKey { .. }
+            | context::Error::Storage(_)
+            | context::Error::Platform(platform::Error::Refused(_) | platform::Error::Storage(_)) => {
+                Self::Refused(error.to_string())
+            }
+            _ => Self::Unchecked(error.to_string()),
+        }
+    }
+}
+
+impl Engine {
+    /// Checks the rollback of a finished run. It needs no lock, and no journal but the context's state.
+    pub(crate) async fn check_rollback(&self) -> RollbackVerdict {
+        self.pass_checks()
+            .await
+            .err()
+            .unwrap_or(RollbackVerdict::Possible)
+    }
+
+    async fn pass_checks(&self) -> Result<(), RollbackVerdict> {
+        let ctx = &self.observing_context();
+        previous_release::check_revision(ctx).await?;
+        if Keys::find_old(ctx).await.is_err() {
+            return Err(RollbackVerdict::Unchecked(
+                "give the keys with --keys-file".to_owned(),
+            ));
+        }
+        match self.find_client_writes().await {
+            Ok(None) => Ok(()),
+            Ok(Some(_)) if lost_writes::needs_new_copy(ctx) => Err(RollbackVerdict::Unchecked(
+                "that takes a new copy of the old data".to_owned(),
+            )),
+            Ok(Some(_)) => Ok(lost_writes::check_source_is_intact(ctx).await?),
+            Err(Error::CannotRollBack { source } | Error::Action { source, .. }) => {
+                Err(source.into())
+            }
+            Err(error) => Err(RollbackVerdict::Unchecked(error.to_string())),
+        }
+    }
+}

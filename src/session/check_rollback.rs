@@ -1,0 +1,38 @@
+//! Asks the servers whether a finished run can be rolled back.
+
+use std::sync::Arc;
+
+use super::{ChainRun, OpenTarget, Result, RunIo, RunOptions, RunSession, load_recorded};
+use crate::engine::{Interrupt, RollbackVerdict};
+use crate::event::{AutoApprove, Fanout};
+use crate::model::Mode;
+
+impl ChainRun {
+    /// Makes the checks of its rollback. It takes no lock, so it keeps no other command from starting.
+    pub(crate) async fn check_rollback(
+        &self,
+        target: OpenTarget,
+        mut options: RunOptions,
+    ) -> Result<RollbackVerdict> {
+        let Some((header, runbook)) = self.state.header().zip(self.state.runbook()) else {
+            return Ok(RollbackVerdict::Unchecked(
+                "its journal is empty".to_owned(),
+            ));
+        };
+        if !header.target.is_same(&target.platform.target()) {
+            return Ok(RollbackVerdict::Refused(
+                "it ran on another server".to_owned(),
+            ));
+        }
+        options.add_recorded(header, &target)?;
+        let mut session = RunSession::new(target, load_recorded(runbook)?, Mode::DryRun, options);
+        session.run = self.id;
+        let mut engine = session.engine(&RunIo {
+            observer: Arc::new(Fanout::default()),
+            operator: Arc::new(AutoApprove),
+            interrupt: Interrupt::default(),
+        });
+        engine.ctx.state = Arc::new(self.state.clone());
+        Ok(Box::pin(engine.check_rollback()).await)
+    }
+}
