@@ -15,7 +15,10 @@ use crate::cluster::{cluster, expect_success, wait_for};
 use crate::figures::Figures;
 use crate::helm::remove_global_objects;
 use crate::operator::CommandOutput;
+use crate::reading_client::ReadingClient;
 use crate::release::{Kind, PLAIN, Release};
+use crate::rollback::expect_rolled_back;
+use crate::round_trip::{LATER_VALUES, expect_later_values};
 
 const ARGO_CD: &str = "argocd";
 const VERSION: &str = "argoproj.io/v1alpha1";
@@ -411,7 +414,7 @@ pub fn argo_cd_follows_a_migration_an_upgrade_and_a_rollback() -> Figures {
     );
     let early = release.run(&["land", &repository]).expect(5).text;
     assert!(early.contains("git revert"), "{early}");
-    platform.shell("git revert --no-edit HEAD");
+    assert_eq!(platform.merge(), "values/openbao.yaml\n");
     release.terminate_at(&["land", &repository], "Git to have what runs");
     assert_eq!(policies(), off, "the revert is not pushed");
     platform.land(release, || {
@@ -425,6 +428,63 @@ pub fn argo_cd_follows_a_migration_an_upgrade_and_a_rollback() -> Figures {
     assert!(!maps.contains("-resume-"), "{maps}");
     Figures {
         outage: Some(outage),
+        client: Some(gap),
+    }
+}
+
+/// The Service of the leader serves after the rollback, until Argo CD prunes it.
+pub fn full_argo_cd_returns_to_file_storage_with_later_values_and_each_address() -> Figures {
+    let platform = Platform::create("argo-cd-back");
+    let child = &*platform.namespace;
+    let application = platform.object(
+        "Application",
+        child,
+        &platform.release_spec("in-cluster", "main"),
+    );
+    platform.create_parent(&format!("{child}-parent"), &application.to_string());
+    let release = &platform.await_release(child);
+    let land = || {
+        platform.land(release, || {
+            platform.shell("git push --quiet");
+            sync(child);
+        })
+    };
+    platform.run(
+        release,
+        &[
+            "migrate-raft",
+            "--runbook=migrate-raft-direct",
+            "--consistent-reads",
+        ],
+        |_| {},
+    );
+    platform.merge();
+    land();
+    for script in LATER_VALUES {
+        platform.shell(&format!("sed -i '{script}' values/openbao.yaml"));
+        platform.push_commit();
+    }
+    refresh(child);
+    platform.await_status(child, "Synced");
+    let [mut plain, mut active] =
+        ["openbao", "openbao-active"].map(|it| ReadingClient::start(release, it));
+
+    platform.run(release, &["rollback", "--keep-writes"], |_| {});
+    expect_rolled_back(release);
+    expect_later_values(release, "900Mi");
+    active.expect_served();
+    active.end();
+    platform.run(release, &["land", "--push"], |_| {});
+    assert_eq!(platform.merge(), "values/openbao.yaml\n");
+    land();
+    platform.await_status(child, "Synced");
+    assert_eq!(automated_sync(child), self_heal());
+    let services = release.kubectl(&["get", "services", "-o=name"]);
+    assert!(!services.contains("-active"), "{services}");
+    let gap = plain.expect_served();
+    plain.end();
+    Figures {
+        outage: None,
         client: Some(gap),
     }
 }

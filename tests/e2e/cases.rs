@@ -52,6 +52,7 @@ pub const COVERAGE: Coverage = &[
 /// Cases that run side by side.
 pub const SHARED: &[Case] = cases![
     argo_cd::argo_cd_follows_a_migration_an_upgrade_and_a_rollback,
+    argo_cd::full_argo_cd_returns_to_file_storage_with_later_values_and_each_address,
     argo_cd::full_argo_cd_parent_brings_the_values_of_its_application,
     argo_cd::full_argo_cd_rolling_sync_is_refused_until_it_is_paused,
     argo_cd::full_argo_cd_application_of_another_cluster_is_left_alone,
@@ -100,8 +101,9 @@ pub const SHARED: &[Case] = cases![
     rollback::full_second_migration_with_hook_that_sleeps,
     rolling::full_cluster_of_kubectl_gets_new_keys_a_seal_and_an_upgrade,
     rolling::full_probes_and_hook_survive_new_keys_a_seal_and_an_upgrade,
+    round_trip::clients_read_their_writes_on_the_way_to_raft_and_back,
     routes::full_migrate_raft_fast_with_path_probe_matches_helm,
-    routes::migrate_raft_with_path_probe,
+    routes::full_migrate_raft_with_path_probe,
     routes::full_operator_migrate_with_path_probe,
     routes::full_resume_after_kill_in_each_step,
     scale::full_single_voter_of_kubectl_scales_to_three,
@@ -136,5 +138,6 @@ pub const EXCLUSIVE: &[Case] = cases![
     max_outage::full_custom_runbook_rolls_back_after_max_outage,
     other_systems::full_velero_backup_needs_the_volume_of_the_source,
     repair::full_repair_waits_for_a_member_that_the_leader_reaches_late,
+    round_trip::full_flux_clients_read_their_writes_on_the_way_to_raft_and_back,
     velero::full_real_velero_counts_only_with_the_data_and_restores_the_source,
 ];

@@ -31,7 +31,7 @@ impl Platform {
     }
 
     /// Merges the only branch of `baoctl`, which Flux does not see yet. Returns its subject and files.
-    fn merge(&self) -> String {
+    pub fn merge(&self) -> String {
         let branch = self.git(&["branch", "--list", "--format=%(refname:short)", "baoctl/*"]);
         self.git(&["merge", "--quiet", branch.trim()]);
         self.git(&["branch", "--delete", branch.trim()]);

@@ -49,7 +49,7 @@ fn expect_that_damage_is_detected(release: &Release) {
 }
 
 /// Reads the API server's audit log: a dry run sends no changing request.
-fn dry_run_changes_nothing(release: &Release) {
+pub fn dry_run_changes_nothing(release: &Release) {
     let log = cluster().audit_log.as_ref();
     let before = log.map_or(0, |log| log.metadata().unwrap().len());
     let output = release
@@ -87,7 +87,7 @@ fn dry_run_changes_nothing(release: &Release) {
 }
 
 /// The default route and its rollback, with helm 3.
-pub fn migrate_raft_with_path_probe() -> Figures {
+pub fn full_migrate_raft_with_path_probe() -> Figures {
     let release = Release::install(
         "card-path",
         Kind {
@@ -95,7 +95,6 @@ pub fn migrate_raft_with_path_probe() -> Figures {
             ..PLAIN
         },
     );
-    dry_run_changes_nothing(&release);
     expect_that_damage_is_detected(&release);
     let client = Client::start(&release);
     let output = release.run(&release.with_consent(&MIGRATE)).expect(0);
