@@ -85,6 +85,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l keys-command -d 
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads, to compare it with the release' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
+complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended): the leader then answers every read. See `baoctl docs consistent-reads`'
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l json -d 'Print one JSON object per line instead of text'
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -s q -l quiet -d 'Print only failures and the summary'
@@ -156,6 +157,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l from-snap
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l cluster-id -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l sops-file -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended): the leader then answers every read. See `baoctl docs consistent-reads`'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l dry-run -d 'Print each call and change nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
@@ -198,6 +200,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l keys-fd 
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data: the namespace, the unit or container of a host, or `local`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l take-services -d 'Let the Services of the Vault lead to OpenBao afterwards, so that clients keep their address'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended): the leader then answers every read. See `baoctl docs consistent-reads`'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l dry-run -d 'Print each call and change nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
@@ -236,6 +239,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l keys-command -d '
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data: the namespace, the unit or container of a host, or `local`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
+complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended): the leader then answers every read. See `baoctl docs consistent-reads`'
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l dry-run -d 'Print each call and change nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
@@ -275,6 +279,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l keys-command -
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data: the namespace, the unit or container of a host, or `local`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended): the leader then answers every read. See `baoctl docs consistent-reads`'
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l dry-run -d 'Print each call and change nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
@@ -314,6 +319,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l keys-fd -d 'Fil
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data: the namespace, the unit or container of a host, or `local`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l lose-data -d 'Accept the loss of the source\'s data. Without this flag, baoctl refuses a source with data'
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
+complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended): the leader then answers every read. See `baoctl docs consistent-reads`'
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l dry-run -d 'Print each call and change nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
@@ -421,6 +427,8 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l no-sops-file -d
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l seal-key-file -d 'File or pipe with the key of a `static` seal, for --keep-writes' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l export -d 'Save a Raft snapshot of the new cluster to this file first. The old server lacks what clients wrote since. If they write until the members stop, FILE.last has that too' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads. If it has the change of the run, the rollback commits its undo to a new branch [default: that of the run]' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l cluster-dir -d 'Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l platform -d 'Platform of the server [default: the one that the other flags are for, else local]' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
@@ -446,7 +454,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l keys-command 
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data: the namespace, the unit or container of a host, or `local`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l dry-run -d 'Print each call and change nothing'
-complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l keep-writes -d 'Undo `migrate-raft` with today\'s data and keys, also after later runs: no write is lost'
+complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l keep-writes -d 'Undo `migrate-raft` with today\'s data and keys, also after later runs but `upgrade`: no write is lost'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l lose-writes -d 'Accept the loss of what clients wrote to the new cluster, and save nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l from-cluster -d 'Take over a run that was started on another machine, with the journal copy in the Kubernetes cluster'
@@ -619,6 +627,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l confirm-outage -
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads. The run checks first that it can change it, and commits the change to a new branch at its end; see `baoctl land`' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l cluster-dir -d 'Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
+complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended): the leader then answers every read. See `baoctl docs consistent-reads`'
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l dry-run -d 'Print each call and change nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
@@ -661,6 +670,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l confirm-o
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads. The run checks first that it can change it, and commits the change to a new branch at its end; see `baoctl land`' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l cluster-dir -d 'Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended): the leader then answers every read. See `baoctl docs consistent-reads`'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l dry-run -d 'Print each call and change nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
@@ -704,6 +714,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l confirm-ou
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads. The run checks first that it can change it, and commits the change to a new branch at its end; see `baoctl land`' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l cluster-dir -d 'Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended): the leader then answers every read. See `baoctl docs consistent-reads`'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l dry-run -d 'Print each call and change nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
@@ -745,6 +756,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l confirm-outage
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads. The run checks first that it can change it, and commits the change to a new branch at its end; see `baoctl land`' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l cluster-dir -d 'Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended): the leader then answers every read. See `baoctl docs consistent-reads`'
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l dry-run -d 'Print each call and change nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
@@ -784,6 +796,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l keys-command -d
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data: the namespace, the unit or container of a host, or `local`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
+complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended): the leader then answers every read. See `baoctl docs consistent-reads`'
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l dry-run -d 'Print each call and change nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
@@ -813,6 +826,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l max-outage -d
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l large -d 'Add a value that exceeds Raft\'s default limit of 1 MiB'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l namespaces -d 'Add child namespaces. They need --runbook migrate-raft-direct or migrate-raft-fast'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
+complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended): the leader then answers every read. See `baoctl docs consistent-reads`'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l keep -d 'Keep the servers running at the end'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l discard -d 'Remove the earlier rehearsal in the directory first, even if it is not finished'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l source-only -d 'Only create the source, for `baoctl migrate-raft --platform local`'

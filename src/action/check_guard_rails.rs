@@ -57,10 +57,11 @@ async fn find_answering(ctx: &Context) -> Vec<String> {
         return Vec::new();
     };
     let mut answering = Vec::new();
-    // These forward the request, and their leader logs it.
-    let forwarding = ctx.find::<LaterChanges>().unwrap_or_default().by_index;
+    // Other standbys forward the request, and their leader logs it.
+    let leader = active_member(ctx).await.ok().flatten();
     for member in ctx.platform.members() {
-        if !forwarding.contains(&member)
+        if (leader.as_ref() == Some(&member)
+            || matches!(ctx.has_standby_reads(&member).await, Ok(true)))
             && let Ok(node) = ctx.node(&member)
             && node.lookup_self(&keys.token).await.is_ok()
         {

@@ -1,7 +1,7 @@
 //! Compares every entry of the leader with the source, and each follower with the leader.
 //!
 //! The new store was the same as the source before its first unseal. So what differs now has
-//! changed since. A standby gives a snapshot of its own store: no leader has to step down.
+//! changed since. A standby gives a snapshot, or its store is copied: no leader has to step down.
 
 use std::collections::BTreeMap;
 
@@ -15,12 +15,12 @@ use super::support::parity::replication::{StoreDigests, check_replication};
 use super::support::parity::{
     classify_entries, count_changes, parity_counts, source_configuration,
 };
-use super::support::restart::{restart_member, restart_twice_unsealed};
+use super::support::restart::{restart_for_reads, restart_member, restart_twice_unsealed};
 use super::support::sealed_copy::ensure_sealed_copy;
 use super::support::source::is_data_as_copied;
 use super::support::voters::advance_index;
 use crate::bao::Node;
-use crate::model::{ParityCounts, parse_version};
+use crate::model::ParityCounts;
 
 /// See [`super::ActionSpec::CompareEntries`].
 pub struct CompareEntries;
@@ -28,7 +28,6 @@ pub struct CompareEntries;
 const SOURCE_IS_SAFE: &str = "The source's data is unchanged";
 /// Entries that a message names.
 const NAMED: usize = 5;
-const LOG_LINES: usize = 500;
 
 /// True for a cluster that had its data before the run: its leader is the reference.
 fn has_own_data(ctx: &Context) -> bool {
@@ -120,18 +119,15 @@ impl Action for CompareEntries {
                  `baoctl docs roll-back`"
             );
             let (older, newer) = ((node, &of_leader), (follower.as_ref(), &store));
-            check_replication(ctx, older, newer, token, &next, &armed).await?;
+            let checked = check_replication(ctx, older, newer, token, &next, &armed).await?;
+            if checked.is_none() {
+                by_index.push(member);
+                continue;
+            }
             let counts = compare_voter(ctx, &member, &store, &configuration).await?;
             by_voter.insert(member, counts);
         }
-        if !by_index.is_empty() {
-            let why = format!(
-                "{} applied the leader's Raft index, but baoctl cannot compare their entries: a \
-                 standby gives no snapshot before OpenBao 2.5, or with `disable_standby_reads`",
-                by_index.join(", ")
-            );
-            ctx.note(Level::Warn, why);
-        }
+        restart_for_reads(ctx, &old, &armed).await?;
         let compared = evidence(&EntryComparison { by_voter, entries });
         Ok(compared.with(&LaterChanges { by_mount, by_index }).into())
     }
@@ -140,7 +136,7 @@ impl Action for CompareEntries {
 /// Times that a restarted follower is asked for its snapshot, once a second.
 const STANDBY_TRIES: usize = 15;
 
-/// Takes the snapshot of a follower; `None` if it gives none as a standby.
+/// Takes the snapshot of a follower, or copies its store; `None` if it allows neither.
 async fn read_follower(
     ctx: &Context,
     leader: &dyn Node,
@@ -151,8 +147,11 @@ async fn read_follower(
     let node = ctx.node(member)?;
     let read = async || StoreDigests::read_follower(ctx, leader, node.as_ref(), &keys.token).await;
     let store = read().await?;
-    if store.is_some() || !has_standby_reads(ctx, member).await? {
+    if store.is_some() {
         return Ok(store);
+    }
+    if !ctx.has_standby_reads(member).await? {
+        return StoreDigests::copy(ctx, member).await;
     }
     // A follower that had a part of the entries when it was unsealed reads its store only after a
     // restart: `read-only post-unseal setup failed`.
@@ -165,16 +164,7 @@ async fn read_follower(
         }
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
-    Ok(None)
-}
-
-/// True unless the member's version or its log says that it answers no reads as a standby.
-async fn has_standby_reads(ctx: &Context, member: &str) -> Result<bool> {
-    let version = ctx.node(member)?.seal_status().await?.version;
-    let log = ctx.read_log(member, LOG_LINES).await;
-    let has_line = |words| log.iter().any(|line| line.contains(words));
-    let is_off = has_line("entering standby mode") && !has_line("enabling horizontal scalability");
-    Ok(parse_version(&version) >= vec![2, 5] && !is_off)
+    StoreDigests::copy(ctx, member).await
 }
 
 fn evidence(compared: &EntryComparison) -> Evidence {

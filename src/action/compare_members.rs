@@ -45,8 +45,17 @@ impl Action for CompareMembers {
         let (node, cluster) = (ctx.node(&first)?, ctx.cluster()?.connect()?);
         advance_index(&cluster, &token, &armed).await?;
         let before = StoreDigests::read(ctx, &cluster, &token).await?;
-        let own = StoreDigests::read_follower(ctx, &cluster, node.as_ref(), &token).await?;
-        let Some(own) = own else {
+        let mut own = StoreDigests::read_follower(ctx, &cluster, node.as_ref(), &token).await?;
+        if own.is_none() {
+            own = StoreDigests::copy(ctx, &first).await?;
+        }
+        let mut counts = None;
+        if let Some(own) = &own {
+            let next = "The cluster is not affected: roll this member back and let it join again";
+            let (older, newer) = ((&cluster as &dyn Node, &before), (node.as_ref(), own));
+            counts = check_replication(ctx, older, newer, &token, next, &armed).await?;
+        }
+        let Some(counts) = counts else {
             let summary = format!(
                 "{first} has applied the cluster's Raft index; as a standby it gives no snapshot"
             );
@@ -56,9 +65,6 @@ impl Action for CompareMembers {
             };
             return Ok(Evidence::new(summary).with(&changes).into());
         };
-        let next = "The cluster is not affected: roll this member back and let it join again";
-        let (older, newer) = ((&cluster as &dyn Node, &before), (node.as_ref(), &own));
-        let counts = check_replication(ctx, older, newer, &token, next, &armed).await?;
         let entries = counts.identical + counts.written;
         let by_voter = BTreeMap::from([(first, counts)]);
         Ok(evidence(&EntryComparison { by_voter, entries }).into())

@@ -110,6 +110,9 @@ async fn ensure_own_reads(ctx: &Context, keys: &Keys, armed: &Armed) -> Result<(
     let (node, cluster) = (ctx.node(&first)?, ctx.cluster()?.connect()?);
     let index = advance_index(&cluster, &keys.token, armed).await?;
     await_applied_index(ctx, node.as_ref(), index).await?;
+    if !ctx.has_standby_reads(&first).await? {
+        return Ok(());
+    }
     let (file, meter) = (ctx.file(CLUSTER_SNAPSHOT), ctx.meter.as_ref());
     let saved = node.save_snapshot(&keys.token, &file, meter).await;
     let _ = std::fs::remove_file(&file);

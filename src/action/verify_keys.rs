@@ -56,7 +56,7 @@ impl<'a> Verification<'a> {
         };
         for member in it.open_members().await? {
             match it.verify_member(&member).await {
-                // Before 2.5, and with `disable_standby_reads`.
+                // Its store could not be copied either.
                 Err(Error::Node(bao::Error::Redirected { .. })) => {
                     it.untested.push(format!("{member} gives no snapshot"));
                 }
@@ -196,6 +196,8 @@ impl<'a> Verification<'a> {
             Err(error) => bail!("{error} in the snapshot of {member}: {OTHER_SHARES}"),
         };
         match opened.sums {
+            // A store has no sealed checksums.
+            _ if file.is_of_store => {}
             SealedSums::Wrong(why) => bail!("the snapshot of {member} is not whole: {why}"),
             SealedSums::OfUnknownKey => self.add_task(&format!(
                 "restart and unseal {member}: until then it seals the checksums of its snapshots with retired shares"

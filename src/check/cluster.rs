@@ -111,7 +111,7 @@ pub(super) async fn read_snapshot(
     token: &SecretString,
 ) -> Result<SnapshotFile> {
     let (path, meter) = (ctx.file(CLUSTER_SNAPSHOT), ctx.meter.clone());
-    node.save_snapshot(token, &path, meter.as_ref()).await?;
+    ctx.save_cluster(node, token, &path).await?;
     blocking(move || {
         let read = SnapshotFile::read(&path, meter.as_ref());
         remove_file(&path)?;

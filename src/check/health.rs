@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use indicatif::HumanBytes;
 
+use super::reads::{self, ObservedReads};
 use super::{Findings, RETIRED_KEY, other_cluster, plan_repository};
 use crate::bao::{SealStatus, read_shares};
 use crate::context::{Context, Result, blocking};
@@ -73,6 +74,7 @@ impl HealthCheck<'_> {
         super::seal::check(ctx, status, &mut found).await?;
         self.check_unsealer(status, &mut found).await;
         let (mut voters, mut bytes) = (None, 0);
+        let mut seen = ObservedReads::default();
         if let Some(keys) = self.find_keys(&serving[0].0, &mut found).await? {
             let mut spokesman = None;
             for (member, _) in &serving {
@@ -80,13 +82,18 @@ impl HealthCheck<'_> {
                     continue;
                 }
                 spokesman.get_or_insert(member);
-                let size = self.check_snapshot(member, &keys, &mut found).await;
+                let size = self
+                    .check_snapshot(member, &keys, &mut seen, &mut found)
+                    .await;
                 bytes = bytes.max(found.or_unknown("keys-snapshot", size).unwrap_or(0));
             }
             if let Some(member) = spokesman {
                 let counted = self.check_voters(member, &keys, &mut found).await;
                 voters = found.or_unknown("raft-voters", counted);
             }
+        }
+        if voters.unwrap_or(serving.len()) > 1 {
+            reads::check_cluster(ctx, &status.version, &seen, &mut found).await?;
         }
         let [land, schedule] = ["land --repo DIR", "backup --schedule"].map(self.command);
         match self.kubernetes {

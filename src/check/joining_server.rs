@@ -8,8 +8,8 @@ use super::cluster::read_snapshot;
 use super::keys::{TOKEN, check_has_token, check_policy, check_shares};
 use super::server::audit::{has_audit_stanzas, warn_of_api_devices};
 use super::{Findings, release};
-use crate::bao::{HttpNode, Node, SealStatus, lookup};
-use crate::context::{ClusterAddress, Context, JoiningServer, Keys, Result, token};
+use crate::bao::{self, HttpNode, Node, SealStatus, lookup};
+use crate::context::{ClusterAddress, Context, Error, JoiningServer, Keys, Result, token};
 use crate::model::StorageKind;
 use crate::platform::{RaftSwitch, find_auto_seal};
 
@@ -80,7 +80,18 @@ pub(super) async fn check(
     }
     if status.storage_type == StorageKind::Raft.name() {
         check_members(&node, &keys, &joining.node_id, findings).await?;
-        let snapshot = read_snapshot(ctx, &node, &keys.token).await?;
+        let snapshot = match read_snapshot(ctx, &node, &keys.token).await {
+            Err(Error::Node(bao::Error::Redirected { .. })) => {
+                let hint = format!("name the leader: {}", node.leader().await?.leader_address);
+                findings.fail(
+                    "cluster-members",
+                    format!("{at} is a standby that gives no snapshot"),
+                    hint,
+                );
+                return Ok(None);
+            }
+            read => read?,
+        };
         super::snapshot_keys::check_cluster_keys(ctx, &snapshot, findings).await?;
         joining.max_entry_size = snapshot.statistics.find_entry_limit();
     } else {

@@ -15,6 +15,7 @@ mod origin;
 mod other_cluster;
 mod other_release;
 mod reachable;
+mod reads;
 mod release;
 mod repair;
 mod repository;

@@ -126,4 +126,5 @@ pub(super) async fn check_switch(ctx: &Context, switch: &RaftSwitch, findings: &
         };
         findings.pass(id, found);
     }
+    super::reads::check_switch(ctx, findings).await;
 }

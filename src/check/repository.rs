@@ -8,6 +8,7 @@ use crate::context::{
 };
 use crate::gitops::{self, GitPlan, Release, UnsealField, Update};
 use crate::journal::State;
+use crate::platform::standbys::ConsistentReads;
 use crate::platform::{self, Automation, Platform, RaftSwitch, SealStage, SecretName};
 
 const HINT: &str = "correct that, or leave out --repo and run `baoctl land` afterwards";
@@ -55,6 +56,7 @@ pub(crate) async fn plan_repository(ctx: &Context) -> Result<Option<GitPlan>> {
     };
     let mut plan = GitPlan::new(path, wanted_release(ctx, ctx.find().as_ref()));
     plan.tried = ctx.find();
+    plan.reads = ConsistentReads::of(ctx.platform.as_ref()).cloned();
     if let Some(request) = &ctx.request {
         plan.update = Some(wanted_update(ctx.platform.as_ref(), request, &ctx.state).await?);
     }

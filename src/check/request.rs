@@ -136,6 +136,9 @@ pub(super) async fn check(
         leads,
         children: data.namespaces,
     };
+    if let (Request::Version(new), 2..) = (request, voters) {
+        super::reads::check_upgrade(ctx, [&status.version, new], findings).await?;
+    }
     match request {
         Request::Version(version) => cluster.check_version(version, findings).await?,
         Request::Seal(seal, _) => {

@@ -30,8 +30,8 @@ pub(crate) struct SnapshotFile {
     pub(crate) path: PathBuf,
     pub(crate) sha256: String,
     pub(super) index: u64,
-    /// True if baoctl made it of the store of a stopped server.
-    pub(super) is_of_store: bool,
+    /// True if baoctl made it of a server's store.
+    pub(crate) is_of_store: bool,
     sums: Vec<u8>,
     pub(super) sealed_sums: Vec<u8>,
     pub(super) statistics: EntryStatistics,

@@ -7,6 +7,7 @@ use anyhow::Context as _;
 use clap::Args;
 
 use super::keys::KeysArgs;
+use super::reads::ReadsChoice;
 use crate::attach::{self, Host, Viewer};
 use crate::context::{RepositorySource, SnapshotSource, Source};
 use crate::engine::{StepRange, fact};
@@ -99,6 +100,12 @@ pub struct RunArgs {
 }
 
 impl RunArgs {
+    /// True if the operator may be offered a choice.
+    pub(super) fn may_offer(&self) -> bool {
+        // Only a live run at a terminal has a process of its own.
+        !self.yes && !self.output.json && attach::is_run_process()
+    }
+
     /// Reads the keys and adds these flags to the options of the command itself.
     ///
     /// A wrong name for the outage is refused before key holders type their shares.
@@ -123,7 +130,7 @@ impl RunArgs {
     }
 }
 
-/// The runbook to follow, and its number of voters.
+/// The runbook to follow, and the cluster that it makes.
 #[derive(Debug, Clone, Default, Args)]
 pub struct RunbookArgs {
     /// Follow another runbook: a name that `baoctl runbook list` prints, or a file
@@ -133,9 +140,22 @@ pub struct RunbookArgs {
     /// wait while it restarts
     #[arg(long, value_name = "N", value_parser = parse_voters)]
     pub(super) voters: Option<u32>,
+    /// Let clients read their own writes, as on a single server (recommended): the leader then answers every read. See
+    /// `baoctl docs consistent-reads`
+    #[arg(long)]
+    pub(super) consistent_reads: bool,
 }
 
 impl RunbookArgs {
+    /// Returns the choice of reads. It is open if the flag is missing and the command may ask.
+    pub(super) const fn reads(&self, may_ask: bool) -> ReadsChoice {
+        match (self.consistent_reads, may_ask) {
+            (true, _) => ReadsChoice::Consistent,
+            (false, true) => ReadsChoice::Open,
+            (false, false) => ReadsChoice::Unchanged,
+        }
+    }
+
     /// Replaces the default runbook where the source needs another route, and says so.
     ///
     /// A command that names a step of the default runbook keeps that.
@@ -168,8 +188,7 @@ impl RunbookArgs {
         run: &RunArgs,
     ) -> Result<Loaded> {
         let is_open = self.runbook.is_none() && faster_runbook(&default.runbook.name).is_some();
-        // Only a live run at a terminal has a process of its own.
-        if !is_open || run.yes || run.output.json || !attach::is_run_process() {
+        if !is_open || !run.may_offer() {
             return Ok(default);
         }
         let (mut routes, mut choices) = (Vec::new(), Vec::new());

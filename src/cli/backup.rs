@@ -225,7 +225,15 @@ impl BackupSource<'_> {
         let (_lock, staging) = create_staging(directory)?;
         let (node, part) = (ctx.node(member)?, staging.path().join("part"));
         let saved = node.save_snapshot(&self.keys.token, &part, &SilentMeter);
-        saved.await.map_err(describe_error)?;
+        let saved = saved.await;
+        if let Err(crate::bao::Error::Redirected { .. }) = saved {
+            let leader = node.leader().await.map_err(describe_error)?.leader_address;
+            let why =
+                format!("{member} is a standby that leaves snapshots to the leader, {leader}");
+            return Exit::Preflight
+                .refuse(why, "the same command; on hosts, on the leader's machine");
+        }
+        saved.map_err(describe_error)?;
         let status = self.verify(part.clone()).await?;
         let is_verified = status == CheckStatus::Pass;
         let kind = if is_verified { "backup" } else { "unverified" };

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::args::{OutputArgs, RepositoryArgs, RunbookArgs, SnapshotArgs, add_cluster_id};
 use super::keys::KeysArgs;
+use super::reads::{ReadsChoice, choose_reads};
 use super::target::TargetArgs;
 use crate::check::HealthCheck;
 use crate::context::{Context, DataOrigin, Keys};
@@ -67,8 +68,11 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
     args.target.vault = args.vault;
     let snapshot = args.snapshot.source()?;
     let names_run = named.is_some() || snapshot.is_some() || args.target.vault.is_some();
-    let target = args.target.open(true, Some(&runbook)).await?;
+    let members = runbook.runbook.replicas;
+    let opened = args.target.open_with(true, blocks_new_run, Some(members));
+    let (mut target, chain) = opened.await?;
     check_no_outage(&target)?;
+    choose_reads(&mut target, &chain, args.runbook.reads(false), members).await?;
     let options = RunOptions {
         snapshot: add_cluster_id(snapshot, &target),
         repository: args.repository.source()?,
@@ -118,7 +122,8 @@ async fn check_health(flags: &TargetArgs, first: &OpenTarget, ctx: Context) -> R
     let release = ctx.platform.release().await;
     let replicas = release.map_err(|it| failed(it.into()))?.replicas.max(1);
     let opened = flags.open_with(true, blocks_new_run, Some(replicas));
-    let (target, chain) = opened.await?;
+    let (mut target, chain) = opened.await?;
+    choose_reads(&mut target, &chain, ReadsChoice::Unchanged, replicas).await?;
     let ctx = &Context {
         platform: target.platform.clone(),
         replicas,

@@ -55,7 +55,9 @@ pub(super) const ON_RAFT: [&str; 4] = ["repair", "migrate-seal", "rotate-keys", 
 /// True for a flag that a command shares with others and has no use for.
 fn is_useless(command: &str, flag: &str) -> bool {
     match flag {
-        "max_outage" | "voters" | "values" if ON_RAFT.contains(&command) => true,
+        "max_outage" | "voters" | "values" | "consistent_reads" if ON_RAFT.contains(&command) => {
+            true
+        }
         "host" => !hosts::COMMANDS.contains(&command),
         "unit" | "container" => {
             ["migrate-vault", "restore", "reseed", "scale", "land"].contains(&command)

@@ -12,7 +12,7 @@ macro_rules! topics {
 }
 
 /// The pages by the names that messages use.
-const TOPICS: [(&str, &str); 37] = topics![
+const TOPICS: [(&str, &str); 38] = topics![
     "whole-way" "guide/whole-way.md",
     "platforms" "platforms.md",
     "rehearse" "guide/rehearse.md",
@@ -28,6 +28,7 @@ const TOPICS: [(&str, &str); 37] = topics![
     "roll-back-by-hand" "guide/roll-back-by-hand.md",
     "several-runs" "guide/several-runs.md",
     "clean-up" "guide/clean-up.md",
+    "consistent-reads" "guide/consistent-reads.md",
     "health" "guide/health.md",
     "backups" "guide/backups.md",
     "monitoring" "guide/monitoring.md",

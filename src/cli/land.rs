@@ -14,6 +14,7 @@ use crate::context::{RepositorySource, Source};
 use crate::engine::fact;
 use crate::gitops::{self, Branch, Change, GitPlan, Release, Update};
 use crate::journal::{self, State};
+use crate::platform::standbys::ConsistentReads;
 use crate::session::{
     Exit, OrExit, Purpose, Result, RunCommand, RunOptions, find_request, recorded_voters,
 };
@@ -140,6 +141,9 @@ async fn land_in_git(args: &Args) -> Result<bool> {
     let plan = GitPlan {
         update,
         tried: state.as_ref().and_then(fact),
+        reads: state
+            .as_ref()
+            .and_then(|it| ConsistentReads::find(&it.header()?.inputs)),
         chart: args.render_chart.clone(),
         network_only: args.network_only,
         ..GitPlan::new(args.repo.clone(), release)

@@ -18,6 +18,7 @@ mod man;
 mod migrate_raft;
 mod migrate_seal;
 mod migrate_vault;
+mod reads;
 mod rehearse;
 mod repair;
 mod report;

@@ -7,6 +7,7 @@ use clap::builder::{PossibleValuesParser, TypedValueParser};
 
 use super::args::{OutputArgs, RunbookArgs, SnapshotArgs, StepArgs, check_readable};
 use super::keys::KeysArgs;
+use super::reads::choose_reads;
 use crate::attach::Host;
 use crate::bao::{CliToken, Keys};
 use crate::event::{Level, Observer};
@@ -21,8 +22,8 @@ use crate::platform::local::{
 use crate::platform::prelude::*;
 use crate::runbook::Loaded;
 use crate::session::{
-    CommandError, Exit, KEEP, OpenTarget, OrExit, Result, RunOptions, RunSession, check_range,
-    check_unlocked, show_action,
+    Chain, CommandError, Exit, KEEP, OpenTarget, OrExit, Result, RunOptions, RunSession,
+    check_range, check_unlocked, show_action,
 };
 
 /// Carry out a whole migration on local servers
@@ -178,7 +179,9 @@ async fn rehearse(
     if args.keep {
         std::fs::write(platform.run_dir().join(KEEP), "")?;
     }
-    let target = OpenTarget::local(Arc::new(platform), None);
+    let mut target = OpenTarget::local(Arc::new(platform), None);
+    let (choice, members) = (args.runbook.reads(false), runbook.runbook.replicas);
+    choose_reads(&mut target, &Chain::default(), choice, members).await?;
     let range = args.steps.range();
     let runbook = args.runbook.choose_route(runbook, &target, &range).await?;
     let options = RunOptions {

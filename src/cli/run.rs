@@ -3,6 +3,8 @@
 use super::args::{
     OutputArgs, RepositoryArgs, RunArgs, RunbookArgs, StepArgs, add_cluster_id, parse_voters,
 };
+use super::command::ON_RAFT;
+use super::reads::choose_reads;
 use super::target::{PlatformKind, TargetArgs};
 use crate::attach::Host;
 use crate::context::{IMAGE, Request};
@@ -11,7 +13,7 @@ use crate::model::Mode;
 use crate::operation::Command;
 use crate::session::{
     CleanupOptions, CommandError, Exit, OpenTarget, OrExit, Result, RunCommand, RunKind,
-    RunOptions, RunSession, check_range, show_error,
+    RunOptions, RunSession, blocks_new_run, check_range, show_error,
 };
 
 /// Flags of every command that starts a run.
@@ -82,6 +84,12 @@ impl StartArgs {
             let why = format!("`baoctl {command}` has no outage that --max-outage could limit");
             return Exit::Usage.refuse(why, "the same command without it");
         }
+        if self.runbook.consistent_reads {
+            let why = format!(
+                "`baoctl {command}` keeps the reads as they are: leave out --consistent-reads"
+            );
+            return Exit::Usage.refuse(why, "baoctl docs consistent-reads");
+        }
         let target = Box::pin(self.target.open(true, None)).await?;
         let status = target.command("status");
         let release = target.platform.release().await;
@@ -108,11 +116,19 @@ impl StartArgs {
         let runbook = self.runbook.set_voters(command.load(named)?)?;
         let range = self.steps.range();
         check_range(&runbook, &range, None)?;
-        let mut target = self.target.open(self.dry_run, Some(&runbook)).await?;
+        let members = runbook.runbook.replicas;
+        let opened = self
+            .target
+            .open_with(self.dry_run, blocks_new_run, Some(members));
+        let (mut target, chain) = opened.await?;
         target.inputs.remove(IMAGE);
         target.inputs.extend(self.input);
         let runbook = self.runbook.choose_route(runbook, &target, &range).await?;
         let runbook = self.runbook.ask_route(runbook, &range, &self.run).await?;
+        if !ON_RAFT.contains(&command.name) {
+            let choice = self.runbook.reads(self.run.may_offer());
+            choose_reads(&mut target, &chain, choice, members).await?;
+        }
         let mut own = own(&target)?;
         own.range = range;
         own.max_outage = self.steps.max_outage;

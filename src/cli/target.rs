@@ -10,6 +10,7 @@ use std::sync::Arc;
 use clap::builder::PossibleValue;
 use clap::{Args, ValueEnum};
 
+use super::reads::find_reads;
 use crate::files::FileError;
 use crate::journal::State;
 use crate::model::quote;
@@ -183,7 +184,12 @@ impl TargetArgs {
         observe_only: bool,
         wanted: impl Fn(&State) -> bool,
     ) -> Result<(OpenTarget, Chain)> {
-        self.open_with(observe_only, wanted, None).await
+        let (target, chain) = self.open_with(observe_only, wanted, None).await?;
+        let run = chain.selected().or_else(|| chain.find_current());
+        if let Some(reads) = run.and_then(find_reads) {
+            reads.give_to(target.platform.as_ref());
+        }
+        Ok((target, chain))
     }
 
     /// Opens the target with this number of members, or with that of its runs.

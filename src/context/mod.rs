@@ -19,6 +19,7 @@ mod request;
 mod run_context;
 pub mod sealed_data;
 mod source_server;
+mod standbys;
 pub mod token;
 mod unseals;
 

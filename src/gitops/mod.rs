@@ -208,13 +208,19 @@ fn prepare_move(plan: &GitPlan) -> Result<Change> {
     let (release, network_only, chart) = (&plan.release, plan.network_only, plan.chart.as_deref());
     let mut checkout = Checkout::open(&plan.root, release)?;
     checkout.rendered_paths = flux::render_paths(&checkout)?;
-    let mut found = choice::find(&checkout, release)?;
+    let mut found = choice::find(&checkout, release).map_err(|error| match error {
+        Error::Refused(why) if plan.reads.is_some() => Error::Refused(format!(
+            "{}\nValues that you set by hand also need those of `baoctl docs consistent-reads`",
+            why.trim_end()
+        )),
+        error => error,
+    })?;
     found.server_name = plan.tried.clone().and_then(|it| it.server_name);
     let has_followers = release.replicas > 1;
     let mut parts = Vec::new();
     if !network_only {
         parts.push(obstacles::check(&found)?);
-        parts.push(raft::change(&found)?.into_advice());
+        parts.push(raft::change(&found, plan.reads.as_ref())?.into_advice());
         parts.push(scripts::retry_unseal(&found)?);
         parts.push(replicas::set_variable(&found)?);
     }

@@ -7,6 +7,7 @@ use uuid::Uuid;
 use super::update::prepare_update;
 use super::{Branch, Change, Release, Result, Update, prepare_move};
 use crate::platform::TriedTarget;
+use crate::platform::standbys::ConsistentReads;
 
 /// What the servers become in a checkout: storage, members, version, seal and key.
 #[derive(Clone)]
@@ -17,6 +18,8 @@ pub(crate) struct GitPlan {
     pub(crate) update: Option<Update>,
     /// What the run has repaired for its members.
     pub(crate) tried: Option<TriedTarget>,
+    /// The changes of `--consistent-reads`.
+    pub(crate) reads: Option<ConsistentReads>,
     /// The server's chart, to render the changed values with.
     pub(crate) chart: Option<String>,
     /// Keeps to the part that is harmless before the move.
@@ -31,6 +34,7 @@ impl GitPlan {
             release,
             update: None,
             tried: None,
+            reads: None,
             chart: None,
             network_only: false,
         }

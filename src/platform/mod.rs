@@ -21,6 +21,7 @@ mod scratch;
 mod secrets;
 mod servers;
 mod settings;
+pub(crate) mod standbys;
 mod volumes;
 
 use std::path::Path;

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::config::seal;
+use super::standbys::Standbys;
 use super::{Platform, Result, ServerSettings};
 use crate::bao::{AuditDevice, SealStatus};
 use crate::journal::Armed;
@@ -323,6 +324,11 @@ pub trait ReleaseControl: Send + Sync {
     /// Returns what changes the version and the seal; `None` if the platform cannot.
     #[doc(hidden)]
     fn settings(&self) -> Option<&dyn ServerSettings> {
+        None
+    }
+    /// Returns what configures and reads standbys; `None` if the platform cannot.
+    #[doc(hidden)]
+    fn standbys(&self) -> Option<&dyn Standbys> {
         None
     }
     /// True if the platform can apply [`RaftSwitch::version`].

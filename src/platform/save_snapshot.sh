@@ -10,6 +10,20 @@ find . -maxdepth 1 -name ".$PREFIX.??????" -mmin +60 -exec rm {} +
 part=$(mktemp ".$PREFIX.XXXXXX")
 trap 'rm -f "$part"' EXIT
 
+# Each host has a job of its own, and LEFT names the file that marks one without a snapshot.
+left=$(printenv LEFT || true)
+has_redirected=false
+
+# Any standby redirects for a moment after an election, so only the second time counts.
+leave_to_leader() {
+    echo "$BAO_ADDR is a standby that leaves snapshots to the leader" >&2
+    if [ -n "$left" ] && "$has_redirected"; then
+        touch "$left"
+        exit
+    fi
+    has_redirected=true
+}
+
 save() {
     # Without a leader among them, the last one is asked.
     for BAO_ADDR in $ADDRESSES; do
@@ -17,7 +31,16 @@ save() {
         [ "$leads" != true ] || break
     done
     "$BAO" write -field=token auth/baoctl-backup/login "$@" >"$HOME/.vault-token" || return
-    "$BAO" operator raft snapshot save "$part" || return
+    : >"$part"
+    if ! said=$(BAO_DISABLE_REDIRECTS=true "$BAO" operator raft snapshot save "$part" 2>&1); then
+        # So `bao` reports a redirect.
+        if [ "$leads" = false ] && [ ! -s "$part" ] && echo "$said" | grep -q 'incomplete snapshot'; then
+            leave_to_leader
+        else
+            echo "$said" >&2
+        fi
+        return 1
+    fi
     for member in meta.json state.bin; do
         sum=$(tar -xzOf "$part" "$member" | sha256sum | cut -c-64)
         tar -xzOf "$part" SHA256SUMS | grep -q "^$sum  $member" && continue
@@ -32,6 +55,7 @@ new=$PREFIX-$(date -u +%Y%m%dT%H%M%SZ).snap
 sync "$part"
 mv "$part" "$new"
 sync .
+[ -z "$left" ] || rm -f "$left"
 echo "saved $DIRECTORY/$new"
 # The new one stays, also if the clock was set back.
 find . -maxdepth 1 -type f ! -name "$new" | grep -Ex "\./$PREFIX-[0-9]{8}T[0-9]{6}Z\.snap" |

@@ -42,6 +42,10 @@ pub(crate) trait Scheduler: Sync {
     async fn plan_schedule(&self, schedule: &Schedule) -> Result<Vec<String>>;
     /// Sets a schedule up, or completes it, and runs its job once.
     async fn start_schedule(&self, schedule: &Schedule, armed: &Armed) -> Result<()>;
+    /// True if the job ran beside a standby that gives no snapshot.
+    fn has_left_to_leader(&self, _: &Schedule) -> bool {
+        false
+    }
     /// Returns the newest snapshot of a schedule. One that is elsewhere is copied to `scratch`.
     async fn find_newest(&self, of: &Schedule, scratch: &Path, armed: &Armed) -> Result<PathBuf>;
 }

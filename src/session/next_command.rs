@@ -10,13 +10,20 @@ use super::{DRIVER, Inputs, RunCommand, RunSession, join_flags};
 use crate::journal::State;
 use crate::model::quote;
 use crate::operation::{self, REPAIR};
+use crate::platform::standbys::{CONSISTENT_READS, ConsistentReads};
 use crate::runbook::Loaded;
 
 /// Stands in a command for keys other than those that failed.
 pub(super) const OTHER_KEYS: &str = "--keys-file FILE";
 const FORCE_CONFLICTS: &str = "force-conflicts";
 /// Inputs whose flag has no value.
-const SWITCHES: [&str; 4] = [LOSE_DATA, SINGLE_BACKUP, TAKE_SERVICES, FORCE_CONFLICTS];
+const SWITCHES: [&str; 5] = [
+    CONSISTENT_READS,
+    LOSE_DATA,
+    SINGLE_BACKUP,
+    TAKE_SERVICES,
+    FORCE_CONFLICTS,
+];
 /// Inputs that every command on a run accepts.
 const COMMON: [&str; 8] = [
     KEYS_FILE,
@@ -29,7 +36,8 @@ const COMMON: [&str; 8] = [
     "helper-image",
 ];
 /// Further inputs of the commands that start, try and resume a run.
-const START: [&str; 9] = [
+const START: [&str; 10] = [
+    CONSISTENT_READS,
     crate::context::IMAGE,
     VAULT,
     CLUSTER_ID,
@@ -40,7 +48,7 @@ const START: [&str; 9] = [
     TAKE_SERVICES,
     SOPS_FILE,
 ];
-const TRIAL: [&str; 3] = [VAULT, FROM_SNAPSHOT, CLUSTER_ID];
+const TRIAL: [&str; 4] = [CONSISTENT_READS, VAULT, FROM_SNAPSHOT, CLUSTER_ID];
 const RESUME: [&str; 4] = [FROM_SNAPSHOT, LOSE_DATA, SINGLE_BACKUP, SOPS_FILE];
 
 /// Returns the flags for these inputs and the common ones, each after a space.
@@ -49,6 +57,7 @@ fn format_flags(inputs: &Inputs, names: &[&str]) -> String {
         let value = inputs.get(name)?;
         Some(match name {
             KEYS_FILE if inputs.contains_key(KEYS_ONCE) => return None,
+            CONSISTENT_READS if ConsistentReads::find(inputs)?.is_inherited => return None,
             KEYS_ONCE => format!(" {value}"),
             _ if SWITCHES.contains(&name) => format!(" --{name}"),
             _ => join_flags([(name, Some(value.clone()))]),

@@ -1,5 +1,5 @@
-//! Reads the entries of a Raft server from its store, the file `vault.db`. The server must be
-//! stopped.
+//! Reads the entries of a Raft server from its store, the file `vault.db`. The server must not
+//! write meanwhile.
 //!
 //! The file is a B+ tree of pages. Sources: `page.go`, `db.go` and `bucket.go` of bbolt, and
 //! `physical/raft/fsm.go` of OpenBao, which keeps the entries in the bucket `data`.
@@ -7,6 +7,7 @@
 use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 use prost::Message;
 
@@ -35,6 +36,8 @@ pub(super) const LEAF: u64 = 2;
 pub(super) const BUCKET: u64 = 1;
 /// More levels than any tree has.
 const MAX_DEPTH: usize = 64;
+/// Time to find a pause between the writes of a running server.
+const COPY_LIMIT: Duration = Duration::from_secs(20);
 
 /// A server's store, saved as a snapshot.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -51,7 +54,10 @@ pub struct SavedStore {
 ///
 /// No server has sealed its checksums, and only [`Meta::is_of_store`] says so.
 pub fn save_store(store: &Path, out: &Path) -> Result<Option<SavedStore>> {
-    let store = Store::open(store)?;
+    save_entries(&Store::open(store)?, out)
+}
+
+fn save_entries(store: &Store, out: &Path) -> Result<Option<SavedStore>> {
     let mut saved = SavedStore {
         index: 0,
         entries: 0,
@@ -91,6 +97,25 @@ pub fn save_store(store: &Path, out: &Path) -> Result<Option<SavedStore>> {
         Ok(true)
     })?;
     Ok(Some(saved))
+}
+
+/// Saves the store of a running server in the same way. `None` also if it wrote during each copy.
+///
+/// A transaction overwrites no page of the one before it. So a copy is whole if none ended meanwhile.
+pub(crate) fn save_running_store(store: &Path, out: &Path) -> Result<Option<SavedStore>> {
+    let directory = out.parent().unwrap_or(out);
+    let began = Instant::now();
+    while began.elapsed() < COPY_LIMIT {
+        let mut file =
+            tempfile::tempfile_in(directory).map_err(file_error("write to", directory))?;
+        let mut live = Store::open(store)?;
+        let size = std::io::copy(&mut live.file, &mut file).map_err(file_error("copy", store))?;
+        if Store::open(store)?.transaction == live.transaction {
+            return save_entries(&Store { file, size, ..live }, out);
+        }
+        std::thread::sleep(Duration::from_millis(20));
+    }
+    Ok(None)
 }
 
 /// Lists the digests of a store's values.
@@ -143,6 +168,8 @@ struct Store {
     page_size: u64,
     /// The page at the root of the tree.
     root: u64,
+    /// The id of the last complete transaction.
+    transaction: u64,
 }
 
 /// An element of a leaf.
@@ -162,6 +189,7 @@ impl Store {
             path: path.to_owned(),
             page_size: 0,
             root: 0,
+            transaction: 0,
         };
         // Transactions write to the first two pages in turn.
         let mut last = None;
@@ -173,8 +201,8 @@ impl Store {
                 last = last.max(Some(found));
             }
         }
-        let (_, page_size, root) = last.ok_or_else(|| store.damaged("its first pages"))?;
-        (store.page_size, store.root) = (page_size, root);
+        (store.transaction, store.page_size, store.root) =
+            last.ok_or_else(|| store.damaged("its first pages"))?;
         Ok(store)
     }
 

@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use serde_json::json;
 
+use crate::client::Client;
+use crate::cluster::wait_for;
 use crate::faults::migrate_beside_second_operator;
 use crate::figures::Figures;
 use crate::migration::{MIGRATE, verify_migration};
@@ -45,6 +47,53 @@ pub fn full_liveness_probe_restarts_no_server_and_second_operator_is_refused() -
     let mut restarts = events.lines().filter(|it| it.contains("failed liveness"));
     assert!(restarts.all(|it| it.starts_with(&source)), "{events}");
     figures
+}
+
+/// With the chart's own probe, a sealed member leaves the Service. A rollback undoes that.
+pub fn full_consistent_reads_keep_a_sealed_member_out_of_the_service() -> Figures {
+    let kind = Kind {
+        overlays: &["exec-probe"],
+        ..PLAIN
+    };
+    let release = Release::install("consistent-reads", kind);
+    let client = Client::start(&release);
+    let migrate = [
+        "migrate-raft",
+        "--runbook=migrate-raft-direct",
+        "--consistent-reads",
+    ];
+    let output = release.run(&release.with_consent(&migrate)).expect(0);
+    let client = Some(client.end());
+    let figures = verify_migration(&release, &output);
+    let said = release.run(&["check"]).expect(0).text;
+    assert!(
+        said.contains("standbys forward reads") && !said.contains("a sealed member would"),
+        "{said}"
+    );
+    let count_ready = || {
+        let ready = "-o=jsonpath={.items[*].endpoints[*].conditions.ready}";
+        let slices = release.kubectl(&[
+            "get",
+            "endpointslices",
+            "-lkubernetes.io/service-name=openbao",
+            ready,
+        ]);
+        slices.matches("true").count()
+    };
+    wait_for("three endpoints", || count_ready() == 3);
+    let mut members = (0..3).map(|it| release.member(it));
+    let leader = members.find(|it| release.health_status(it) == Some(200));
+    release.api(&leader.unwrap()).put("sys/seal", &json!({}));
+    wait_for("the sealed member to leave", || count_ready() == 2);
+    release
+        .run(&release.with_consent(&["rollback", "--keep-writes"]))
+        .expect(0);
+    let field = "-o=jsonpath={.spec.publishNotReadyAddresses}";
+    assert_eq!(
+        release.kubectl(&["get", "service/openbao", field]).trim(),
+        "true"
+    );
+    Figures { client, ..figures }
 }
 
 /// The Secret holds a token with the policy `docs/policy.hcl` instead of a root token, and three of five

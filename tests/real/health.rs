@@ -34,6 +34,7 @@ fn check_tells_a_healthy_cluster_from_wrong_keys_a_lost_member_and_a_lost_quorum
         "pass keys-snapshot: today's shares open the snapshot of openbao-2",
         "warn server-restart",
         "warn raft-backup",
+        "warn raft-reads: right after a write, a standby may answer 404",
     ];
     assert_has(&check(&target, &[], 0), &healthy);
     let next = [

@@ -31,9 +31,7 @@ fn run_ends_with_standbys_that_redirect_and_rewritten_feature_flags() {
     let before = pids();
     let summary = target.finish();
     assert_eq!(pids(), before, "a restart cannot help");
-    assert_compared_on(&summary, 1);
-    let by_index = summary["facts"]["compared by Raft index only"].as_str();
-    assert_eq!(by_index.unwrap().split(", ").count(), 2, "{summary:#}");
+    assert_compared_on(&summary, 3);
     target
         .run(&["report"])
         .expect_words(&["| storage core/cluster/ | 0 | 1 | 0 |"]);

@@ -118,6 +118,8 @@ const FAST: [&str; 2] = ["--runbook", "migrate-raft-fast"];
 
 /// The end of the question for the route.
 const ROUTE: &str = "Type 1 to 3 [1]:";
+/// The end of the offer of consistent reads.
+const READS: &str = "Type 1 to 2 [1]:";
 
 #[test]
 fn first_question_offers_the_routes_unless_a_flag_answers() {
@@ -140,9 +142,14 @@ fn first_question_offers_the_routes_unless_a_flag_answers() {
         if let Some(answer) = answer {
             session.expect(0, ROUTE);
             session.answer(answer);
+            session.expect(0, READS);
+            session.answer(answer);
         }
         session.expect(0, "stopped after step `backup`");
         assert_eq!(session.end(), 0);
+        let state = baoctl::journal::read(&target.journal()).unwrap();
+        let inputs = &state.header().unwrap().inputs;
+        assert_eq!(inputs.contains_key("consistent-reads"), answer == Some(""));
         target
             .run(&["status"])
             .expect_words(&[&format!("of {runbook}:")]);
@@ -158,7 +165,8 @@ fn signal_at_a_question_restores_the_terminal_settings() {
         (&["--ask-keys", "--yes"], "unseal share 1 of 1", 15),
         (&[], ROUTE, 2),
         (&[], ROUTE, 15),
-        (&FAST, "[y/N]", 15),
+        (&FAST, READS, 2),
+        (&[FAST[0], FAST[1], "--consistent-reads"], "[y/N]", 15),
     ] {
         let args = [&["migrate-raft", "--platform", "local"], args].concat();
         let before = open_terminal().master.get_termios().unwrap();
@@ -185,6 +193,8 @@ fn declined_outage_leaves_the_source_serving() {
     let mut session = Session::start(&target, &["migrate-raft", "--platform", "local"]);
     session.expect(0, ROUTE);
     session.answer("3");
+    session.expect(0, READS);
+    session.answer("2");
     let at = session.expect(0, "Plan");
     let at = session.expect(at, "once: never repeated without");
     // Backups need no confirmation; the trial restore changes a scratch node.
@@ -195,6 +205,7 @@ fn declined_outage_leaves_the_source_serving() {
     // The outage needs the typed name, and a wrong one does not confirm it.
     let at = session.expect(at, "clients are not served for about");
     let at = session.expect(at, "warning of data-leases");
+    let at = session.expect(at, "warning of release-reads");
     let at = session.expect(at, "Type local to confirm");
     session.answer("openbao");
     let at = session.expect(at, "that is not local");

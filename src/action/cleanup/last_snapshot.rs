@@ -134,7 +134,12 @@ impl KeepSnapshot {
         } else {
             "today's shares open"
         };
-        Ok(format!("kept {}, which {keys}", latest.display()))
+        let origin = if file.is_of_store {
+            ". It is a standby's store: restore the snapshot of the leader's machine"
+        } else {
+            ""
+        };
+        Ok(format!("kept {}, which {keys}{origin}", latest.display()))
     }
 }
 

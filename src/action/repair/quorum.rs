@@ -26,8 +26,8 @@ pub(super) async fn save_stores(ctx: &Context, armed: &Armed) -> Result<Outcome>
     );
     if let Some(leader) = leader {
         let (keys, file) = (Keys::find_old(ctx).await?, ctx.file(BACKUP_SNAPSHOT));
-        let meter = ctx.meter.as_ref();
-        leader.save_snapshot(&keys.token, &file, meter).await?;
+        ctx.save_cluster(leader.as_ref(), &keys.token, &file)
+            .await?;
         let summary = format!("the leader's snapshot is {}", file.display());
         if let Some(flaw) = read_file(ctx, file).await?.find_flaw(&keys)? {
             bail!("{summary}, but {flaw}");

@@ -150,8 +150,8 @@ pub async fn can_read(ctx: &Context, member: &str, token: &SecretString) -> Resu
     let (limit, pause) = (ELECTION_LIMIT, Duration::from_millis(500));
     match ctx.wait_for(&what, limit, pause, observe).await {
         Err(Error::Stuck { .. }) => {
-            let why = "refuses reads as a standby (`disable_standby_reads`)";
-            let message = format!("{member} {why}: baoctl cannot compare its entries");
+            let why = "redirects reads to the leader";
+            let message = format!("{member} {why}: baoctl cannot read its configuration");
             ctx.note(Level::Warn, message);
             Ok(false)
         }

@@ -19,7 +19,7 @@ pub async fn save_verified_snapshot(
     to: &Path,
 ) -> Result<(u64, u64)> {
     let node = ctx.node(member)?;
-    let bytes = node.save_snapshot(token, to, ctx.meter.as_ref()).await?;
+    let bytes = ctx.save_cluster(node.as_ref(), token, to).await?;
     let (path, meter) = (to.to_owned(), ctx.meter.clone());
     let verified =
         blocking(move || storage::verify(SnapshotReader::open(&path)?, meter.as_ref())).await?;

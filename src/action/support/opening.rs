@@ -14,11 +14,25 @@ pub async fn read_file(ctx: &Context, path: PathBuf) -> Result<SnapshotFile> {
 }
 
 /// Saves a snapshot of a member as [`CLUSTER_SNAPSHOT`], and reads it. The caller removes the file.
+///
+/// Of a standby that never gives one it copies the store. If that fails too, the error is the redirect.
 pub async fn save_member(ctx: &Context, member: &str, keys: &Keys) -> Result<SnapshotFile> {
     let (node, path) = (ctx.node(member)?, ctx.file(CLUSTER_SNAPSHOT));
     ctx.meter.waiting(&format!("the snapshot of {member}"));
-    node.save_snapshot(&keys.token, &path, ctx.meter.as_ref())
-        .await?;
+    if let Err(error) = node
+        .save_snapshot(&keys.token, &path, ctx.meter.as_ref())
+        .await
+    {
+        if !matches!(error, crate::bao::Error::Redirected { .. })
+            || ctx.has_standby_reads(member).await?
+        {
+            return Err(error.into());
+        }
+        if let Err(why) = ctx.save_running_store(member, &path).await {
+            ctx.note(Level::Warn, why.to_string());
+            return Err(error.into());
+        }
+    }
     read_file(ctx, path).await
 }
 

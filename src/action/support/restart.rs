@@ -1,10 +1,13 @@
 //! Restarts a member whose process is in a state that nothing else ends.
 
 use super::cluster::{ELECTION_LIMIT, start_and_unseal};
-use super::rolling::{await_write, find_leader, read_voters};
+use super::rolling::{await_write, find_leader, read_voters, step_down};
 use super::voters::read_raft_id;
 use crate::action::prelude::*;
 use crate::bao::Node;
+use crate::context::ADD_MEMBERS;
+use crate::platform::Release;
+use crate::platform::standbys::ConsistentReads;
 
 /// Time after the first unseal of a new member within which a second one shows.
 pub const SECOND_UNSEAL: Duration = Duration::from_secs(2);
@@ -44,6 +47,43 @@ pub async fn restart_twice_unsealed(ctx: &Context, keys: &Keys, armed: &Armed) -
         }
     }
     Ok(())
+}
+
+/// Restarts the members that ran before `scale` gave the release `disable_standby_reads`.
+///
+/// A leader does not show if it has the setting, so a repeated action restarts them again.
+pub async fn restart_for_reads(ctx: &Context, keys: &Keys, armed: &Armed) -> Result<()> {
+    let reads = ConsistentReads::of(ctx.platform.as_ref());
+    if reads.is_none_or(|it| it.was_set) || !ctx.has_action(ADD_MEMBERS) {
+        return Ok(());
+    }
+    let (members, leader) = (ctx.platform.members(), find_leader(ctx).await?);
+    let mut earlier = members.clone();
+    earlier.truncate(ctx.fact::<Release>()?.replicas as usize);
+    earlier.sort_by_key(|it| Some(it) == leader.as_ref());
+    for member in &earlier {
+        if await_write(ctx, &members, &keys.token, armed)
+            .await?
+            .0
+            .name()
+            == member
+        {
+            step_down(ctx, member, keys, armed).await?;
+            await_write(ctx, &members, &keys.token, armed).await?;
+        }
+        restart_member(
+            ctx,
+            member,
+            "runs without `disable_standby_reads`",
+            keys,
+            armed,
+        )
+        .await?;
+        await_own_reads(ctx, member, keys).await;
+    }
+    await_write(ctx, &members, &keys.token, armed)
+        .await
+        .map(drop)
 }
 
 /// True if the other healthy voters are a majority. One that has just joined does not vote yet.

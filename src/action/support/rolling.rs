@@ -250,6 +250,19 @@ pub async fn start_and_open(ctx: &Context, member: &str, keys: &Keys, armed: &Ar
     open_server(ctx, node.as_ref(), keys, false, armed).await
 }
 
+/// Lets the leader step down, and waits until it has.
+pub async fn step_down(ctx: &Context, leader: &str, keys: &Keys, armed: &Armed) -> Result<()> {
+    let node = ctx.node(leader)?;
+    node.step_down(&keys.token, armed).await?;
+    let observe = async || {
+        let leads = node.leader().await.is_ok_and(|it| it.is_self);
+        let seen = "it leads; restart it if `baoctl check` says that it was unsealed twice";
+        Ok(Readiness::ready_if(!leads, (), seen))
+    };
+    ctx.wait_for(&format!("{leader} to step down"), LIMIT, PAUSE, observe)
+        .await
+}
+
 /// One round of restarts after a change of the release.
 pub struct Pass<'a> {
     ctx: &'a Context,
@@ -415,13 +428,6 @@ impl<'a> Pass<'a> {
                 );
             }
         }
-        node.step_down(&keys.token, armed).await?;
-        let observe = async || {
-            let leads = node.leader().await.is_ok_and(|it| it.is_self);
-            let seen = "it leads; restart it if `baoctl check` says that it was unsealed twice";
-            Ok(Readiness::ready_if(!leads, (), seen))
-        };
-        ctx.wait_for(&format!("{leader} to step down"), LIMIT, PAUSE, observe)
-            .await
+        step_down(ctx, leader, keys, armed).await
     }
 }

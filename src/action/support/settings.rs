@@ -60,8 +60,7 @@ pub async fn read_seal_of_data(ctx: &Context) -> Result<String> {
         return Ok(status.kind);
     }
     let (file, token) = (ctx.file(CLUSTER_SNAPSHOT), Keys::find_old(ctx).await?.token);
-    node.save_snapshot(&token, &file, ctx.meter.as_ref())
-        .await?;
+    ctx.save_cluster(node.as_ref(), &token, &file).await?;
     blocking(move || -> Result<String> {
         let mut snapshot = open_and_remove(&file)?;
         while let Some((key, value)) = snapshot.next_entry()? {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::HealthCheck;
 use crate::bao::{self, SealStatus, read_shares};
 use crate::check::keys::{OTHER_TOKEN, TOKEN};
+use crate::check::reads::ObservedReads;
 use crate::check::{Findings, KEYS_SNAPSHOT, RETIRED_KEY, SealedSums, SnapshotFile};
 use crate::context::{Error, Keys, Result, blocking};
 use crate::event::Fanout;
@@ -64,24 +65,33 @@ impl HealthCheck<'_> {
         &self,
         member: &str,
         keys: &Keys,
+        seen: &mut ObservedReads,
         found: &mut Findings,
     ) -> Result<u64> {
         let (node, parent) = (self.ctx.node(member)?, self.ctx.platform.run_dir());
         // A run or another check may read a snapshot at the same time.
         let directory = tempfile::tempdir_in(parent).map_err(file_error("write to", parent))?;
         let path = directory.path().join("health.snap");
-        let saved = node.save_snapshot(&keys.token, &path, &SilentMeter).await;
+        let mut saved = node
+            .save_snapshot(&keys.token, &path, &SilentMeter)
+            .await
+            .map(drop);
         if let Err(bao::Error::Redirected { .. }) = saved {
-            let hint = "a standby gives none before OpenBao 2.5, or with `disable_standby_reads`: save those of the leader";
-            let why = format!("not checked: {member} gives no snapshot");
-            found.warn(KEYS_SNAPSHOT, why, hint);
-            return Ok(0);
+            seen.forwarding += 1;
+            if let Err(error) = self.ctx.save_running_store(member, &path).await {
+                let hint = "repeat the command when clients write less; see `baoctl docs consistent-reads`";
+                found.warn(KEYS_SNAPSHOT, format!("not checked: {error}"), hint);
+                return Ok(0);
+            }
+            saved = Ok(());
+        } else if saved.is_ok() && !node.leader().await?.is_self {
+            seen.answering.push(member.to_owned());
         }
         let read = match saved {
             Err(error) if error.status() == Some(403) => return Err(error.into()),
             // A server whose seal is away cuts the snapshot off.
             Err(error) => Err(error.into()),
-            Ok(_) => blocking(move || SnapshotFile::read(&path, &SilentMeter)).await,
+            Ok(()) => blocking(move || SnapshotFile::read(&path, &SilentMeter)).await,
         };
         let hint = self.ctx.platform.diagnosis_hint(member);
         let Some(file) = found.accept(KEYS_SNAPSHOT, read, &hint) else {
@@ -103,8 +113,17 @@ impl HealthCheck<'_> {
 /// Judges a snapshot whose checksums match. `diagnosis` leads to the member's log.
 fn judge_snapshot(member: &str, file: &SnapshotFile, keys: &Keys, diagnosis: &str) -> Finding {
     let (id, seal) = (KEYS_SNAPSHOT, file.seal());
-    let name = format!("the snapshot of {member}");
-    if file.sealed_sums.is_empty() {
+    let kind = if file.is_of_store {
+        "store"
+    } else {
+        "snapshot"
+    };
+    let name = format!("the {kind} of {member}");
+    if file.is_of_store && file.has_auto_seal() {
+        let found = format!("{name} is whole. Only a start shows that its seal works");
+        return Finding::pass(id, found);
+    }
+    if file.sealed_sums.is_empty() && !file.is_of_store {
         let why = format!("{name} is not whole: its seal does not work");
         return Finding::fail(id, why, diagnosis);
     }
@@ -125,11 +144,14 @@ fn judge_snapshot(member: &str, file: &SnapshotFile, keys: &Keys, diagnosis: &st
             let hint = "restart no member until you have found today's shares: `baoctl docs keys`";
             Finding::fail(id, format!("{error} in {name}"), hint)
         }
-        Ok((_, SealedSums::Wrong(why))) => {
+        Ok((_, SealedSums::Wrong(why))) if !file.is_of_store => {
             Finding::fail(id, format!("{name} is not whole: {why}"), diagnosis)
         }
         Ok((true, _)) => Finding::warn(id, RETIRED_KEY[0], RETIRED_KEY[1]),
-        Ok((_, SealedSums::Match)) => Finding::pass(id, format!("today's shares open {name}")),
+        // A store has no sealed checksums.
+        Ok((_, SealedSums::Match | SealedSums::Wrong(_))) => {
+            Finding::pass(id, format!("today's shares open {name}"))
+        }
         Ok(_) => {
             let why = format!("retired shares seal the checksums of {name}");
             Finding::warn(id, why, format!("restart and unseal {member}"))

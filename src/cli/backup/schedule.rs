@@ -117,6 +117,11 @@ pub(super) async fn run(
     ctx.note(Level::Info, "waiting for the first snapshot");
     let started = platform.start_schedule(schedule, armed).await;
     started.map_err(describe_error)?;
+    if platform.has_left_to_leader(schedule) {
+        let text = "the schedule runs, but has saved nothing: this server gives snapshots only while it \
+                    leads. Set it up on each machine";
+        return Ok(args.finish(text, result));
+    }
     let next = if let Some(uri) = &args.s3 {
         format!("Not verified: download it from {uri}, and run `baoctl snapshot verify FILE`")
     } else {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::TargetArgs;
 use crate::attach::is_run_process;
+use crate::cli::reads::find_reads;
 use crate::context::{Request, Source};
 use crate::engine::fact;
 use crate::journal::Phase;
@@ -81,7 +82,9 @@ fn find_set_back(
     let run = chain.list_in_force().next().or(serving)?;
     let size = fact::<Source>(&run.state).and_then(|it| it.max_entry_size);
     // The command itself reports a configuration that cannot be read.
-    platform.describe_set_back(size, seal).ok()?
+    platform
+        .describe_set_back(size, seal, find_reads(run).is_some())
+        .ok()?
 }
 
 /// Returns the seal that the runs have given the server, unless one is changing it.

@@ -32,6 +32,7 @@ pub mod network;
 pub mod obstacles;
 pub mod outdated;
 pub mod raft;
+mod reads;
 pub mod replicas;
 pub mod routes;
 pub mod scripts;

@@ -5,6 +5,7 @@ use serde_json::Value;
 use super::alerts::add_alerts;
 use super::budget;
 use super::outdated;
+use super::reads;
 use super::scripts::retry_hook;
 use crate::gitops::find::values::Values;
 use crate::gitops::find::variables::without_variables;
@@ -16,17 +17,19 @@ use crate::platform::kubernetes::change::{
     WantedRelease, change_release, is_on,
 };
 use crate::platform::kubernetes::{MonitoringEdit, named_host};
+use crate::platform::standbys::ConsistentReads;
 use crate::platform::{self, RaftSwitch};
 
 /// The path of the chart's liveness probe, unless the values name another.
 const LIVENESS: &str = "/v1/sys/health?standbyok=true";
 
 /// Switches the release to Raft, or gives one on Raft its members.
-pub fn change(found: &Values<'_>) -> Result<Part> {
+pub fn change(found: &Values<'_>, reads: Option<&ConsistentReads>) -> Result<Part> {
+    let reads = reads.filter(|it| reads::is_missing(found, it));
     let release = found.release;
     let (document, server) = found.location.server();
     let (is_raft, yaml) = (found.is_on_raft(), document.yaml()?);
-    let edit = compute_change(found);
+    let edit = compute_change(found, reads);
     let edit = edit.map_err(|why| Error::Refused(format!("{}: {why}", found.location.place())))?;
     let config = below(&server, "standalone.config");
     let is_fewer = found.lacks_members();
@@ -58,6 +61,10 @@ pub fn change(found: &Values<'_>) -> Result<Part> {
         };
         own.push((*path, node));
     }
+    let has_more_members = is_raft && !own.is_empty();
+    if let Some(reads) = reads.filter(|_| is_raft) {
+        own.extend(reads::list_missing(found, reads, &edit));
+    }
     let merge = |values: Vec<(&'static str, Node)>| match values[..] {
         [] => Ok(Vec::new()),
         _ => document.merge(&server, &Node::nest(values)),
@@ -67,7 +74,6 @@ pub fn change(found: &Values<'_>) -> Result<Part> {
         own.append(&mut image);
     }
     let mut changes = merge(own)?;
-    let has_more_members = is_raft && !changes.is_empty();
     if !is_raft {
         remove_config(found, &yaml, &config, &mut changes);
     }
@@ -77,12 +83,17 @@ pub fn change(found: &Values<'_>) -> Result<Part> {
         format!("run {} on Raft with OpenBao {version}", release.name)
     } else if has_more_members {
         format!("give {} {} members", release.name, release.replicas)
+    } else if is_raft && reads.is_some() {
+        format!("let the standbys of {} forward reads", release.name)
     } else if is_raft {
         "let the unseal hook retry".to_owned()
     } else {
         format!("run {} on Raft", release.name)
     };
     let mut notes = outdated::name_beside_values(document, &changes);
+    if let Some(reads) = reads {
+        changes.extend(reads::change_services(found, reads, &mut notes)?);
+    }
     if !is_raft {
         let locations = found.others().chain([&found.location]);
         notes.extend(locations.filter_map(outdated::name_above_storage).flatten());
@@ -114,7 +125,10 @@ pub fn change(found: &Values<'_>) -> Result<Part> {
 }
 
 /// Computes the change of the release as the repository has it.
-fn compute_change(found: &Values<'_>) -> platform::Result<ReleaseEdit> {
+fn compute_change(
+    found: &Values<'_>,
+    reads: Option<&ConsistentReads>,
+) -> platform::Result<ReleaseEdit> {
     let release = found.release;
     let (server, config) = (found.server(), &found.config);
     let variables = &server["extraEnvironmentVars"];
@@ -147,16 +161,19 @@ fn compute_change(found: &Values<'_>) -> platform::Result<ReleaseEdit> {
         version: release.version.clone(),
         ..RaftSwitch::new(release.replicas, release.max_entry_size)
     };
-    let (members, mut values) = (release.replicas, Vec::new());
+    let (members, mut edit) = (release.replicas, ReleaseEdit::default());
     let config = without_variables(&found.config_text, |config| {
-        let edit = change_release(
+        edit = change_release(
             &CurrentRelease { config, ..now },
-            &WantedRelease { switch, members },
+            &WantedRelease {
+                switch,
+                members,
+                reads,
+            },
         )?;
-        values = edit.values;
-        platform::Result::Ok(edit.config)
+        platform::Result::Ok(edit.config.clone())
     })?;
-    Ok(ReleaseEdit { config, values })
+    Ok(ReleaseEdit { config, ..edit })
 }
 
 /// Removes the configuration of the standalone server, with its comments.

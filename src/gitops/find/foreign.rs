@@ -185,6 +185,7 @@ pub fn ask_for_values(why: &str, release: &Release, installer: Option<&Installer
     let wanted = WantedRelease {
         switch: &RaftSwitch::new(release.replicas, release.max_entry_size),
         members: release.replicas,
+        reads: None,
     };
     let values = change_release(&now, &wanted).map_or(Value::Null, ReleaseEdit::overlay);
     let values = indent(&serde_saphyr::to_string(&values).unwrap_or_default(), 2);

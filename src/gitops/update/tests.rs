@@ -7,7 +7,7 @@ use uuid::Uuid;
 
 use super::*;
 use crate::gitops::program::{git, run};
-use crate::gitops::{Branch, commit, compare_secret, has_same_file, prepare, try_secret};
+use crate::gitops::{Branch, GitPlan, commit, compare_secret, has_same_file, prepare, try_secret};
 use crate::platform::{NewSeal, SealStage};
 
 const TOP: &str = env!("CARGO_MANIFEST_DIR");
@@ -343,4 +343,40 @@ fn encrypted_secret_follows_the_cluster_and_is_never_in_plain_text() {
         let refusal = repository.refusal(&new_key("canary"));
         assert!(refusal.contains("in plain text"), "{refusal}");
     });
+}
+
+#[test]
+fn consistent_reads_reach_git_once_with_the_move_or_after_it() {
+    with_tools(
+        "consistent_reads_reach_git_once_with_the_move_or_after_it",
+        || {
+            let services = serde_json::json!({"services": {"probe_period": 2, "has_ui": true}});
+            for open in [Repository::copy, Repository::on_raft] {
+                let repository = open("platform", "openbao");
+                repository.replace(
+                    RELEASE,
+                    "  values:\n",
+                    "  values:\n    ui:\n      enabled: true\n",
+                );
+                let mut plan =
+                    GitPlan::new(repository.root().to_owned(), repository.release.clone());
+                plan.reads = serde_json::from_value(services.clone()).unwrap();
+                let change = plan.prepare().unwrap();
+                let values = &change.helm_release.as_ref().unwrap()["values"];
+                let config = values["server"]["ha"]["raft"]["config"].as_str().unwrap();
+                assert!(
+                    config.contains("\ndisable_standby_reads = true\n"),
+                    "{config}"
+                );
+                assert_eq!(
+                    values["server"]["service"]["publishNotReadyAddresses"],
+                    false
+                );
+                assert_eq!(values["server"]["readinessProbe"]["periodSeconds"], 2);
+                assert_eq!(values["ui"]["publishNotReadyAddresses"], false);
+                repository.merge(&change, &plan.name_branch(&change, Some(Uuid::new_v4())));
+                assert!(plan.prepare().unwrap().is_empty());
+            }
+        },
+    );
 }

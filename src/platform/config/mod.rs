@@ -4,6 +4,7 @@ pub(in crate::platform) mod edits;
 pub(in crate::platform) mod hcl;
 mod metrics;
 mod new_seal;
+mod reads;
 pub(in crate::platform) mod seal;
 mod undo;
 
@@ -15,6 +16,7 @@ use serde_json::{Value, json};
 use self::hcl::{Block, Object, is_json, is_true};
 pub(crate) use self::metrics::MetricsAccess;
 pub(crate) use self::new_seal::{SHAMIR, change_seals, has_raw_endpoint, list_seals};
+pub(crate) use self::reads::{DISABLE_STANDBY_READS, disable_standby_reads};
 pub(crate) use self::seal::{have_same_seals, is_reference};
 pub(crate) use self::undo::restore_storage;
 use crate::bao::AuditDevice;
@@ -32,6 +34,10 @@ pub(in crate::platform) const STORAGE: [&str; 2] = ["storage", "backend"];
 
 /// The parts of the configuration that matter for a migration.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "each is a setting of its own"
+)]
 pub(crate) struct ServerConfig {
     /// The storage stanza's kind as written, for example `file`.
     pub(crate) storage: String,
@@ -63,6 +69,8 @@ pub(crate) struct ServerConfig {
     pub(crate) has_retry_join: bool,
     /// `max_entry_size` of a Raft stanza, in bytes.
     pub(crate) max_entry_size: Option<u64>,
+    /// True with `disable_standby_reads`.
+    pub(crate) forwards_reads: bool,
     /// The access of Prometheus.
     pub(crate) metrics: MetricsAccess,
 }
@@ -108,6 +116,7 @@ impl ServerConfig {
             cluster_addr: of(body, "cluster_addr").or_else(|| of(storage.object, "cluster_addr")),
             api_addr: of(body, "api_addr").or_else(|| of(storage.object, "redirect_addr")),
             metrics: MetricsAccess::of(body),
+            forwards_reads: reads::is_set(body),
             node_id: of(storage.object, "node_id"),
             has_retry_join: storage.object.attribute("retry_join").is_some(),
             max_entry_size: of(storage.object, "max_entry_size").and_then(|it| it.parse().ok()),

@@ -3,7 +3,7 @@
 use crate::platform::Result;
 use crate::platform::config::edits::TextEdits;
 use crate::platform::config::hcl::{Object, is_json, is_true};
-use crate::platform::config::{STORAGE, quote};
+use crate::platform::config::{DISABLE_STANDBY_READS, STORAGE, quote};
 
 const CLUSTER_ADDR: &str = "cluster_addr";
 const DISABLE_CLUSTERING: &str = "disable_clustering";
@@ -38,7 +38,12 @@ pub(super) fn undo_switch(old: &str, switched: &str, now: &str) -> Result<String
     for (raft, file) in body.blocks(&STORAGE).zip(before.blocks(&STORAGE)) {
         edits.replace(raft.span, &old[file.span.clone()]);
     }
-    for name in ["api_addr", CLUSTER_ADDR, DISABLE_CLUSTERING] {
+    for name in [
+        "api_addr",
+        CLUSTER_ADDR,
+        DISABLE_CLUSTERING,
+        DISABLE_STANDBY_READS,
+    ] {
         let item = body.items(name).last();
         let Some(item) = item.filter(|_| body.text(name) == written.text(name)) else {
             continue;

@@ -14,6 +14,7 @@ mod process;
 mod program;
 mod release;
 mod settings;
+mod standbys;
 mod start;
 mod stopped;
 mod supervisor;

@@ -2,6 +2,7 @@
 
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 
 use async_trait::async_trait;
 use sysinfo::System;
@@ -20,6 +21,7 @@ use crate::platform::external::StorageTask;
 use crate::platform::local::{
     Machine, Member, NodeFiles, RaftMember, SCRATCH, Service, version_of,
 };
+use crate::platform::standbys::ConsistentReads;
 use crate::platform::{Backups, Clients, Jobs, Network, Platform, Result, ScratchServer, bail};
 
 /// The directory for the runs' files, below which each server has its own.
@@ -32,6 +34,7 @@ pub struct HostPlatform {
     work_dir: PathBuf,
     run_dir: PathBuf,
     version: OnceCell<String>,
+    pub(super) reads: OnceLock<ConsistentReads>,
     /// True in a command that changes nothing.
     pub(crate) observe_only: bool,
 }
@@ -53,6 +56,7 @@ impl HostPlatform {
             run_dir: work_dir.join("run"),
             work_dir,
             version: OnceCell::new(),
+            reads: OnceLock::new(),
             observe_only: false,
         })
     }

@@ -14,8 +14,10 @@ use super::writable::check_replaceable;
 use crate::files;
 use crate::journal::Armed;
 use crate::model::{Meter, StorageKind, quote};
+use crate::platform::config::disable_standby_reads;
 use crate::platform::local::Machine;
 use crate::platform::prelude::*;
+use crate::platform::standbys::Standbys;
 use crate::platform::{
     PreviousRelease, RaftSwitch, Release, ReleaseChange, Result, ServerSettings, SwitchPlan, bail,
     refused,
@@ -166,6 +168,10 @@ impl ReleaseControl for HostPlatform {
         Ok(())
     }
 
+    fn standbys(&self) -> Option<&dyn Standbys> {
+        Some(self)
+    }
+
     fn settings(&self) -> Option<&dyn ServerSettings> {
         Some(self)
     }
@@ -211,7 +217,7 @@ impl HostPlatform {
         };
         let old = config.with_text(String::from_utf8_lossy(&old).into_owned())?;
         let switch = RaftSwitch::new(1, config.parsed.max_entry_size);
-        let switched = old.on_raft(&switch, &self.installation)?;
+        let switched = self.switch_text(&old, &switch)?;
         Ok(Some(ReturnedFile {
             text: undo_switch(&old.text, &switched, &config.text)?,
             is_edited: switched != config.text,
@@ -252,13 +258,17 @@ impl HostPlatform {
         &self,
         max_entry_size: Option<u64>,
         seal: Option<&crate::platform::NewSeal>,
+        forwards_reads: bool,
     ) -> Result<Option<(String, Vec<String>)>> {
         let (config, name) = (self.configuration()?, &self.installation.name);
         let store = self.files(name)?.data().join("vault.db");
         if config.parsed.storage == StorageKind::Raft.name() || !store.exists() {
             return Ok(None);
         }
-        let text = config.on_raft(&RaftSwitch::new(1, max_entry_size), &self.installation)?;
+        let mut text = config.on_raft(&RaftSwitch::new(1, max_entry_size), &self.installation)?;
+        if forwards_reads {
+            text = disable_standby_reads(&text)?;
+        }
         let text = match seal {
             Some(seal) if self.find_seal_file()?.0 == config.file => {
                 super::settings::set_seal(&text, seal)?
@@ -345,7 +355,7 @@ impl HostPlatform {
                 );
             }
         }
-        config.on_raft(switch, &self.installation)
+        self.switch_text(config, switch)
     }
 }
 

@@ -25,6 +25,11 @@ fn name_unit(server: &str) -> String {
     format!("{LOGIN}-{}", server.replace(['@', '\\', ':'], "-"))
 }
 
+/// Returns the file that exists if the last job has left the snapshot to the leader's machine.
+fn path_of_mark(server: &str) -> PathBuf {
+    format!("/var/lib/{}/left-to-leader", name_unit(server)).into()
+}
+
 /// Checks that the timer runs, and its last success. `schedule` is the command that sets it up.
 pub(crate) fn check_timer(server: &str, schedule: &str) -> Finding {
     let unit = name_unit(server);
@@ -36,7 +41,11 @@ pub(crate) fn check_timer(server: &str, schedule: &str) -> Finding {
     }
     let time = fs::metadata(format!("/var/lib/{unit}/succeeded")).and_then(|it| it.modified());
     let age = time.ok().map(|it| it.elapsed().unwrap_or_default());
-    judge_age(&timer, age, format!("`journalctl -u {unit}`"))
+    let mut finding = judge_age(&timer, age, format!("`journalctl -u {unit}`"));
+    if path_of_mark(server).exists() {
+        finding.message += ", and left the snapshot to the timer on the leader's machine";
+    }
+    finding
 }
 
 impl HostPlatform {
@@ -51,6 +60,7 @@ impl HostPlatform {
         let mut all = vec![
             ("DIRECTORY", directory.display().to_string()),
             ("PREFIX", schedule.prefix.clone()),
+            ("LEFT", path_of_mark(&schedule.member).display().to_string()),
             ("KEEP", schedule.keep.to_string()),
             ("ADDRESSES", self.address_of(&schedule.member)?),
         ];
@@ -139,6 +149,10 @@ impl Scheduler for HostPlatform {
         systemctl(&["enable", "--now", &format!("{unit}.timer")])?;
         let first = run_async(SYSTEMCTL, &["start", &format!("{unit}.service")]).await;
         first.map(drop)
+    }
+
+    fn has_left_to_leader(&self, schedule: &Schedule) -> bool {
+        path_of_mark(&schedule.member).exists()
     }
 
     async fn find_newest(&self, of: &Schedule, _: &Path, _: &Armed) -> Result<PathBuf> {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashSet};
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, OnceLock, PoisonError};
 
 use async_trait::async_trait;
 use k8s_openapi::api::apps::v1::StatefulSet;
@@ -33,6 +33,7 @@ use crate::journal::Armed;
 use crate::model::{Finding, StorageKind, Target};
 use crate::platform::config::hcl::Object;
 use crate::platform::config::{ServerConfig, has_storage};
+use crate::platform::standbys::ConsistentReads;
 use crate::platform::{LEAST_PEERS, Platform, Result, ScratchServer, Servers, refused};
 use crate::storage::DigestList;
 
@@ -92,6 +93,7 @@ pub struct KubernetesPlatform {
     /// The upgrade that `helm` tried last.
     pub(super) tried_upgrade: AsyncMutex<Option<TriedUpgrade>>,
     pub(super) secrets: SecretStore,
+    pub(super) reads: OnceLock<ConsistentReads>,
     /// Members whose pod this process deleted: their next pod is new.
     renewed: Mutex<HashSet<String>>,
     /// The last list of the sealed source's data directory, with the SHA-256 of what the script printed.
@@ -172,6 +174,7 @@ impl KubernetesPlatform {
             sealed_manifest: AsyncMutex::default(),
             secrets: SecretStore::new(&cluster, &options.release, &options.unseal_secret),
             renewed: Mutex::default(),
+            reads: OnceLock::new(),
             successor: None,
             source_on_pebbledb: OnceCell::new_with(config.kind().ok().and_then(kept_in_store)),
             port: config.port,

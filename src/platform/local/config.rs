@@ -6,7 +6,7 @@ use std::path::Path;
 use super::layout::NodeFiles;
 use super::topology::{Member, Topology};
 use crate::model::StorageKind;
-use crate::platform::config::quote;
+use crate::platform::config::{DISABLE_STANDBY_READS, quote};
 use crate::platform::{AUTOPILOT_INTERVAL, RaftSwitch};
 use crate::storage::StoreVoter;
 
@@ -18,6 +18,9 @@ pub(super) fn member(topology: &Topology, member: &Member, files: &NodeFiles) ->
     let mut text = listener(&topology.with_current_ports(member), "");
     if applied.is_isolated() {
         text.push_str("raw_storage_endpoint = true\n");
+    }
+    if applied.forwards_reads {
+        let _ = writeln!(text, "{DISABLE_STANDBY_READS} = true");
     }
     let storage = match applied.storage {
         StorageKind::File => stanza("storage", "file", &files.data(), ""),

@@ -20,6 +20,7 @@ mod secrets;
 mod servers;
 mod settings;
 mod staged_data;
+pub(super) mod standbys;
 mod topology;
 mod volume;
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
 use async_trait::async_trait;
 use futures_util::future::join_all;
@@ -19,6 +19,7 @@ use crate::files::{self, file_error};
 use crate::journal::Armed;
 use crate::model::{Finding, Meter, StorageKind, Target};
 use crate::platform::config::seal::copy_stanzas;
+use crate::platform::standbys::ConsistentReads;
 use crate::platform::{
     AutomationControl, Backups, Clients, Instance, Jobs, Network, Platform, Result, ScratchServer,
     Servers, ensure,
@@ -71,6 +72,7 @@ pub struct LocalPlatform {
     /// The number of members that a run uses; `None` for all.
     members: Option<u32>,
     version: OnceCell<String>,
+    pub(super) reads: OnceLock<ConsistentReads>,
 }
 
 impl LocalPlatform {
@@ -111,6 +113,7 @@ impl LocalPlatform {
             topology: Mutex::new(topology),
             members: None,
             version: OnceCell::new(),
+            reads: OnceLock::new(),
         }
     }
 

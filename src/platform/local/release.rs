@@ -16,6 +16,7 @@ use crate::files::file_error;
 use crate::journal::Armed;
 use crate::model::{Meter, StorageKind};
 use crate::platform::config::{ServerConfig, seal};
+use crate::platform::standbys::Standbys;
 use crate::platform::{
     PreviousRelease, RaftSwitch, Release, ReleaseControl, Result, ServerSettings, Servers,
     SwitchPlan,
@@ -44,7 +45,7 @@ impl ReleaseControl for LocalPlatform {
         let version = self.version().await?;
         let before = self.topology().clone();
         let mut after = before.clone();
-        after.switch_to_raft(switch)?;
+        after.switch_to_raft(switch, self.reads.get().is_some())?;
         let mut plan = SwitchPlan {
             calls: vec![format!(
                 "write {}: storage raft, replicas {}",
@@ -87,6 +88,7 @@ impl ReleaseControl for LocalPlatform {
         let applied = topology.applied();
         Ok(applied.storage == StorageKind::Raft
             && applied.replicas() == switch.replicas
+            && (applied.forwards_reads || self.reads.get().is_none())
             && applied.is_isolated() == switch.isolated)
     }
 
@@ -97,8 +99,11 @@ impl ReleaseControl for LocalPlatform {
         _meter: &dyn Meter,
         armed: &Armed,
     ) -> Result<()> {
-        self.change_release(|topology| topology.switch_to_raft(switch), armed)
-            .await
+        self.change_release(
+            |topology| topology.switch_to_raft(switch, self.reads.get().is_some()),
+            armed,
+        )
+        .await
     }
 
     async fn switch_back(
@@ -109,6 +114,10 @@ impl ReleaseControl for LocalPlatform {
     ) -> Result<()> {
         self.change_release(|topology| topology.switch_back(&previous.revision), armed)
             .await
+    }
+
+    fn standbys(&self) -> Option<&dyn Standbys> {
+        Some(self)
     }
 
     fn settings(&self) -> Option<&dyn ServerSettings> {

@@ -60,6 +60,9 @@ pub(super) struct Applied {
     /// The switch to Raft; `None` on the first storage.
     #[serde(alias = "flip")]
     pub switch: Option<RaftSwitch>,
+    /// True with `disable_standby_reads`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub forwards_reads: bool,
 }
 
 impl Applied {
@@ -110,6 +113,7 @@ impl Topology {
             history: vec![Applied {
                 storage: options.storage,
                 switch: None,
+                forwards_reads: false,
             }],
         })
     }
@@ -153,7 +157,7 @@ impl Topology {
     }
 
     /// Applies the switch to Raft. The same switch again changes nothing.
-    pub fn switch_to_raft(&mut self, switch: &RaftSwitch) -> Result<()> {
+    pub fn switch_to_raft(&mut self, switch: &RaftSwitch, forwards_reads: bool) -> Result<()> {
         let (replicas, members) = (switch.replicas as usize, self.members.len());
         if replicas == 0 || replicas > members {
             bail!(
@@ -164,6 +168,7 @@ impl Topology {
         let kept = before.and_then(|it| it.max_entry_size);
         self.apply(Applied {
             storage: StorageKind::Raft,
+            forwards_reads: forwards_reads || self.applied().forwards_reads,
             switch: Some(RaftSwitch {
                 max_entry_size: switch.max_entry_size.or(kept),
                 ..switch.clone()
@@ -283,8 +288,8 @@ mod tests {
             Topology::new(work.path(), "bao".into(), CreateOptions::default()).unwrap();
         let source = topology.applied().clone();
         let switch = RaftSwitch::new(3, None);
-        topology.switch_to_raft(&switch).unwrap();
-        topology.switch_to_raft(&switch).unwrap();
+        topology.switch_to_raft(&switch, false).unwrap();
+        topology.switch_to_raft(&switch, false).unwrap();
         assert_eq!((topology.revision(), topology.applied().replicas()), (2, 3));
         topology.switch_back("1").unwrap();
         topology.switch_back("1").unwrap();

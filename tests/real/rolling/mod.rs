@@ -4,6 +4,7 @@ mod chain;
 mod keep_writes;
 mod keys;
 mod mounts;
+mod reads;
 mod repair;
 mod seal;
 mod sequences;

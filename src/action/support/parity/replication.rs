@@ -28,6 +28,8 @@ pub struct StoreDigests {
     file: Arc<File>,
     /// The snapshot that they were made of, for errors.
     origin: PathBuf,
+    /// True if the member gives no snapshot, so that its store was copied.
+    is_copied: bool,
 }
 
 impl StoreDigests {
@@ -36,6 +38,25 @@ impl StoreDigests {
         let (origin, meter) = (ctx.file(CLUSTER_SNAPSHOT), ctx.meter.as_ref());
         meter.waiting(&format!("the snapshot of {}", node.name()));
         node.save_snapshot(token, &origin, meter).await?;
+        Self::list(ctx, origin, false).await
+    }
+
+    /// Copies the store of a standby that gives no snapshot; `None` with a warning if that fails.
+    pub async fn copy(ctx: &Context, member: &str) -> Result<Option<Self>> {
+        let origin = ctx.file(CLUSTER_SNAPSHOT);
+        match ctx.save_running_store(member, &origin).await {
+            Err(error) if !error.is_transient() => {
+                let why =
+                    "It has applied the leader's Raft index, but baoctl cannot compare its entries";
+                ctx.note(Level::Warn, format!("{error}. {why}"));
+                return Ok(None);
+            }
+            saved => saved?,
+        }
+        Self::list(ctx, origin, true).await.map(Some)
+    }
+
+    async fn list(ctx: &Context, origin: PathBuf, is_copied: bool) -> Result<Self> {
         let directory = ctx.platform.run_dir().to_owned();
         blocking(move || -> Result<Self> {
             let snapshot = open_and_remove(&origin)?;
@@ -47,7 +68,11 @@ impl StoreDigests {
                 Ok(lines.write_line(key, Digest::of(value)).map_err(failed)?)
             })?;
             lines.finish().and_then(|_| out.flush()).map_err(failed)?;
-            Ok(Self { file, origin })
+            Ok(Self {
+                file,
+                origin,
+                is_copied,
+            })
         })
         .await
     }
@@ -82,6 +107,7 @@ impl StoreDigests {
 ///
 /// Each member comes with its digests; the leader's are the older ones. `next` ends the message.
 /// Counts the entries that were `identical` in these two snapshots, and those `written` between them.
+/// `None` if the follower's store cannot be copied again.
 pub async fn check_replication(
     ctx: &Context,
     (leader, of_leader): (&dyn Node, &StoreDigests),
@@ -89,7 +115,7 @@ pub async fn check_replication(
     token: &SecretString,
     next: &str,
     armed: &Armed,
-) -> Result<ParityCounts> {
+) -> Result<Option<ParityCounts>> {
     let (mut differing, identical) = compare(of_leader, of_follower).await?;
     let written = differing.len() as u64;
     for (node, before) in [(leader, of_leader), (follower, of_follower)] {
@@ -98,7 +124,12 @@ pub async fn check_replication(
         }
         let index = advance_index(leader, token, armed).await?;
         await_applied_index(ctx, node, index).await?;
-        let now = StoreDigests::read(ctx, node, token).await?;
+        let now = if before.is_copied {
+            StoreDigests::copy(ctx, node.name()).await?
+        } else {
+            Some(StoreDigests::read(ctx, node, token).await?)
+        };
+        let Some(now) = now else { return Ok(None) };
         let (changed, _) = compare(before, &now).await?;
         differing.retain(|key| !changed.contains(key));
     }
@@ -111,11 +142,11 @@ pub async fn check_replication(
         differing.len(),
         names.join(", ")
     );
-    Ok(ParityCounts {
+    Ok(Some(ParityCounts {
         identical,
         written,
         ..ParityCounts::default()
-    })
+    }))
 }
 
 /// Returns the keys whose values differ, and the number of equal ones.

@@ -6,7 +6,7 @@ use k8s_openapi::api::batch::v1::CronJob;
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::jiff::Timestamp;
 
-use super::template::has_hook;
+use super::template::has_unseal_script;
 use super::{Findings, pass, warn};
 use crate::model::Finding;
 use crate::platform::kubernetes::KubernetesPlatform;
@@ -28,10 +28,7 @@ impl KubernetesPlatform {
 
     /// Names what gives the shares to a member that restarts.
     pub(crate) async fn find_unsealer(&self) -> Result<Option<String>> {
-        let set = self.stateful_set().await?;
-        let pod = serde_json::json!(set.spec.as_ref().map(|it| &it.template.spec)).to_string();
-        let has_call = pod.contains("operator unseal") || pod.contains("sys/unseal");
-        if has_call || has_hook(&set) && pod.contains("unseal") {
+        if has_unseal_script(&self.stateful_set().await?) {
             return Ok(Some("a script in its pod".to_owned()));
         }
         let (_, unsealers) = self.search_clients().await?;

@@ -20,6 +20,7 @@ use self::cluster::{
     check_reclaim_policy, check_services,
 };
 use self::permissions::check_permissions;
+pub(super) use self::template::has_unseal_script;
 use self::template::{
     check_hook, check_initialiser, check_liveness, check_memory, check_readiness, check_retention,
     check_tmp, check_update_strategy,

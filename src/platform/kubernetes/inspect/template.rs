@@ -41,6 +41,13 @@ pub(crate) fn check_update_strategy(
     )
 }
 
+/// True if a hook or a container of the pods unseals their server.
+pub(crate) fn has_unseal_script(set: &StatefulSet) -> bool {
+    let pod = serde_json::json!(set.spec.as_ref().map(|it| &it.template.spec)).to_string();
+    let has_call = pod.contains("operator unseal") || pod.contains("sys/unseal");
+    has_call || has_hook(set) && pod.contains("unseal")
+}
+
 /// Checks that PVCs outlive their pods.
 pub(crate) fn check_retention(set: &StatefulSet) -> Finding {
     let spec = set.spec.clone().unwrap_or_default();

@@ -103,7 +103,8 @@ pub(crate) fn accept_every_state(path: &str) -> Option<String> {
     Some(format!("{path}?{}", others.chain(states).join("&")))
 }
 
-fn passes(path: &str, name: &str) -> bool {
+/// True if the path sets this code of `sys/health` to one that passes a probe.
+pub(crate) fn passes(path: &str, name: &str) -> bool {
     let mut words = path.split(['?', '&']);
     let code = words.find_map(|word| word.strip_prefix(name));
     code.is_some_and(|code| code.starts_with(['2', '3']))

@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use super::isolation::{end_isolation, isolate};
 use crate::platform::config::{self, RaftPeers, ServerConfig};
 use crate::platform::kubernetes::pods::probe::accept_every_state;
+use crate::platform::standbys::{ConsistentReads, ReadyServices};
 use crate::platform::{LEAST_PEERS, RaftSwitch, Result};
 
 /// Values of the chart, below `server`.
@@ -13,6 +14,8 @@ pub(crate) const REPLICAS: &str = "ha.replicas";
 pub(crate) const BUDGET: &str = "ha.disruptionBudget.enabled";
 pub(crate) const STRATEGY: &str = "updateStrategyType";
 pub(crate) const IMAGE_TAG: &str = "image.tag";
+/// The only value outside `server`.
+pub(crate) const UI_NOT_READY: &str = "ui.publishNotReadyAddresses";
 
 /// The update strategy of a release on Raft, and the reason why it stays.
 pub(crate) const ON_DELETE: &str = "OnDelete";
@@ -60,14 +63,18 @@ pub(crate) struct WantedRelease<'a> {
     pub(crate) switch: &'a RaftSwitch,
     /// The members at the end of the run, which may switch to fewer first.
     pub(crate) members: u32,
+    pub(crate) reads: Option<&'a ConsistentReads>,
 }
 
 /// The change of a release.
+#[derive(Default)]
 pub(crate) struct ReleaseEdit {
     /// The server's configuration afterwards.
     pub(crate) config: String,
     /// The values of the chart by their path below `server`, in the order in which they are written.
     pub(crate) values: Vec<(&'static str, Value)>,
+    /// True if [`UI_NOT_READY`] becomes false.
+    pub(crate) changes_ui: bool,
 }
 
 /// Computes the change that makes a release the wanted one.
@@ -91,6 +98,9 @@ pub(crate) fn change_release(
         ..RaftPeers::default()
     };
     let mut config = config::switch_to_raft(&end_isolation(now.config), switch, &peers)?;
+    if wanted.reads.is_some() {
+        config = config::disable_standby_reads(&config)?;
+    }
     if switch.isolated {
         config = isolate(&config)?;
     }
@@ -117,13 +127,41 @@ pub(crate) fn change_release(
         (IMAGE_TAG, json!(switch.version)),
     ];
     values.retain(|it| !it.1.is_null());
-    Ok(ReleaseEdit { config, values })
+    let services = wanted.reads.and_then(|it| it.services.as_ref());
+    values.extend(services.into_iter().flat_map(list_service_values));
+    let changes_ui = services.is_some_and(|it| it.has_ui);
+    Ok(ReleaseEdit {
+        config,
+        values,
+        changes_ui,
+    })
+}
+
+/// Lists the values below `server` that keep sealed members out of the Services.
+pub(crate) fn list_service_values(services: &ReadyServices) -> Vec<(&'static str, Value)> {
+    let mut values = vec![
+        ("service.publishNotReadyAddresses", json!(false)),
+        ("readinessProbe.path", json!(services.probe_path)),
+        (
+            "readinessProbe.initialDelaySeconds",
+            json!(services.probe_delay),
+        ),
+        ("readinessProbe.periodSeconds", json!(services.probe_period)),
+    ];
+    values.retain(|it| !it.1.is_null());
+    values
 }
 
 impl ReleaseEdit {
     /// Returns the values that helm lays over those of the release.
     pub(crate) fn overlay(self) -> Value {
-        set_values(Value::Null, self.values)
+        let mut all = set_values(Value::Null, self.values);
+        if self.changes_ui {
+            *UI_NOT_READY
+                .split('.')
+                .fold(&mut all, |it, key| &mut it[key]) = json!(false);
+        }
+        all
     }
 
     /// Names the values for the operator.
@@ -131,6 +169,7 @@ impl ReleaseEdit {
         let values = self.values.iter().filter(|it| it.0 != CONFIG);
         let values: Vec<String> = values
             .map(|(path, it)| format!("server.{path}: {it}"))
+            .chain(self.changes_ui.then(|| format!("{UI_NOT_READY}: false")))
             .collect();
         format!(
             "{}, and the configuration as server.{CONFIG}",
@@ -182,7 +221,15 @@ mod tests {
         let mut switch = RaftSwitch::new(members, None);
         switch.version = version.map(str::to_owned);
         let switch = &switch;
-        change_release(now, &WantedRelease { switch, members }).unwrap()
+        change_release(
+            now,
+            &WantedRelease {
+                switch,
+                members,
+                reads: None,
+            },
+        )
+        .unwrap()
     }
 
     #[test]

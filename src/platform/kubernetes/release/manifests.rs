@@ -82,7 +82,12 @@ impl KubernetesPlatform {
     async fn previous_objects(&self, previous: &ReleaseSpec) -> Result<ReleaseObjects> {
         if ServerConfig::parse(&previous.config)?.kind()? == StorageKind::Raft {
             // It had fewer members. What it needs on Raft is applied again, or it would vanish.
-            return ReleaseObjects::on_raft(self, &RaftSwitch::new(previous.replicas, None)).await;
+            let mut objects =
+                ReleaseObjects::on_raft(self, &RaftSwitch::new(previous.replicas, None)).await?;
+            if self.lacks_reads(previous) {
+                objects.config.clone_from(&previous.config);
+            }
+            return Ok(objects);
         }
         Ok(ReleaseObjects::of_previous(self, previous))
     }

@@ -37,7 +37,7 @@ impl KubernetesPlatform {
         previous: &ReleaseSpec,
     ) -> Result<Option<String>> {
         let now = self.release_spec().await?;
-        if previous.problems_after(change, &now).is_empty() {
+        if self.list_problems(previous, change, &now).is_empty() {
             return Ok(None);
         }
         let (objects, hint) = match change {
@@ -80,7 +80,7 @@ impl KubernetesPlatform {
             // The operator writes the spec, not the replicas that are noted while members are
             // scaled away.
             written.replicas = spec_replicas(&set);
-            Ok(previous.problems_after(change, &written))
+            Ok(self.list_problems(previous, change, &written))
         })
         .await
     }

@@ -28,6 +28,7 @@ pub mod routes;
 pub mod server_change;
 pub mod settings;
 pub mod spec;
+pub mod standbys;
 pub mod switch;
 pub mod switch_back;
 pub mod target;

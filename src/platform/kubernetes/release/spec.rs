@@ -130,6 +130,10 @@ impl ReleaseSpec {
         let known = self.problems_after(change, self);
         let mut found = self.problems_after(change, after);
         found.retain(|it| !known.contains(it));
+        let loses_reads = ServerConfig::parse(&after.config).is_ok_and(|it| !it.forwards_reads);
+        if found.is_empty() && self.replicas > 1 && config.forwards_reads && loses_reads {
+            found.push("the configuration would lose `disable_standby_reads`".to_owned());
+        }
         if found.is_empty() && !have_same_seals(&self.config, &after.config) {
             found.push("the `seal` stanzas differ".to_owned());
         }

@@ -22,6 +22,7 @@ use crate::platform::kubernetes::automation::owners::list_helm_releases;
 use crate::platform::kubernetes::inspect::inspect_release;
 use crate::platform::kubernetes::pods::members::spec_replicas;
 use crate::platform::kubernetes::pods::probe;
+use crate::platform::standbys::Standbys;
 use crate::platform::{
     Automation, ClientService, ClusterRelease, Error, PreviousRelease, RaftSwitch, Release,
     ReleaseChange, ReleaseControl, Result, RollbackKeeper, ServerSettings, SwitchPlan,
@@ -90,9 +91,11 @@ impl ReleaseControl for KubernetesPlatform {
         }
         let after = self.render_helm_release(&release).await?.spec();
         let change = ReleaseChange::SwitchToRaft(switch);
-        Ok(Some(
-            self.release_spec().await?.problems_after(change, &after),
-        ))
+        Ok(Some(self.list_problems(
+            &self.release_spec().await?,
+            change,
+            &after,
+        )))
     }
 
     async fn switch_calls(&self, switch: &RaftSwitch) -> Result<Vec<String>> {
@@ -107,11 +110,12 @@ impl ReleaseControl for KubernetesPlatform {
         let now = self.release_spec().await?;
         if let Some(was) = ReleaseSpec::from_record(previous)? {
             let change = ReleaseChange::SwitchToRaft(switch);
-            return Ok(was.problems_after(change, &now).is_empty());
+            return Ok(self.list_problems(&was, change, &now).is_empty());
         }
         let config = ServerConfig::parse(&now.config)?;
         Ok(config.kind()? == StorageKind::Raft
             && config.has_retry_join
+            && !self.lacks_reads(&now)
             && now.replicas == switch.replicas
             && now.has_version_of(switch)
             && is_isolated(&now.config) == switch.isolated)
@@ -194,6 +198,10 @@ impl ReleaseControl for KubernetesPlatform {
     }
 
     fn rollback_keeper(&self) -> Option<&dyn RollbackKeeper> {
+        Some(self)
+    }
+
+    fn standbys(&self) -> Option<&dyn Standbys> {
         Some(self)
     }
 
@@ -284,7 +292,7 @@ impl KubernetesPlatform {
             DriverKind::Manifests => self.preview_manifests(switch).await?,
             DriverKind::Manual => self.preview_manual_steps(switch).await?,
         };
-        let found = now.problems_after(ReleaseChange::SwitchToRaft(switch), &after);
+        let found = self.list_problems(&now, ReleaseChange::SwitchToRaft(switch), &after);
         if !found.is_empty() {
             return Err(Error::Refused(format!(
                 "the switch to Raft would not work, or would change more than the storage: {}",
@@ -388,7 +396,14 @@ impl KubernetesPlatform {
             is_rolling: is_rolling(&set),
         };
         let members = self.options.members;
-        change_release(&now, &WantedRelease { switch, members })
+        change_release(
+            &now,
+            &WantedRelease {
+                switch,
+                members,
+                reads: self.new_reads(),
+            },
+        )
     }
 
     /// True if an existing Service selects the leader by its labels.

@@ -1,4 +1,4 @@
-//! Copies the Raft store of a stopped server from its volume.
+//! Copies the Raft store of a server from its volume.
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader};
@@ -10,22 +10,49 @@ use super::access::DataDirectory;
 use super::job_files::copy_output;
 use crate::files::{PrivateFile, file_error, remove_file};
 use crate::model::Meter;
+use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::{Result, refused};
 use crate::storage::{self, SavedStore};
 
 /// Even an empty store has 16 MiB, an exec stream carries a few MB/s, and clients are waiting.
-const READ: &str = r#"if command -v gzip >/dev/null; then gzip -1; else cat; fi <"$1/vault.db""#;
+const PACK: &str = "if command -v gzip >/dev/null; then gzip -1; else cat; fi";
+const COPY_RUNNING: &str = include_str!("scripts/copy_running_store.sh");
 /// The first bytes of a gzip file. A store starts with zeros.
 const GZIP: [u8; 2] = [0x1f, 0x8b];
 
-/// Saves the store as a snapshot; `None` if it was never initialised.
+impl KubernetesPlatform {
+    /// Saves the store of a running member as a snapshot.
+    pub(crate) async fn copy_running_store(
+        &self,
+        member: &str,
+        to: &Path,
+        meter: &dyn Meter,
+    ) -> Result<()> {
+        let data = super::require_data(member, self.volumes.open(member).await?)?;
+        let saved = save_output(&data, &format!("{COPY_RUNNING}{PACK}"), to, meter).await;
+        self.remove_unneeded_helper(member).await?;
+        saved?.map(drop).ok_or_else(|| refused!("it is empty"))
+    }
+}
+
+/// Saves the store of a stopped server as a snapshot; `None` if it was never initialised.
 pub(super) async fn save(
     data: &DataDirectory,
     to: &Path,
     meter: &dyn Meter,
 ) -> Result<Option<SavedStore>> {
+    save_output(data, &format!(r#"{PACK} <"$1/vault.db""#), to, meter).await
+}
+
+/// Saves the store that a script prints.
+async fn save_output(
+    data: &DataDirectory,
+    script: &str,
+    to: &Path,
+    meter: &dyn Meter,
+) -> Result<Option<SavedStore>> {
     let (store, to) = (to.with_added_extension("db"), to.to_owned());
-    copy_output(&data.shell, READ, &data.path, &store, meter).await?;
+    copy_output(&data.shell, script, &data.path, &store, meter).await?;
     let file = store.clone();
     let saved = tokio::task::spawn_blocking(move || {
         unpack(&file)?;

@@ -1,0 +1,104 @@
+//! Says if clients read their own writes, as they did on a single server.
+
+use super::Findings;
+use crate::context::{ADD_MEMBERS, Context, JOIN_CLUSTER, Result};
+use crate::platform::standbys::{ConsistentReads, forwards_reads, predates_standby_reads};
+
+const PLANNED: &str = "release-reads";
+const RUNNING: &str = "raft-reads";
+const STALE: &str = "right after a write, a standby may answer 404 or the old value";
+const FORWARDED: &str = "clients read their own writes: standbys forward reads to the leader";
+const OLD_VERSION: &str =
+    "standbys forward reads to the leader, but by default only up to OpenBao 2.4";
+const GUIDE: &str = "see `baoctl docs consistent-reads`";
+
+/// Says what clients will see of the members that the run makes.
+pub(super) async fn check_switch(ctx: &Context, findings: &mut Findings) {
+    let platform = ctx.platform.as_ref();
+    if platform.standbys().is_none() || ctx.replicas == 1 && !ctx.has_action(JOIN_CLUSTER) {
+        return;
+    }
+    let Some(reads) = ConsistentReads::of(platform) else {
+        let release = platform.release().await;
+        if release.is_ok_and(|it| predates_standby_reads(&it.version)) {
+            return findings.pass(PLANNED, OLD_VERSION);
+        }
+        let why = format!(
+            "without --consistent-reads, clients do not always read their own writes: {STALE}"
+        );
+        return findings.warn(PLANNED, why, format!("add that flag; {GUIDE}"));
+    };
+    if ctx.has_action(ADD_MEMBERS) && !reads.was_set {
+        let why = "today's members restart for --consistent-reads: clients wait for one election";
+        findings.warn(PLANNED, why, GUIDE);
+    } else {
+        findings.pass(PLANNED, FORWARDED);
+    }
+    let id = "release-sealed-members";
+    match (&reads.obstacle, &reads.services) {
+        _ if reads.is_inherited => {}
+        (Some(why), _) => {
+            let why = format!("the run does not take sealed members out of the Services: {why}");
+            findings.warn(
+                id,
+                why,
+                format!("give clients the leader's Service, or {GUIDE}"),
+            );
+        }
+        (None, Some(_)) => findings.pass(id, "the chart's Services will leave sealed members out"),
+        (None, None) => {}
+    }
+}
+
+/// Warns of an upgrade after which standbys begin to answer reads.
+pub(super) async fn check_upgrade(
+    ctx: &Context,
+    [old, new]: [&str; 2],
+    findings: &mut Findings,
+) -> Result<()> {
+    if predates_standby_reads(old)
+        && !predates_standby_reads(new)
+        && !forwards_reads(ctx.platform.as_ref()).await?
+    {
+        let hint = format!("set `disable_standby_reads` first; {GUIDE}");
+        findings.warn(PLANNED, format!("with OpenBao {new}, {STALE}"), hint);
+    }
+    Ok(())
+}
+
+/// What the standbys of a cluster did with a read.
+#[derive(Default)]
+pub(super) struct ObservedReads {
+    /// Those that answered from their own store.
+    pub(super) answering: Vec<String>,
+    /// The number of those that left it to the leader.
+    pub(super) forwarding: usize,
+}
+
+/// Judges a cluster of several members by its standbys, and by what a restart would give them.
+pub(super) async fn check_cluster(
+    ctx: &Context,
+    version: &str,
+    seen: &ObservedReads,
+    findings: &mut Findings,
+) -> Result<()> {
+    let is_set = forwards_reads(ctx.platform.as_ref()).await?;
+    let set = format!("set `disable_standby_reads`, or give clients only the leader; {GUIDE}");
+    if !seen.answering.is_empty() {
+        let restart = "restart each, one at a time: the configuration has `disable_standby_reads`";
+        let why = format!("{STALE}: {}", seen.answering.join(", "));
+        findings.warn(RUNNING, why, if is_set { restart } else { &set });
+    } else if is_set && seen.forwarding > 0 {
+        findings.pass(RUNNING, FORWARDED);
+    } else if is_set {
+        findings.pass(
+            RUNNING,
+            "the configuration has `disable_standby_reads`; no standby was asked",
+        );
+    } else if predates_standby_reads(version) {
+        findings.pass(RUNNING, OLD_VERSION);
+    } else {
+        findings.warn(RUNNING, format!("by the configuration, {STALE}"), set);
+    }
+    Ok(())
+}

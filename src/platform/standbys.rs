@@ -1,0 +1,87 @@
+//! Standbys that forward reads to their leader, so that clients read their own writes.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::OnceLock;
+
+use async_trait::async_trait;
+use serde::{Deserialize, Serialize};
+
+use super::{Platform, Result};
+use crate::model::{Meter, parse_version};
+
+/// The flag, and the input of a run that has it.
+pub(crate) const CONSISTENT_READS: &str = "consistent-reads";
+
+/// The changes of `--consistent-reads`. They are decided once, so the release and Git get the same.
+#[doc(hidden)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ConsistentReads {
+    /// The change that keeps sealed members out of the Services.
+    pub(crate) services: Option<ReadyServices>,
+    /// The reason why the Services keep them.
+    pub(crate) obstacle: Option<String>,
+    /// True if the release had `disable_standby_reads` before the run.
+    pub(crate) was_set: bool,
+    /// True if an earlier run has made the changes, and only Git may lack them.
+    pub(crate) is_inherited: bool,
+}
+
+/// Services that lead only to ready pods, and what the readiness probe needs for that.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct ReadyServices {
+    pub(crate) probe_path: Option<String>,
+    /// The probe's delay and period, in seconds.
+    pub(crate) probe_delay: Option<i32>,
+    pub(crate) probe_period: Option<i32>,
+    /// True if the chart's Service for the UI exists.
+    pub(crate) has_ui: bool,
+}
+
+impl ConsistentReads {
+    /// Finds them among the inputs of a run.
+    pub(crate) fn find(inputs: &BTreeMap<String, String>) -> Option<Self> {
+        serde_json::from_str(inputs.get(CONSISTENT_READS)?).ok()
+    }
+
+    /// Returns those that the platform makes with each switch.
+    pub(crate) fn of(platform: &dyn Platform) -> Option<&Self> {
+        platform.standbys()?.wanted_reads().get()
+    }
+
+    /// Lets the platform make them with each switch.
+    pub(crate) fn give_to(self, platform: &dyn Platform) {
+        if let Some(standbys) = platform.standbys() {
+            standbys.wanted_reads().get_or_init(|| self);
+        }
+    }
+}
+
+/// The reads and the stores of a platform's standbys.
+#[doc(hidden)]
+#[async_trait]
+pub trait Standbys: Send + Sync {
+    /// Returns the changes that the run adds to each switch.
+    fn wanted_reads(&self) -> &OnceLock<ConsistentReads>;
+    /// True if servers that start now have `disable_standby_reads`.
+    async fn forwards_reads(&self) -> Result<bool>;
+    /// Saves the store of a running member as a snapshot without sealed checksums.
+    ///
+    /// Fails if the member writes during each copy: such a copy may mix several states.
+    async fn save_running_store(&self, member: &str, to: &Path, meter: &dyn Meter) -> Result<()>;
+}
+
+/// True if the release has `disable_standby_reads`.
+pub(crate) async fn forwards_reads(platform: &dyn Platform) -> Result<bool> {
+    match platform.standbys() {
+        Some(standbys) => standbys.forwards_reads().await,
+        None => Ok(false),
+    }
+}
+
+/// True for a version whose standbys forward every read. It only warns of the unknown setting.
+pub(crate) fn predates_standby_reads(version: &str) -> bool {
+    matches!(parse_version(version)[..], [0 | 1, _, ..] | [2, 0..5, ..])
+}
