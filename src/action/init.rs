@@ -1,6 +1,7 @@
 //! Initialises the first member on Raft, exactly once.
 
 use super::prelude::*;
+use super::support::closed_services::{describe_opening, open_services};
 use super::support::cluster::{await_answer, clear_raft_files, describe_clear, start_members};
 use super::support::release::check_automation_is_suspended;
 use super::support::sealed_copy::ensure_sealed_copy;
@@ -164,6 +165,7 @@ impl Action for Init {
 
     fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {
         let mut calls = describe_clear(ctx);
+        calls.extend(describe_opening(ctx));
         if !ctx.has_stored_keys() {
             calls.extend(calls!["delete the Secret with the temporary keys"]);
         }
@@ -181,6 +183,7 @@ impl Action for Init {
                 }
             }
         }
+        open_services(ctx, &armed).await?;
         // Nothing else opens the files that lie aside and what was exported of the cluster.
         if !ctx.has_stored_keys() {
             let name = SecretName::Temporary;

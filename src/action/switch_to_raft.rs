@@ -1,6 +1,7 @@
 //! Switches the release to Raft, or previews the switch.
 
 use super::prelude::*;
+use super::support::closed_services::{describe_closing, describe_opening, open_services};
 use super::support::cluster::{
     await_status, check_no_raft_files, clear_raft_files, describe_clear,
 };
@@ -150,7 +151,8 @@ impl Action for SwitchToRaft {
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
         let switch = raft_switch(ctx, self.replicas);
-        Ok(ctx.platform.switch_calls(&switch).await?)
+        let calls = ctx.platform.switch_calls(&switch).await?;
+        Ok([calls, describe_closing(ctx)].concat())
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
@@ -217,6 +219,7 @@ impl Action for SwitchToRaft {
         if clears_first_member(ctx) {
             calls = describe_clear(ctx);
         }
+        calls.extend(describe_opening(ctx));
         calls.push(revert);
         Ok(calls)
     }
@@ -239,10 +242,13 @@ impl Action for SwitchToRaft {
             }
             clear_raft_files(ctx, &armed).await?;
         }
+        // The release changes back even if a Service stays closed.
+        let opened = open_services(ctx, &armed).await;
         let task = keep_services(ctx, &armed).await;
         note_manual_steps(ctx, ReleaseChange::SwitchBack).await?;
         let meter = ctx.meter.as_ref();
         ctx.platform.switch_back(&before, meter, &armed).await?;
+        opened?;
         let revision = before.revision;
         Ok(match task {
             Some(task) => format!("to do: {task}"),

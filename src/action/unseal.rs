@@ -4,6 +4,9 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 
 use super::prelude::*;
+use super::support::closed_services::{
+    describe_closing, describe_opening, keep_clients_out, open_services,
+};
 use super::support::cluster::{
     active_member, await_active_member, await_cluster_id, await_status, outage_end_mark,
     start_and_unseal, voter_processes,
@@ -110,7 +113,12 @@ impl Action for Unseal {
             Some(_) => format!("{member}: GET sys/seal-status until it is unsealed"),
             None => format!("{member}: PUT sys/unseal, {shares} of the {key} shares"),
         };
-        let mut calls: Vec<String> = self.members(ctx)?.into_iter().map(describe).collect();
+        let mut calls = match (self.key, self.members) {
+            (Key::New, _) | (_, Members::Followers) => Vec::new(),
+            (Key::Temporary, _) => describe_closing(ctx),
+            (Key::Old, _) => describe_opening(ctx),
+        };
+        calls.extend(self.members(ctx)?.into_iter().map(describe));
         if self.starts_temporary_cluster() {
             let first = ctx.first()?;
             calls.extend(calls![
@@ -146,6 +154,9 @@ impl Action for Unseal {
         if self.serves_clients() && ctx.state.is_in_outage() {
             // A killed run, or the release's hook, unsealed them, and the end of the outage is not
             // recorded yet.
+            return Ok(Observation::Pending);
+        }
+        if self.serves_clients() && !ctx.list_closed_services().await?.is_empty() {
             return Ok(Observation::Pending);
         }
         Ok(Observation::Done(self.evidence(ctx).await?))
@@ -190,6 +201,9 @@ impl Unseal {
             "the restore was sent: the temporary key is not used after that"
         );
         check_old_key_is_stashed(ctx).await?;
+        if self.members != Members::Followers {
+            keep_clients_out(ctx, armed).await;
+        }
         let keys = current_keys(ctx).await?;
         start_and_unseal(ctx, &self.needed_members(ctx), &keys, armed).await?;
         if self.starts_temporary_cluster() {
@@ -209,7 +223,12 @@ impl Unseal {
         let needed = self.needed_members(ctx).into_iter();
         let (absent, present): (Vec<_>, Vec<_>) =
             needed.partition(|member| restored.absent.contains(member));
-        let end = outage_end_mark(ctx, &present, Some(&cluster_id)).await?;
+        // Behind closed Services, members that were unsealed by hand have ended no outage.
+        let end = if open_services(ctx, armed).await? {
+            Mark::OutageEnded
+        } else {
+            outage_end_mark(ctx, &present, Some(&cluster_id)).await?
+        };
         let serve = async {
             let leader = await_active_member(ctx).await?;
             await_cluster_id(ctx, &leader, &cluster_id).await?;

@@ -14,6 +14,7 @@ mod members;
 pub mod migration_lock;
 mod namespaces;
 mod origin;
+mod outage_end;
 mod repair;
 mod request;
 mod run_context;

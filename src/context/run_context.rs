@@ -369,14 +369,6 @@ impl Context {
         Ok(())
     }
 
-    /// Records the end of the outage with this mark, if the action began in one.
-    pub(crate) async fn end_outage(&self, end: Mark) -> Result<()> {
-        if self.state.is_in_outage() {
-            self.mark(end).await?;
-        }
-        Ok(())
-    }
-
     /// Waits while the platform's API does not answer, up to [`API_LIMIT`].
     ///
     /// Returns true if it was away and is back, and this process still owns the run: a call that

@@ -33,6 +33,8 @@ pub use backups::{BackupSystem, Backups};
 pub use clients::{Client, Clients, FoundClients, name_some};
 pub use error::{Error, Result};
 pub(crate) use error::{bail, ensure, refused};
+#[doc(hidden)]
+pub use network::ClosedServices;
 pub use network::Network;
 pub use pebbledb::{PEBBLEDB_LOCK, is_pebbledb_file};
 pub use release::{

@@ -1,4 +1,4 @@
-//! The network between the members: policies, and connections that test it.
+//! The network between the members, and between clients and them.
 
 use std::collections::BTreeMap;
 
@@ -8,12 +8,37 @@ use uuid::Uuid;
 use super::Result;
 use crate::journal::Armed;
 
+/// The result of [`Network::close_services`].
+#[doc(hidden)]
+#[derive(Debug, Default)]
+pub struct ClosedServices {
+    /// The Services that this call has closed.
+    pub closed: Vec<String>,
+    /// Those that have to stay open, a sentence each.
+    pub open: Vec<String>,
+}
+
 /// Opens and tests the ports by which the members reach each other: the API's and Raft's.
 #[async_trait]
 pub trait Network: Send + Sync {
     /// True if a network lies between the members.
     fn has_network(&self) -> bool {
         false
+    }
+    /// Lets the members' Services refuse connections, but for those that followers need.
+    #[doc(hidden)]
+    async fn close_services(&self, _has_followers: bool, _: &Armed) -> Result<ClosedServices> {
+        Ok(ClosedServices::default())
+    }
+    /// Lists the Services that [`Self::close_services`] has closed, in any process.
+    #[doc(hidden)]
+    async fn closed_services(&self) -> Result<Vec<String>> {
+        Ok(Vec::new())
+    }
+    /// Lets closed Services lead to the members again.
+    #[doc(hidden)]
+    async fn open_services(&self, _names: &[String], _: &Armed) -> Result<()> {
+        Ok(())
     }
     /// Lists the ports that network policies close between the members, one line each.
     async fn closed_ports(&self) -> Result<Vec<String>> {

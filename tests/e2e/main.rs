@@ -51,6 +51,7 @@ mod routes;
 mod rules;
 mod scale;
 mod shapes;
+mod token_client;
 mod trial;
 mod vault;
 mod velero;

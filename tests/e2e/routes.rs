@@ -11,6 +11,7 @@ use crate::figures::Figures;
 use crate::migration::{FAST, MIGRATE, OFFLINE, RESUME, random_delay, verify_migration};
 use crate::operator::in_step;
 use crate::release::{Kind, PLAIN, Release};
+use crate::token_client::TokenClient;
 
 const STEPS: [&str; 9] = [
     "backup",
@@ -97,7 +98,9 @@ pub fn full_migrate_raft_with_path_probe() -> Figures {
     );
     expect_that_damage_is_detected(&release);
     let client = Client::start(&release);
+    let tokens = TokenClient::start(&release);
     let output = release.run(&release.with_consent(&MIGRATE)).expect(0);
+    tokens.expect_no_refusal();
     let outage = output.expect_parity();
     let client = client.end();
     let placed = output.finished("prepare-followers");
@@ -124,7 +127,9 @@ pub fn full_migrate_raft_fast_with_path_probe_matches_helm() -> Figures {
         },
     );
     let client = Client::start(&release);
+    let tokens = TokenClient::start(&release);
     let output = release.run(&release.with_consent(&FAST)).expect(0);
+    tokens.expect_no_refusal();
     let outage = output.expect_parity();
     let routed = output.finished("route-to-first");
     assert!(routed.ends_with("only to openbao-0: openbao"), "{routed}");
@@ -141,6 +146,7 @@ pub fn full_migrate_raft_fast_with_path_probe_matches_helm() -> Figures {
 /// Kills the run in each step at a random moment, and resumes it.
 pub fn full_resume_after_kill_in_each_step() -> Figures {
     let release = Release::install("killed", PLAIN);
+    let tokens = TokenClient::start(&release);
     let mut command = &MIGRATE[..];
     for step in STEPS {
         // About the length of the step. A step that ends sooner is killed in the next one.
@@ -154,6 +160,7 @@ pub fn full_resume_after_kill_in_each_step() -> Figures {
         let output = release.run_and_kill(&release.with_consent(command), in_step(step, after));
         if output.code == 0 {
             // The last steps ended before the kill.
+            tokens.expect_no_refusal();
             return verify_migration(&release, &output);
         }
         assert_eq!(
@@ -165,6 +172,7 @@ pub fn full_resume_after_kill_in_each_step() -> Figures {
         command = &RESUME;
     }
     let output = release.run(&release.with_consent(&RESUME)).expect(0);
+    tokens.expect_no_refusal();
     verify_migration(&release, &output)
 }
 

@@ -13,7 +13,9 @@ use crate::scripted::{
 };
 
 /// The calls without which no rollback gets the source to serve: `docs/guide/roll-back.md`.
-const ALWAYS_NEEDED: [&str; 4] = [
+const ALWAYS_NEEDED: [&str; 6] = [
+    "read closed_services",
+    "open the Service",
     "read secret",
     "openbao-0: unseal",
     "read instance",
@@ -80,7 +82,7 @@ fn is_served(lab: &Lab) -> bool {
         serving.filter(|it| !it.isolated && (is_reseeded || it.open.as_deref() == Some("old")));
     let serving = serving.count();
     assert!(serving <= 1, "two servers take writes");
-    serving == 1
+    serving == 1 && !world.is_closed
 }
 
 /// Rolls back, with `--lose-writes` if the plain command asks for that.

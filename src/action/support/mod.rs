@@ -3,6 +3,7 @@
 pub(super) mod abandoned_data;
 pub(super) mod auto_unseal;
 pub(super) mod change_trial;
+pub(super) mod closed_services;
 pub(super) mod cluster;
 pub(super) mod cluster_copy;
 pub(super) mod configuration;

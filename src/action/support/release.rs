@@ -2,6 +2,7 @@
 
 use itertools::Itertools;
 
+use super::closed_services::close_services;
 use crate::action::prelude::*;
 use crate::context::ADD_MEMBERS;
 use crate::journal::ActionState;
@@ -37,7 +38,9 @@ pub(crate) async fn is_switched(ctx: &Context, replicas: u32) -> Result<bool> {
 pub(crate) async fn apply_switch(ctx: &Context, switch: &RaftSwitch, armed: &Armed) -> Result<()> {
     let (before, meter) = (ctx.fact::<PreviousRelease>()?, ctx.meter.as_ref());
     let switched = ctx.platform.switch_to_raft(switch, &before, meter, armed);
-    Ok(switched.await?)
+    switched.await?;
+    close_services(ctx, armed).await;
+    Ok(())
 }
 
 /// Notes the changes that the operator has to make.

@@ -444,6 +444,8 @@ impl Lab {
         }
         assert_eq!(world.job.suspended, None, "a job is left suspended");
         assert_eq!(world.route, None, "clients do not reach every member");
+        assert!(reseeded || !world.has_refused_tokens, "clients got 403");
+        assert!(!world.is_closed, "the Service is left closed");
         assert!(!world.tests_network, "a network test is left");
         assert!(!world.members.contains_key(SCRATCH), "scratch is left");
         let migrating = world.members.values().any(|member| member.migrating);
@@ -524,6 +526,7 @@ impl Lab {
         }
         assert_eq!(world.job.suspended, None, "a job is left suspended");
         assert_eq!(world.route, None, "clients do not reach every member");
+        assert!(!world.is_closed, "the Service is left closed");
         assert!(!world.tests_network, "a network test is left");
         assert_eq!(world.ports_opened_by, None, "the policy of the run is left");
         assert!(!world.members.contains_key(SCRATCH), "scratch is left");

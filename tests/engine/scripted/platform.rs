@@ -10,10 +10,10 @@ use baoctl::bao::Node;
 use baoctl::journal::Armed;
 use baoctl::model::{Meter, StorageKind, Target};
 use baoctl::platform::{
-    Automation, AutomationControl, Backups, Client, ClientService, Clients, Error, FoundClients,
-    Instance, JobState, Jobs, Network, Platform, PreviousRelease, RaftSwitch, Release,
-    ReleaseControl, Result, ScratchServer, SecretData, SecretName, Secrets, ServerSettings,
-    Servers, SuspendedBy, SwitchPlan,
+    Automation, AutomationControl, Backups, Client, ClientService, Clients, ClosedServices, Error,
+    FoundClients, Instance, JobState, Jobs, Network, Platform, PreviousRelease, RaftSwitch,
+    Release, ReleaseControl, Result, ScratchServer, SecretData, SecretName, Secrets,
+    ServerSettings, Servers, SuspendedBy, SwitchPlan,
 };
 use jiff::Timestamp;
 use secrecy::ExposeSecret;
@@ -538,6 +538,32 @@ impl Backups for ScriptedPlatform {
 impl Network for ScriptedPlatform {
     fn has_network(&self) -> bool {
         true
+    }
+
+    async fn close_services(&self, _: bool, _: &Armed) -> Result<ClosedServices> {
+        let mut result = ClosedServices::default();
+        if self.closed_services().await?.is_empty() {
+            self.act("close the Service", |world| {
+                world.is_closed = true;
+                Ok(())
+            })
+            .await?;
+            result.closed.push("openbao".to_owned());
+        }
+        Ok(result)
+    }
+
+    async fn closed_services(&self) -> Result<Vec<String>> {
+        self.read(|world| Vec::from_iter(world.is_closed.then(|| "openbao".to_owned())))
+            .await
+    }
+
+    async fn open_services(&self, _: &[String], _: &Armed) -> Result<()> {
+        self.act("open the Service", |world| {
+            world.is_closed = false;
+            Ok(())
+        })
+        .await
     }
 
     async fn closed_ports(&self) -> Result<Vec<String>> {

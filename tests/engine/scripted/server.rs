@@ -312,6 +312,7 @@ impl World {
                     "cipher: message authentication failed",
                 ));
             }
+            self.has_refused_tokens |= name != SCRATCH && wanted != "old" && !self.is_closed;
             self.server_mut(name).unwrap().open = Some(wanted);
             let files = self.member(name).raft.as_ref();
             if server_is_raft && files.is_some_and(|files| data_dir::breaks(&files.entries)) {

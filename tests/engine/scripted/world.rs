@@ -128,6 +128,10 @@ pub struct World {
     pub has_unsealer: bool,
     /// The only member that clients reach; `None` if it is every member.
     pub route: Option<String>,
+    /// The Service leads to no member.
+    pub is_closed: bool,
+    /// A cluster without the data was unsealed within clients' reach.
+    pub has_refused_tokens: bool,
     /// The run whose policy lets the members reach each other.
     pub ports_opened_by: Option<Uuid>,
     /// The pods of a network test run.
@@ -208,6 +212,8 @@ impl World {
             refuses_seals: false,
             has_unsealer: false,
             route: None,
+            is_closed: false,
+            has_refused_tokens: false,
             ports_opened_by: None,
             tests_network: false,
             job: Automation {
@@ -292,6 +298,7 @@ impl World {
         secret.insert("unseal-key".to_owned(), keys.shares.join("\n").into());
         secret.insert("root-token".to_owned(), keys.token.into());
         self.write_to_cluster(NEW_SECRET);
+        self.has_refused_tokens = false;
     }
 
     /// Stops the source for good. Its data can be read without it.

@@ -9,6 +9,11 @@ use serde_json::Value;
 /// The labels of an object, or those that a selector asks for.
 pub(crate) type Labels = BTreeMap<String, String>;
 
+/// The label with the name of a StatefulSet's pod. The controller sets it.
+pub(crate) const POD_NAME: &str = "statefulset.kubernetes.io/pod-name";
+/// The label that closes a Service: no pod has it. Its value is the name of the StatefulSet.
+pub(crate) const CLOSED: &str = "baoctl/closed";
+
 /// Iterates over a list.
 pub(crate) fn list(value: &Value) -> impl Iterator<Item = &Value> {
     value.as_array().into_iter().flatten()
@@ -36,8 +41,10 @@ pub(crate) fn pvc_templates(set: &StatefulSet) -> impl Iterator<Item = &Persiste
     spec.flat_map(|it| &it.volume_claim_templates).flatten()
 }
 
-/// Returns the labels by which a Service selects pods.
+/// Returns the labels by which a Service selects pods while it is open.
 pub(crate) fn selector_of(service: &Service) -> Labels {
     let selector = service.spec.as_ref().and_then(|it| it.selector.clone());
-    selector.unwrap_or_default()
+    let mut selector = selector.unwrap_or_default();
+    selector.remove(CLOSED);
+    selector
 }

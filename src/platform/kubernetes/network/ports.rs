@@ -19,7 +19,7 @@ use crate::platform::kubernetes::api::client::{call, ignore_existing, unless_for
 use crate::platform::kubernetes::api::fields::{Labels, pod_labels, pod_of, selector_of, text};
 use crate::platform::kubernetes::api::labels::{MANAGED_BY, OURS, own_metadata};
 use crate::platform::kubernetes::api::objects::from_json;
-use crate::platform::{Network, Result, bail};
+use crate::platform::{ClosedServices, Network, Result, bail};
 
 /// Raft's port in the chart.
 pub(super) const RAFT_PORT: u16 = 8201;
@@ -242,6 +242,18 @@ impl KubernetesPlatform {
 impl Network for KubernetesPlatform {
     fn has_network(&self) -> bool {
         true
+    }
+
+    async fn close_services(&self, has_followers: bool, armed: &Armed) -> Result<ClosedServices> {
+        self.close_member_services(has_followers, armed).await
+    }
+
+    async fn closed_services(&self) -> Result<Vec<String>> {
+        self.list_closed_services().await
+    }
+
+    async fn open_services(&self, names: &[String], armed: &Armed) -> Result<()> {
+        self.set_closed(names, false, armed).await
     }
 
     async fn closed_ports(&self) -> Result<Vec<String>> {

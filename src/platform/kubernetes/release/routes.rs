@@ -13,13 +13,11 @@ use crate::journal::Armed;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::apply::merge_or_try;
 use crate::platform::kubernetes::api::client::call;
-use crate::platform::kubernetes::api::fields::{Labels, pod_labels, selector_of};
+use crate::platform::kubernetes::api::fields::{Labels, POD_NAME, pod_labels, selector_of};
 use crate::platform::{ClientService, Result};
 
-/// The label with the name of a StatefulSet's pod. The controller sets it.
-const POD_NAME: &str = "statefulset.kubernetes.io/pod-name";
 /// The annotation of a Service whose selector this module has changed: where it leads to now.
-const ROUTED: &str = "baoctl/routed-to";
+pub(crate) const ROUTED: &str = "baoctl/routed-to";
 /// The annotation with its selector from before that, as JSON.
 const SELECTOR: &str = "baoctl/selector";
 
@@ -46,8 +44,12 @@ impl KubernetesPlatform {
         armed: Option<&Armed>,
     ) -> Result<()> {
         let found: Service = self.cluster.get(service).await?;
-        let before = selector_before(&found);
-        let now = found.spec.and_then(|spec| spec.selector);
+        let now = selector_of(&found);
+        // An upgrade of the release may have changed the other labels of a narrowed selector.
+        let mut before = now.clone();
+        if before.remove(POD_NAME).is_none() {
+            before = selector_before(&found);
+        }
         let wanted = match (member, &self.successor) {
             (None, _) => before.clone(),
             (Some(_), Some(successor)) => successor.clone(),
@@ -58,7 +60,7 @@ impl KubernetesPlatform {
             }
         };
         // In a merge patch, null removes a label.
-        let removed = now.iter().flat_map(Labels::keys).map(|key| (key, None));
+        let removed = now.keys().map(|key| (key, None));
         let added = wanted.iter().map(|(key, value)| (key, Some(value)));
         let selector: BTreeMap<_, _> = removed.chain(added).collect();
         let kept = member.map(|_| json!(before).to_string());
@@ -96,7 +98,7 @@ fn client_service(
     let labels = pod_labels(set);
     let mut selector = selector_before(service);
     // An upgrade of the release returns the selector, and leaves the annotations.
-    let is_changed = spec.selector.as_ref() != Some(&selector);
+    let is_changed = selector_of(service) != selector;
     let only = service.annotations().get(ROUTED).cloned();
     let only = only.filter(|_| is_changed);
     selector.retain(|key, _| {

@@ -34,6 +34,16 @@ pub(super) fn redirect(text: &str, leader: &str) -> Result<(String, BTreeSet<Str
     Ok((text.into_owned(), hosts))
 }
 
+/// Lists the host of each `leader_api_addr`; an empty one where that is no name.
+pub(crate) fn list_leader_hosts(text: &str) -> Result<Vec<String>> {
+    let pattern = Regex::new(LEADER).map_err(|error| Error::Refused(error.to_string()))?;
+    let options = pattern.captures_iter(text);
+    let addresses = options.filter(|it| &it[1] == "leader_api_addr");
+    Ok(addresses
+        .map(|it| named_host(&it[3]).unwrap_or_default())
+        .collect())
+}
+
 /// True for a name that Kubernetes accepts in `hostAliases`.
 pub(super) fn is_host_name(name: &str) -> bool {
     let is_allowed = |it: char| it.is_ascii_lowercase() || it.is_ascii_digit() || it == '-';

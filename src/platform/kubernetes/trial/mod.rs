@@ -3,7 +3,7 @@
 //! They are empty and have keys of their own. The copy of the data stays on the scratch node, whose
 //! open `sys/raw` must not be on the network.
 
-mod config;
+pub(super) mod config;
 mod member;
 mod pod;
 mod policies;
