@@ -81,8 +81,7 @@ impl Action for CheckGuardRails {
         Ok(calls![
             "leader: GET sys/storage/raft/configuration",
             "each member: GET auth/token/lookup-self",
-            "read the disruption budget, the suspended Jobs and the room for audit logs",
-            "each Service of the members: GET sys/seal-status through it",
+            "read the disruption budget, the Services, the suspended Jobs and the room for audit logs",
         ])
     }
 
@@ -109,10 +108,6 @@ impl Action for CheckGuardRails {
         }
         for finding in &findings {
             ctx.observer.observe(&Event::Check(finding.clone()));
-        }
-        if let Some(failed) = findings.iter().find(|it| it.status == CheckStatus::Fail) {
-            let why = &failed.message;
-            bail!("{why}. The data has moved: correct that, then resume");
         }
         let problems = findings.iter().filter(|it| it.status != CheckStatus::Pass);
         let summary = match problems.map(|it| &it.id).join(", ").as_str() {

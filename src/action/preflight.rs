@@ -43,7 +43,8 @@ impl Action for Preflight {
             }
             _ => return Err(Error::Preflight { failed, of }),
         };
-        let evidence = evidence.with_optional(ctx.auto_seal());
+        let used = UsedAddresses::default().add_current(&ctx.of_source()).await;
+        let evidence = evidence.with_optional(ctx.auto_seal()).with(&used);
         Ok(Observation::Done(evidence.with(&Checks(checked.findings))))
     }
 

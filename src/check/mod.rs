@@ -3,6 +3,7 @@
 //! A check's identifier begins with the heading that it is shown under, for example
 //! `data-namespaces`.
 
+mod addresses;
 mod cluster;
 mod data;
 mod engines;
@@ -33,6 +34,7 @@ use std::sync::Arc;
 
 use serde_json::json;
 
+pub(crate) use addresses::{AddressTest, test_addresses};
 pub use data::{NAMESPACE_RUNBOOK, NOT_MOVED};
 pub(crate) use health::{HealthCheck, has_moved};
 pub use other_release::{find_source_reconcilers, split_source_reconcilers};

@@ -6,13 +6,13 @@ use super::args::{OutputArgs, RepositoryArgs, RunbookArgs, SnapshotArgs, add_clu
 use super::keys::KeysArgs;
 use super::reads::{ReadsChoice, choose_reads};
 use super::target::TargetArgs;
-use crate::check::HealthCheck;
+use crate::check::{AddressTest, HealthCheck};
 use crate::context::{Context, DataOrigin, Keys};
 use crate::engine::{ExecutionPlan, StepRange};
 use crate::event::{Fanout, Level};
 use crate::model::{CheckStatus, Finding, Mode};
 use crate::session::{
-    ChainRun, CommandError, Exit, OpenTarget, Result, RunKind, RunOptions, RunSession,
+    Chain, ChainRun, CommandError, Exit, OpenTarget, Result, RunKind, RunOptions, RunSession,
     blocks_new_run, check_no_outage,
 };
 use crate::{check, context};
@@ -106,6 +106,13 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
             check::add_missing_requirement(&ctx, why, &mut checked);
         }
     }
+    // Before a restore or a rescue no server has clients.
+    let source = ctx.of_source();
+    if ctx.snapshot.is_none() && !source.running().await.is_ok_and(|it| it.is_empty()) {
+        checked
+            .findings
+            .extend(check_addresses(&source, &chain, AddressTest::Preflight).await);
+    }
     let (level, message, exit) = judge(&checked.findings);
     if exit == Exit::Done && plan.has("trial-restore") {
         let untried = "checks start no server: the run tries the new one before the outage, \
@@ -136,7 +143,8 @@ async fn check_health(flags: &TargetArgs, first: &OpenTarget, ctx: Context) -> R
         kubernetes: target.kubernetes.as_deref(),
         command: &|it| target.command(it),
     };
-    let (findings, mut next) = health.run().await.map_err(failed)?;
+    let (mut findings, mut next) = health.run().await.map_err(failed)?;
+    findings.extend(check_addresses(ctx, &chain, AddressTest::Health).await);
     let (level, counts, exit) = judge(&findings);
     if chain.find_unfinished().is_some() {
         next = vec![("for the unfinished run", target.command("status"))];
@@ -149,6 +157,16 @@ async fn check_health(flags: &TargetArgs, first: &OpenTarget, ctx: Context) -> R
         ctx.note(Level::Info, format!("next, {why}: `{command}`"));
     }
     Ok(exit)
+}
+
+/// Tests today's addresses, and until its cleanup those that the newest run has recorded.
+async fn check_addresses(ctx: &Context, chain: &Chain, occasion: AddressTest) -> Vec<Finding> {
+    let newest = chain.list_uncleaned().find(|it| it.is_newest);
+    let used = newest
+        .and_then(|it| context::fact(&it.state))
+        .unwrap_or_default();
+    let tested = Box::pin(check::test_addresses(ctx, &used, occasion)).await;
+    tested.0.into_iter().map(|it| it.1).collect()
 }
 
 fn describe_error(target: &OpenTarget, error: context::Error) -> CommandError {

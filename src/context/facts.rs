@@ -7,6 +7,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::addresses::{TestedAddresses, UsedAddresses};
 use super::external::{ExternalStorage, StorageLock};
 use super::{
     Achievement, AutoSeal, AwaitedPromotion, CheckedCluster, ChosenStore, Diagnosis, Error,
@@ -74,6 +75,8 @@ facts! {
     Snapshot: "snapshot" from "preflight",
     JoiningServer: "joining-server" from "preflight",
     Checks: "checks" from "preflight",
+    UsedAddresses: "used-addresses" from "preflight",
+    TestedAddresses: "tested-addresses" from "finished` or `rolled-back",
     Release: "release" from "preflight",
     FollowerNodes: "follower-nodes" from "prepare-followers",
     AttachTime: "attach-time" from "prepare-followers",

@@ -1,5 +1,6 @@
 //! The context of actions and checks: platform, keys, and facts of earlier actions.
 
+mod addresses;
 mod auto_seal;
 mod cluster_address;
 mod configuration;
@@ -24,6 +25,7 @@ mod standbys;
 pub mod token;
 mod unseals;
 
+pub(crate) use addresses::{TestedAddresses, UsedAddresses};
 pub(crate) use auto_seal::{AutoSeal, AwaitedPromotion};
 pub use cluster_address::ClusterAddress;
 pub use configuration::{read_namespaces, read_tables};

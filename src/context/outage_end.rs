@@ -1,7 +1,17 @@
 //! The end of an outage: a server is active, and the addresses of clients lead to it.
 
-use super::{Context, Result, ensure};
+use std::time::Duration;
+
+use itertools::Itertools;
+use tokio::time::{sleep, timeout};
+
+use super::{Context, Result, UsedAddresses, ensure};
+use crate::event::Level;
 use crate::journal::Mark;
+use crate::platform::AddressRole;
+
+/// Time for a readiness probe and the leader's label to follow an unseal.
+const ENDPOINT_LIMIT: Duration = Duration::from_secs(15);
 
 impl Context {
     /// Records the end of the outage with this mark, if the action began in one.
@@ -18,7 +28,37 @@ impl Context {
                  `baoctl/closed` from their selectors, or roll back again"
             );
         }
+        if self.platform.has_network() {
+            self.await_endpoints().await;
+        }
         self.mark(end).await
+    }
+
+    /// Waits until each address in use has an endpoint, and warns if one gets none.
+    async fn await_endpoints(&self) {
+        let used: UsedAddresses = self.find().unwrap_or_default();
+        let mut last = "the Services cannot be read".to_owned();
+        let wait = async {
+            loop {
+                if let Ok(mut all) = self.platform.list_addresses().await {
+                    all.retain(|it| it.role == AddressRole::Cluster && used.0.contains(&it.name));
+                    all.retain(|it| it.endpoints.is_empty());
+                    if all.is_empty() {
+                        return;
+                    }
+                    last = format!(
+                        "no pod is behind {}",
+                        all.iter().map(|it| &it.name).join(", ")
+                    );
+                }
+                self.meter
+                    .waiting(&format!("clients to reach the server: {last}"));
+                sleep(Duration::from_millis(100)).await;
+            }
+        };
+        if timeout(ENDPOINT_LIMIT, wait).await.is_err() {
+            self.note(Level::Warn, format!("clients may still be down: {last}"));
+        }
     }
 
     /// Lists the Services that are closed because of the temporary cluster.

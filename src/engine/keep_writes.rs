@@ -5,7 +5,7 @@ use super::{Engine, Error, Result, RollbackOptions, RunOutcome};
 use crate::action::KeepWrites;
 use crate::action::lost_writes::check_no_other_members;
 use crate::context::{Context, DATA_ACTIONS};
-use crate::journal::{KEEP_WRITES, LostWrites, Record};
+use crate::journal::{KEEP_WRITES, LostWrites};
 use crate::model::Impact;
 
 /// The other kinds of action whose undo stops the members.
@@ -79,7 +79,7 @@ impl Engine {
         }
         self.undo_actions(&actions).await?;
         self.return_repository().await?;
-        self.record(Record::RolledBack)?;
+        self.finish_rollback().await?;
         Ok(RunOutcome::RolledBack)
     }
 }

@@ -1,5 +1,6 @@
 //! Runs a plan: order, confirmations, retries, resume, rollback and dry run.
 
+mod addresses;
 mod apply;
 mod check_rollback;
 mod cleanup;

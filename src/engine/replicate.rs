@@ -272,7 +272,7 @@ impl Engine {
         }));
     }
 
-    fn notify_replicator(&self) {
+    pub(super) fn notify_replicator(&self) {
         if let Some(replicator) = &self.replicator {
             replicator.news.notify_one();
         }

@@ -76,7 +76,7 @@ impl Engine {
         }
         self.verify_keys_after_rollback().await?;
         self.return_repository().await?;
-        self.record(Record::RolledBack)?;
+        self.finish_rollback().await?;
         Ok(RunOutcome::RolledBack)
     }
 
@@ -130,16 +130,18 @@ impl Engine {
         loss: Option<LostWrites>,
         first: &StepAction,
     ) -> Result<()> {
+        let used = self.find_used_addresses().await;
         // Such a rollback runs in the process of the run itself.
         if options.overrun.is_none() {
             self.record(Record::resumed(None, None, false))?;
         }
         self.record_approval(question, by)?;
         let has_served = loss.is_some();
-        self.record(Record::RollingBack {
+        let start = Record::RollingBack {
             lost_writes: loss,
             why: describe_reason(options, &describe_approval(by)),
-        })?;
+        };
+        self.record_with(start, &used)?;
         let state = self.state();
         let has_source = !self.plan.starts_without_clients(&state);
         if has_served && has_source && !state.is_in_outage() && !state.is_source_serving_again() {

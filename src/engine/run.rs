@@ -106,7 +106,7 @@ impl Engine {
             let last = &self.plan.steps[*range.end()];
             return Ok(RunOutcome::Reached(last.id.clone()));
         }
-        self.record(Record::Finished)?;
+        self.finish_run().await?;
         Ok(RunOutcome::Finished)
     }
 

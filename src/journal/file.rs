@@ -86,13 +86,22 @@ impl Journal {
     ///
     /// After a failed write or `fsync` the file's content is unknown: no more records are accepted.
     pub fn append(&mut self, record: Record) -> Result<u64> {
+        self.append_with(record, &BTreeMap::new())
+    }
+
+    /// Appends a record with facts that belong to no action.
+    pub(crate) fn append_with(
+        &mut self,
+        record: Record,
+        run_facts: &BTreeMap<String, Value>,
+    ) -> Result<u64> {
         let path = || self.path.clone();
         if let Some(why) = self.poisoned.clone() {
             return Err(Error::Poisoned { path: path(), why });
         }
         let unwritable = |why| Error::Unwritable { path: path(), why };
         let seq = self.state.records() + 1;
-        let bytes = line::encode(seq, line::now(), &record, self.crc)
+        let bytes = line::encode(seq, line::now(), &record, run_facts, self.crc)
             .map_err(|error| unwritable(error.to_string()))?;
         drop(record);
         // The state adds what will be read back, so that a live run and its replay cannot differ.
@@ -109,7 +118,9 @@ impl Journal {
             self.poisoned = Some(error.to_string());
             return Err(file_error("write", &self.path)(error).into());
         }
-        Arc::make_mut(&mut self.state).add(seq, written.time, &written.record);
+        let state = Arc::make_mut(&mut self.state);
+        state.add(seq, written.time, &written.record);
+        state.add_run_facts(&written.run_facts);
         self.crc = written.crc;
         self.length += bytes.len();
         Ok(seq)

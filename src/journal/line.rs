@@ -1,5 +1,7 @@
 //! The encoding of one line, with its checksum.
 
+use std::collections::BTreeMap;
+
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -19,6 +21,8 @@ const CRC_LENGTH: usize = CRC_OPEN.len() + 8 + CRC_CLOSE.len();
 pub(super) struct Line {
     pub time: Timestamp,
     pub record: Record,
+    /// The facts that belong to no action.
+    pub run_facts: BTreeMap<String, Value>,
     /// The checksum over this line and all before it.
     pub crc: u32,
 }
@@ -39,7 +43,15 @@ pub(super) enum LineError {
 struct EncodedLine<'a> {
     seq: u64,
     time: String,
-    entry: &'a Record,
+    entry: EncodedEntry<'a>,
+}
+
+#[derive(Serialize)]
+struct EncodedEntry<'a> {
+    #[serde(flatten)]
+    record: &'a Record,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    run_facts: &'a BTreeMap<String, Value>,
 }
 
 #[derive(Deserialize)]
@@ -64,12 +76,13 @@ pub(super) fn encode(
     seq: u64,
     time: Timestamp,
     record: &Record,
+    run_facts: &BTreeMap<String, Value>,
     before: u32,
 ) -> serde_json::Result<Vec<u8>> {
     let mut line = serde_json::to_vec(&EncodedLine {
         seq,
         time: format!("{time:.3}"),
-        entry: record,
+        entry: EncodedEntry { record, run_facts },
     })?;
     line.pop();
     let crc = crc32c::crc32c_append(before, &line);
@@ -97,7 +110,9 @@ pub(super) fn decode(line: &[u8], seq: u64, before: u32, state: &State) -> Resul
     let has_data =
         started.any(|it| ["restore", "operator-migrate", "store-keys"].contains(&&*it.kind));
     earlier::translate_record(&mut read.entry, has_data);
+    let run_facts = read.entry["run_facts"].as_object().cloned();
     Ok(Line {
+        run_facts: run_facts.into_iter().flatten().collect(),
         time: read.time,
         record: decode_record(&read.entry)?,
         crc,

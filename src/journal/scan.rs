@@ -81,6 +81,7 @@ pub(super) fn scan(path: &Path, bytes: &[u8]) -> Result<Scan> {
             line: seq,
             source,
         })?;
+        scan.state.add_run_facts(&line.run_facts);
         scan.crc = line.crc;
         scan.good += piece.len();
         if whole.is_none() {

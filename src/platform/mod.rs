@@ -1,5 +1,6 @@
 //! The platforms that servers run on: one trait per role, and one directory per kind of platform.
 
+mod addresses;
 mod automation;
 mod backups;
 mod clients;
@@ -28,6 +29,9 @@ use std::path::Path;
 
 use async_trait::async_trait;
 
+#[doc(hidden)]
+pub use addresses::ClientAddress;
+pub(crate) use addresses::{AddressRole, Endpoint};
 pub use automation::{Automation, AutomationControl, JobState, Jobs, ReleaseMaker, SuspendedBy};
 pub use backups::{BackupSystem, Backups};
 pub use clients::{Client, Clients, FoundClients, name_some};

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use async_trait::async_trait;
 use uuid::Uuid;
 
-use super::Result;
+use super::{ClientAddress, Result};
 use crate::journal::Armed;
 
 /// The result of [`Network::close_services`].
@@ -24,6 +24,21 @@ pub trait Network: Send + Sync {
     /// True if a network lies between the members.
     fn has_network(&self) -> bool {
         false
+    }
+    /// Lists the addresses of clients, with the servers behind each. It asks no server.
+    #[doc(hidden)]
+    async fn list_addresses(&self) -> Result<Vec<ClientAddress>> {
+        Ok(Vec::new())
+    }
+    /// Asks through a Service from inside its network. Fails unless an unsealed server answers.
+    #[doc(hidden)]
+    async fn ask_through(&self, _service: &str, _port: i32, _from: &str) -> Result<()> {
+        Err(super::refused!("this platform has no Services"))
+    }
+    /// Names each Ingress and route that leads to a Service.
+    #[doc(hidden)]
+    async fn list_routes_to(&self, _service: &str) -> Result<Vec<String>> {
+        Ok(Vec::new())
     }
     /// Lets the members' Services refuse connections, but for those that followers need.
     #[doc(hidden)]

@@ -7,7 +7,7 @@ use itertools::Itertools;
 use crate::action::{OUTPUT_DIRECTORY, RETURN_POINT, cleanup::COPIES, last_writes::last_export};
 use crate::context::{
     BackupJobs, KeptSnapshot, LostData, Source, StoppedCluster, SuspendedReconcilers,
-    SyncedClients, UnkeptRevision, VerifiedBackups, VerifiedKeys, fact,
+    SyncedClients, TestedAddresses, UnkeptRevision, VerifiedBackups, VerifiedKeys, fact,
 };
 use crate::event::RolledBack;
 use crate::journal::State;
@@ -33,6 +33,9 @@ pub fn describe_rollback(
     contradiction: Option<String>,
 ) -> RolledBack {
     let now = operation::of_run(state).describe_rollback(state);
+    let unserved = fact::<TestedAddresses>(state).and_then(|it| it.join_names(false));
+    let unserved = unserved.map(|it| format!("but these addresses did not pass their test: {it}"));
+    let contradiction = contradiction.or(unserved);
     RolledBack {
         now: contradiction.map_or_else(|| now.to_owned(), |it| format!("{now}, {it}")),
         why: state.rollback_reason().to_owned(),
@@ -74,6 +77,13 @@ pub(super) fn list_leftovers(state: &State, journal: &Path) -> Vec<String> {
     }
     if let Some(verified) = fact::<VerifiedKeys>(state).filter(|_| !state.is_rolling_back()) {
         leftovers.splice(..0, verified.tasks);
+    }
+    if let Some(tested) = fact::<TestedAddresses>(state).filter(|_| !state.is_cleaning_up()) {
+        let problems = tested.list_problems();
+        leftovers.splice(
+            ..0,
+            problems.map(|(_, it)| format!("to do: {} ({})", it.message, it.hint)),
+        );
     }
     let export = state.lost_writes().and_then(|it| it.export.as_deref());
     if let Some(last) = export.map(last_export).filter(|it| it.is_file()) {

@@ -8,7 +8,7 @@ use super::RunHistory;
 use super::leftovers::describe_rollback;
 use super::markdown::{code, escape, line, row, write_section, write_table};
 use super::summary::summarize;
-use crate::context::{LaterChanges, SyncedClients};
+use crate::context::{LaterChanges, SyncedClients, TestedAddresses};
 use crate::engine::fact;
 use crate::event::{RolledBack, Summary};
 use crate::journal::Record;
@@ -72,6 +72,10 @@ pub(super) fn write_outcome(out: &mut String, run: &RunHistory<'_>) {
             }
         }
         line(out, "The run had not ended when this report was written.");
+    }
+    if let Some(TestedAddresses(tested)) = fact(run.state).filter(|_| is_ended) {
+        let lines: Vec<String> = tested.into_iter().map(|it| it.1.message).collect();
+        write_list(out, "Addresses of clients", &lines);
     }
 }
 

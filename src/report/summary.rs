@@ -7,7 +7,7 @@ use super::leftovers::list_leftovers;
 use super::report_beside;
 use crate::context::{
     Achievement, AutoSeal, Backup, EntryComparison, ExactCopy, KeysFingerprint, LaterChanges,
-    SealedCopy, Snapshot, SyncedClients, VerifiedKeys,
+    SealedCopy, Snapshot, SyncedClients, TestedAddresses, VerifiedKeys,
 };
 use crate::engine::{ExecutionPlan, estimate_outage, fact};
 use crate::event::{StepSummary, Summary};
@@ -51,6 +51,15 @@ pub fn summarize(
     let mut add = |name: &str, text| facts.insert(name.to_owned(), text);
     if let Some(SyncedClients { summary, .. }) = fact(state) {
         add("clients", summary);
+    }
+    let addresses: TestedAddresses = fact(state).unwrap_or_default();
+    for (name, has_passed) in [
+        ("addresses that answer", true),
+        ("addresses to check", false),
+    ] {
+        if let Some(names) = addresses.join_names(has_passed) {
+            add(name, names);
+        }
     }
     if let Some(Achievement(text)) = fact(state) {
         add(crate::ui::blocks::RESULT, text);

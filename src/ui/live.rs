@@ -192,12 +192,12 @@ pub(super) fn show_outage(
     line
 }
 
-/// Shows that clients are served, and that the run can be interrupted.
+/// Shows that the run is in no outage, and can be interrupted.
 pub(super) fn show_served(screen: &Screen, theme: Theme) -> LiveLine {
     let line = screen.add_last(ProgressBar::no_length());
     line.bar.set_style(template("{wide_msg}"));
     let mark = theme.symbol("○", "o");
-    let advice = "clients are served; the run needs no terminal, Ctrl-C shows choices";
+    let advice = "no outage; the run needs no terminal, Ctrl-C shows choices";
     let message = theme.paint(Role::Dim, &format!("{mark} {advice}"));
     line.bar.set_message(message);
     line.bar.tick();

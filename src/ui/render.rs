@@ -168,7 +168,7 @@ impl Renderer {
                 self.end_outage();
                 let outage = text::format_outage(*seconds, *at_least);
                 let lead = Text::new(Role::Good, theme.symbol("● outage ", "* outage "));
-                let text = format!("ended after {outage}: clients are served");
+                let text = format!("ended after {outage}: the server is active");
                 Line::new("outage", lead, Text::new(Role::Good, text))
             }
             Event::Output { step, line } => {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
+use crate::addresses;
 use crate::client::Client;
 use crate::cluster::{cluster, wait_for};
 use crate::figures::Figures;
@@ -109,7 +110,10 @@ pub fn full_migrate_raft_with_path_probe() -> Figures {
     assert!(on[1].starts_with(" openbao-2 on "), "{placed}");
     release.verify();
     release.expect_helm_agrees();
+    addresses::expect_all_answer(&output);
+    addresses::add_service_of_follower(&release);
     release.roll_back_to_first_revision();
+    addresses::expect_lost_service_is_named(&release);
     Figures {
         outage: Some(outage),
         client: Some(client),

@@ -26,12 +26,14 @@ fn check_tells_a_healthy_cluster_from_wrong_keys_a_lost_member_and_a_lost_quorum
     let target = TestTarget::with_source(&["--entries", "30"]);
     target
         .run(&[&MIGRATE[..], &["--runbook=migrate-raft-direct"]].concat())
-        .expect_code(0);
+        .expect_code(0)
+        .expect_words(&["addresses that answer: listener http://127.0.0.1:"]);
     let run_files = || files(target.journal().parent().unwrap());
     let before = run_files();
     let healthy = [
         "pass raft-voters: 3 of 3 voter(s) are healthy, and 1 may fail",
         "pass keys-snapshot: today's shares open the snapshot of openbao-2",
+        "leads to an unsealed member at each endpoint: openbao-2",
         "warn server-restart",
         "warn raft-backup",
         "warn raft-reads: right after a write, a standby may answer 404",
@@ -71,11 +73,13 @@ fn check_tells_a_healthy_cluster_from_wrong_keys_a_lost_member_and_a_lost_quorum
         &check(&target, &[], 5),
         &[
             &format!("fail server-reachable: {first} "),
+            &format!("fails at 1 of 1 endpoint(s): {first} does not answer"),
             "pass keys-snapshot",
         ],
     );
     signal(target.pid(&followers.next().unwrap()), 9);
     soon("the loss of the leader", || {
-        check(&target, &[], 5).contains("fail raft-leader")
+        let found = check(&target, &[], 5);
+        found.contains("fail raft-leader") && !found.contains("pass raft-addresses")
     });
 }

@@ -248,7 +248,7 @@ fn log_has_a_time_and_a_topic_in_each_line() {
     12:00:00 apply/convert: Convert the copy - already done: as of 11:58
     12:00:00 step apply: done in 1 min 01 s
     12:00:00 outage: started at 12:00:00 UTC: clients are not served
-    12:00:00 outage: ended after 43.2 s: clients are served
+    12:00:00 outage: ended after 43.2 s: the server is active
     12:00:00 apply/convert: attempt 2 failed, trying again: reset
     12:00:00 rewind: from step restore to step join: no raft files
     12:00:00 failed: step apply: no (exit code 7)

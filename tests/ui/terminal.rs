@@ -190,7 +190,7 @@ fn terminal_shows_a_run_from_banner_to_summary() {
     assert!(raw.contains("\u{1b}[31m"), "colours are expected");
     assert!(!screen.contains("● outage 0."), "{screen}");
     assert!(
-        raw.contains("clients are served; the run needs no terminal"),
+        raw.contains("no outage; the run needs no terminal"),
         "{raw}"
     );
     for text in [
@@ -217,7 +217,7 @@ fn resumed_run_shows_how_long_its_outage_has_lasted() {
     let (screen, raw) = Session::start("resume", 100, &[]).end();
     assert!(screen.contains("it has lasted 40.0 s so far"), "{screen}");
     assert!(raw.contains("● outage 40."), "{raw}");
-    assert!(!raw.contains("clients are served"), "{raw}");
+    assert!(!raw.contains("no outage;"), "{raw}");
 }
 
 #[test]

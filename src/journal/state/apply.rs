@@ -298,6 +298,11 @@ impl State {
         }
     }
 
+    /// Adds facts that belong to no step, so that no rewind drops them.
+    pub(in crate::journal) fn add_run_facts(&mut self, facts: &BTreeMap<String, Value>) {
+        self.add_facts(&ActionId::new("", 0, ""), facts);
+    }
+
     fn add_facts(&mut self, action: &ActionId, facts: &BTreeMap<String, Value>) {
         for (name, value) in facts {
             self.facts.entry(name.clone()).or_default().push(Fact {

@@ -83,12 +83,20 @@ impl ServerConfig {
 
     /// Reads a parsed configuration.
     pub(in crate::platform) fn of(body: &Object) -> Result<Self> {
-        let storage = find_storage(body)?;
         let listener = body
             .blocks(&["listener"])
             .find(|block| block.kind() == "tcp");
+        Self::with_listener(body, listener.map(|it| it.object))
+    }
+
+    /// Reads a parsed configuration as if this were its first listener.
+    pub(in crate::platform) fn with_listener(
+        body: &Object,
+        listener: Option<&Object>,
+    ) -> Result<Self> {
+        let storage = find_storage(body)?;
         let of = |object: &Object, name: &str| object.text(name).map(str::to_owned);
-        let of_listener = |name: &str| listener.and_then(|block| of(block.object, name));
+        let of_listener = |name: &str| listener.and_then(|it| of(it, name));
         let is_set = |name: &str| of_listener(name).is_some_and(|value| is_true(&value));
         let address = of_listener("address");
         let address = address.as_deref().and_then(|it| it.rsplit_once(':'));

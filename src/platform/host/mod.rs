@@ -6,6 +6,7 @@ mod configuration;
 mod container;
 mod edit;
 mod installation;
+mod listeners;
 mod names;
 mod new_image;
 mod next_start;

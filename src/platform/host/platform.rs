@@ -13,7 +13,7 @@ use super::configuration::Configuration;
 use super::installation::{Installation, Runner};
 use super::program::blocking;
 use super::{automation, container};
-use crate::bao::{CLIENT_CERTIFICATE_HINT, HttpNode, Transport, has_client_certificate};
+use crate::bao::HttpNode;
 use crate::files;
 use crate::journal::Armed;
 use crate::model::{ClusterAddress, Finding, Meter, Target};
@@ -22,7 +22,7 @@ use crate::platform::local::{
     Machine, Member, NodeFiles, RaftMember, SCRATCH, Service, version_of,
 };
 use crate::platform::standbys::ConsistentReads;
-use crate::platform::{Backups, Clients, Jobs, Network, Platform, Result, ScratchServer, bail};
+use crate::platform::{Backups, Clients, Jobs, Platform, Result, ScratchServer};
 
 /// The directory for the runs' files, below which each server has its own.
 const WORK: &str = "/var/lib/baoctl";
@@ -142,28 +142,11 @@ impl Machine for HostPlatform {
     }
 
     fn address_of(&self, _member: &str) -> Result<String> {
-        let config = self.configuration()?.parsed;
-        let (host, port) = match &self.installation.runner {
-            Runner::Unit(_) => (config.host, config.port.to_string()),
-            Runner::Container(container) => container.address(config.port)?,
-        };
-        let scheme = if config.tls { "https" } else { "http" };
-        Ok(format!("{scheme}://{host}:{port}"))
+        self.locate_listener(&self.configuration()?.parsed)
     }
 
     fn connect(&self, member: &str) -> Result<HttpNode> {
-        let config = self.configuration()?;
-        if config.parsed.needs_client_certificate && !has_client_certificate() {
-            bail!(
-                "the listener of {member} has `tls_require_and_verify_client_cert`: {CLIENT_CERTIFICATE_HINT}"
-            );
-        }
-        let transport = Transport {
-            certificate: config.read_certificate(&self.installation)?,
-            ..Transport::default()
-        };
-        let address = self.address_of(member)?;
-        Ok(HttpNode::over(member, &address, &transport)?)
+        self.connect_listener(member, &self.configuration()?)
     }
 
     fn service(&self, _member: &str) -> Result<Box<dyn Service>> {
@@ -271,5 +254,3 @@ impl Jobs for HostPlatform {}
 impl Clients for HostPlatform {}
 
 impl Backups for HostPlatform {}
-
-impl Network for HostPlatform {}

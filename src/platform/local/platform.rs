@@ -21,8 +21,8 @@ use crate::model::{Finding, Meter, StorageKind, Target};
 use crate::platform::config::seal::copy_stanzas;
 use crate::platform::standbys::ConsistentReads;
 use crate::platform::{
-    AutomationControl, Backups, Clients, Instance, Jobs, Network, Platform, Result, ScratchServer,
-    Servers, ensure,
+    AddressRole, AutomationControl, Backups, ClientAddress, Clients, Endpoint, Instance, Jobs,
+    Network, Platform, ReleaseControl, Result, ScratchServer, Servers, ensure,
 };
 
 /// The contents of a new work directory.
@@ -319,4 +319,19 @@ impl Clients for LocalPlatform {}
 
 impl Backups for LocalPlatform {}
 
-impl Network for LocalPlatform {}
+#[async_trait]
+impl Network for LocalPlatform {
+    async fn list_addresses(&self) -> Result<Vec<ClientAddress>> {
+        let replicas = self.release().await?.replicas;
+        let describe = |(index, member): (u32, String)| {
+            let role = match index {
+                0 => AddressRole::Cluster,
+                _ => AddressRole::Members,
+            };
+            let (address, node) = (self.address_of(&member)?, self.node(&member));
+            let server = Endpoint::new(member, node);
+            Ok(ClientAddress::of_listener(&address, role, server))
+        };
+        (0..replicas).zip(self.members()).map(describe).collect()
+    }
+}

@@ -1,5 +1,6 @@
 //! The network between the members: the policies that restrict it, and connections that test it.
 
+mod addresses;
 mod closed_services;
 pub mod connections;
 pub mod policy;

@@ -19,7 +19,7 @@ use crate::platform::kubernetes::api::client::{call, ignore_existing, unless_for
 use crate::platform::kubernetes::api::fields::{Labels, pod_labels, pod_of, selector_of, text};
 use crate::platform::kubernetes::api::labels::{MANAGED_BY, OURS, own_metadata};
 use crate::platform::kubernetes::api::objects::from_json;
-use crate::platform::{ClosedServices, Network, Result, bail};
+use crate::platform::{ClientAddress, ClosedServices, Network, Result, bail};
 
 /// Raft's port in the chart.
 pub(super) const RAFT_PORT: u16 = 8201;
@@ -242,6 +242,18 @@ impl KubernetesPlatform {
 impl Network for KubernetesPlatform {
     fn has_network(&self) -> bool {
         true
+    }
+
+    async fn list_addresses(&self) -> Result<Vec<ClientAddress>> {
+        self.list_service_addresses().await
+    }
+
+    async fn ask_through(&self, service: &str, port: i32, from: &str) -> Result<()> {
+        self.ask_service(service, port, from).await
+    }
+
+    async fn list_routes_to(&self, service: &str) -> Result<Vec<String>> {
+        self.find_routes_to(service).await
     }
 
     async fn close_services(&self, has_followers: bool, armed: &Armed) -> Result<ClosedServices> {

@@ -1,0 +1,55 @@
+//! The addresses at which clients reach the servers.
+
+use std::sync::Arc;
+
+use crate::bao::Node;
+
+/// A Service, or a listener of a server on this machine.
+#[doc(hidden)]
+pub struct ClientAddress {
+    /// Its name for people and in the journal, for example `Service openbao`.
+    pub(crate) name: String,
+    pub(crate) role: AddressRole,
+    /// The servers that get its clients now.
+    pub(crate) endpoints: Vec<Endpoint>,
+    /// The name and the port of a Service.
+    pub(crate) service: Option<(String, i32)>,
+}
+
+/// The servers that an address is meant for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum AddressRole {
+    /// Any member, or the leader.
+    Cluster,
+    /// The standbys, or a member after the first. A single voter has none.
+    Standbys,
+    /// Certain members. It comes and goes with them, so no run records it.
+    Members,
+}
+
+/// A server behind an address.
+pub(crate) struct Endpoint {
+    /// A name that no other endpoint of the platform has.
+    pub(crate) name: String,
+    /// Its client, or why there is none.
+    pub(crate) node: Result<Arc<dyn Node>, String>,
+}
+
+impl ClientAddress {
+    /// Returns an address at which one server listens itself.
+    pub(super) fn of_listener(address: &str, role: AddressRole, server: Endpoint) -> Self {
+        Self {
+            name: format!("listener {address}"),
+            role,
+            endpoints: vec![server],
+            service: None,
+        }
+    }
+}
+
+impl Endpoint {
+    pub(super) fn new(name: String, node: super::Result<Arc<dyn Node>>) -> Self {
+        let node = node.map_err(|it| it.to_string());
+        Self { name, node }
+    }
+}
