@@ -158,9 +158,9 @@ lint: deny $(SCRIPT_LINTERS)/actionlint
 deny: $(DENY)
 	$(DENY) check bans licenses sources
 
-## Fails if the library breaks a caller of the last release, or of the commit FROM. TO names a commit instead of the checkout.
+## Fails if the library breaks a caller of a release since 7e6908ac, or of the commit FROM. TO names a commit instead of the checkout.
 api: $(SEMVER_CHECKS)
-	.ci/api $(SEMVER_CHECKS) $(or $(FROM),7e6908ac) $(TO)
+	for from in $(or $(FROM),7e6908ac a1a95bef); do .ci/api $(SEMVER_CHECKS) $$from $(TO) || exit; done
 
 ## Changes the code that decides whether data or keys are lost, one expression at a time, and lists the changes that no
 ## test notices. IN chooses among the groups, and ARGS is for cargo-mutants: `make mutants IN=keys ARGS=--shard=0/4`.

@@ -6,7 +6,7 @@ mod fixtures;
 use baoctl::files::hash_file;
 use baoctl::report::format_report;
 
-const RUNS: [&str; 19] = [
+const RUNS: [&str; 20] = [
     "565e4f8/migrate-raft",
     "565e4f8/migrate-raft-fast",
     "565e4f8/operator-migrate",
@@ -15,6 +15,7 @@ const RUNS: [&str; 19] = [
     "7e6908ac/auto-unseal",
     "7e6908ac/kubernetes",
     "7e6908ac/migrate-raft-direct",
+    "a1a95bef/repair",
     "join-host",
     "migrate-host",
     "migrate-raft",
@@ -29,11 +30,12 @@ const RUNS: [&str; 19] = [
 ];
 
 /// Runs that copy no data, and so compare none.
-const ROLLING_RUNS: [&str; 4] = [
+const ROLLING_RUNS: [&str; 5] = [
     "7e6908ac/migrate-seal",
     "7e6908ac/migrate-seal-back",
     "7e6908ac/rotate-keys",
     "7e6908ac/upgrade",
+    "a1a95bef/chain",
 ];
 
 #[test]
@@ -50,6 +52,10 @@ fn released_runs_are_never_recorded_again() {
     assert_eq!(
         hash_file(fixtures::ROLLING.as_ref()).unwrap(),
         "3396977cd3ed31a5df5d9d5127dbcf1c537853c7ffdaa9b0d4e42363f9f93e6f"
+    );
+    assert_eq!(
+        hash_file(fixtures::CHAINS.as_ref()).unwrap(),
+        "381263e7c182ec63eb4119f6e6e2a4101ea4edf27a6e855fb73a574966779c95"
     );
 }
 

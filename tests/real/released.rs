@@ -1,5 +1,6 @@
 //! Runs of a released version, continued by this one on their own servers.
 
+mod chains;
 #[path = "../released/mod.rs"]
 pub mod fixtures;
 mod rolling;

@@ -20,6 +20,12 @@ pub const ROLLING: &str = concat!(
     "/tests/released/7e6908ac.tar.xz"
 );
 
+/// The archive of the release with chains, `repair` and `--keep-writes`: `a1a95bef/…`.
+pub const CHAINS: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/tests/released/a1a95bef.tar.xz"
+);
+
 /// Returns the files of a run as a tar; `name` is for example `scale.midway`.
 pub fn read(name: &str) -> Vec<u8> {
     read_file(&format!("{name}.tar"))
@@ -30,6 +36,7 @@ pub fn read_file(name: &str) -> Vec<u8> {
     let (archive, name) = match name.split_once('/') {
         Some(("565e4f8", name)) => (EARLIER, name),
         Some(("7e6908ac", name)) => (ROLLING, name),
+        Some(("a1a95bef", name)) => (CHAINS, name),
         _ => (ARCHIVE, name),
     };
     let output = Command::new("tar")
@@ -67,7 +74,9 @@ pub fn unpack(name: &str, state: &str, to: &Path) {
             fs::write(file, relocate(&text)).unwrap();
         }
     }
-    for file in fs::read_dir(to.join("run")).unwrap() {
+    let earlier = fs::read_dir(to.join("run/runs")).into_iter().flatten();
+    let runs = earlier.map(|it| it.unwrap().path()).chain([to.join("run")]);
+    for file in runs.flat_map(|it| fs::read_dir(it).unwrap()) {
         let file = file.unwrap().path();
         let name = file.file_name().unwrap().to_str().unwrap();
         if name.starts_with("journal") && file.extension().is_some_and(|it| it == "jsonl") {
