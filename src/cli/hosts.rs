@@ -3,18 +3,21 @@
 //! Each machine runs its own `baoctl`, with its own journal. This process asks each where it stands, and
 //! starts or resumes what is missing, in order. It keeps nothing, so it can be killed and started again.
 
+mod flags;
 mod repair;
 mod rolling;
 mod ssh;
 mod status;
 
 use anyhow::Context as _;
-use clap::parser::ValueSource;
-use clap::{ArgAction, ArgMatches, FromArgMatches};
+use clap::{ArgMatches, FromArgMatches};
 
+pub(super) use self::flags::list_arguments;
+use self::flags::{GivenFlags, OF_FIRST, TARGET};
 use self::ssh::Machine;
 use self::status::{Next, Status};
 use super::keys::KeysArgs;
+use super::target::PlatformKind;
 use crate::bao::CliToken;
 use crate::context::Keys;
 use crate::model::quote;
@@ -37,30 +40,6 @@ pub(super) const COMMANDS: [&str; 10] = [
     "cleanup",
 ];
 const DRY_RUN: &str = "--dry-run";
-/// Flags that stay on this machine.
-const OWN: [&str; 6] = [
-    HOST,
-    "platform",
-    "keys-file",
-    "keys-command",
-    "keys-fd",
-    "ask-keys",
-];
-/// Flags that also hold for machines that join.
-const SHARED: [&str; 12] = [
-    "keep-writes",
-    "all",
-    "no-snapshot",
-    "yes",
-    "confirm-outage",
-    "json",
-    "quiet",
-    "verbose",
-    "unit",
-    "container",
-    "dry-run",
-    "grace",
-];
 
 /// The reason why a command on several machines ends early.
 enum Stop {
@@ -83,10 +62,7 @@ struct Hosts<'a> {
     /// Its name.
     command: &'a str,
     machines: Vec<Machine>,
-    /// All given flags, for this command on the first machine.
-    flags: Vec<String>,
-    /// Those for other commands and machines.
-    shared: Vec<String>,
+    flags: GivenFlags,
     /// Those that name the server.
     server: Vec<String>,
     /// The run that the command names.
@@ -105,17 +81,20 @@ pub(super) fn are_named(matches: &ArgMatches) -> bool {
 /// Runs the command on the machines that its flag names.
 pub(super) async fn run(matches: ArgMatches, root: clap::Command) -> Result<Exit> {
     let named = matches.subcommand();
-    let named = named.and_then(|(name, given)| Some((name, given, root.find_subcommand(name)?)));
-    let (name, given, command) = named.ok_or("no command").or_exit(Exit::Usage, &[])?;
+    let (name, given) = named.ok_or("no command").or_exit(Exit::Usage, &[])?;
+    let platform = given.try_get_one::<PlatformKind>("platform").ok().flatten();
+    if platform.is_some_and(|it| *it != PlatformKind::Host) {
+        let why = "--host is only for --platform host";
+        return Exit::Usage.refuse(why, "the same command without --platform");
+    }
     let machines = given.get_many::<String>(HOST).into_iter().flatten();
     let machines = machines.cloned().map(Machine).collect();
-    let flags = |wanted: &dyn Fn(&str) -> bool| list_flags(command, given, wanted);
+    let flags = GivenFlags::read(root, name, given);
     let mut hosts = Hosts {
         command: name,
         machines,
-        flags: flags(&|flag| !OWN.contains(&flag)),
-        shared: flags(&|flag| SHARED.contains(&flag)),
-        server: flags(&|flag| ["unit", "container"].contains(&flag)),
+        server: flags.list_named(&TARGET),
+        flags,
         run: given.try_get_one("name").ok().flatten(),
         keys: None,
         keys_flag: String::new(),
@@ -130,13 +109,9 @@ pub(super) async fn run(matches: ArgMatches, root: clap::Command) -> Result<Exit
         };
         return Exit::Usage.refuse(why, next);
     }
-    if let Some(run) = hosts.run {
-        if !COMMANDS.contains(&run.as_str()) && hosts.machines.len() > 1 {
-            let why = "each machine has ids of its own: name the run as migrate-raft, migrate-seal, upgrade or repair";
-            return Exit::Usage.refuse(why, hosts.again("history"));
-        }
-        hosts.flags.push(run.clone());
-        hosts.shared.push(run.clone());
+    if hosts.run.is_some_and(|it| !COMMANDS.contains(&it.as_str())) && hosts.machines.len() > 1 {
+        let why = "each machine has ids of its own: name the run as migrate-raft, migrate-seal, upgrade or repair";
+        return Exit::Usage.refuse(why, hosts.again("history"));
     }
     if !["status", "history"].contains(&name) {
         let keys = KeysArgs::from_arg_matches(given).or_exit(Exit::Usage, &[])?;
@@ -173,35 +148,6 @@ pub(super) async fn run(matches: ArgMatches, root: clap::Command) -> Result<Exit
     }
 }
 
-/// Returns the flags of a command as they were given.
-fn list_flags(
-    command: &clap::Command,
-    given: &ArgMatches,
-    wanted: &dyn Fn(&str) -> bool,
-) -> Vec<String> {
-    let mut flags = Vec::new();
-    for arg in command.get_arguments() {
-        let id = arg.get_id().as_str();
-        let is_given = given.value_source(id) == Some(ValueSource::CommandLine);
-        let Some(long) = arg.get_long().filter(|long| is_given && wanted(long)) else {
-            continue;
-        };
-        match arg.get_action() {
-            ArgAction::SetTrue => flags.push(format!("--{long}")),
-            ArgAction::Count => {
-                let count = usize::from(given.get_count(id));
-                flags.extend(std::iter::repeat_n(format!("--{long}"), count));
-            }
-            _ => {
-                let values = given.get_raw(id).into_iter().flatten();
-                let values = values.map(|value| format!("--{long}={}", value.to_string_lossy()));
-                flags.extend(values);
-            }
-        }
-    }
-    flags
-}
-
 impl Hosts<'_> {
     /// Runs the same command on each machine.
     fn each(&self) -> Outcome {
@@ -217,6 +163,41 @@ impl Hosts<'_> {
         Exit::Preflight.refuse(why, next).map_err(Stop::Failed)
     }
 
+    /// Refuses the flags with these names.
+    fn refuse_flags(&self, names: &[&str], why: &str) -> Outcome {
+        let given = self.flags.list_named(names);
+        let Some(flag) = given.first() else {
+            return Ok(());
+        };
+        let refused = Exit::Usage.refuse(format!("{flag} {why}"), "the same command without it");
+        refused.map_err(Stop::Failed)
+    }
+
+    /// Refuses a flag that would be lost if `command` continued the run of a machine.
+    fn check_run_takes_flags(
+        &self,
+        machine: &Machine,
+        status: &Status,
+        command: &str,
+        except: &[&str],
+    ) -> Outcome {
+        let run = status.run.as_ref();
+        let Some(flag) = run.and_then(|it| self.flags.find_lost(command, &it.arguments, except))
+        else {
+            return Ok(());
+        };
+        let why = format!(
+            "{} has a run under way, which cannot take {flag} now: continue it as it is, or roll it back",
+            machine.0
+        );
+        let next = ["status", "rollback"].map(|it| self.again(it));
+        let error = CommandError::new(Exit::Preflight, why);
+        Err(error
+            .hint("the same command with the flags of that run")
+            .hints(next)
+            .into())
+    }
+
     /// Returns a command on the same machines.
     fn again(&self, command: &str) -> String {
         let keys = if ["status", "history"].contains(&command) {
@@ -225,9 +206,9 @@ impl Hosts<'_> {
             &self.keys_flag
         };
         let flags = if command == self.command {
-            &self.flags
+            self.list_words(command, &[])
         } else {
-            &self.server
+            self.server.clone()
         };
         let machines: Vec<String> = self.machines.iter().map(|it| quote(&it.0)).collect();
         let mut words = vec![machines.join(",")];
@@ -278,6 +259,20 @@ impl Hosts<'_> {
             // What would keep the others from joining must be known before the outage.
             self.check_others(&before)?;
         }
+        if before.next() == Next::Nothing {
+            let why = format!(
+                "is for the migration of {}, which is on Raft already",
+                first.0
+            );
+            for machine in &self.machines[1..] {
+                if self.status(machine)?.next() != Next::Nothing {
+                    self.refuse_flags(&["from", "until"], &why)?;
+                }
+            }
+            for flag in self.flags.list_named(&OF_FIRST) {
+                ui::print_note(&format!("{flag} {why}"));
+            }
+        }
         self.advance(first, &before, &["migrate-raft".to_owned()])?;
         if self.is_dry_run() {
             return Ok(());
@@ -310,6 +305,8 @@ impl Hosts<'_> {
     /// Starts or continues the run of a machine.
     fn advance(&self, machine: &Machine, status: &Status, start: &[String]) -> Outcome {
         let other = status.run.as_ref().filter(|_| self.command != "resume");
+        let except = self.list_withheld(machine);
+        let check = |command| self.check_run_takes_flags(machine, status, command, except);
         match status.next() {
             Next::Start => self.run(machine, start),
             Next::Resume if let Some(run) = other.filter(|it| it.is_on_raft()) => {
@@ -319,10 +316,19 @@ impl Hosts<'_> {
                 );
                 self.refuse(&why, "history")
             }
-            Next::Resume => self.run(machine, &["resume".to_owned()]),
+            Next::Resume => match check("resume") {
+                Ok(()) => self.run(machine, &["resume".to_owned()]),
+                // A run without changes has nothing to keep.
+                Err(_) if other.is_some_and(|it| !it.has_changes) => self.run(machine, start),
+                refused => refused,
+            },
             Next::Attach => {
+                check("attach")?;
                 let words = ["attach".to_owned(), "--platform=host".to_owned()];
-                machine.baoctl(&[&words[..], &self.server].concat(), None)
+                machine.baoctl(
+                    &[&words[..], &self.list_words("attach", except)].concat(),
+                    None,
+                )
             }
             Next::FinishRollback => {
                 let why = format!("the server of {} is being rolled back", machine.0);
@@ -379,25 +385,40 @@ impl Hosts<'_> {
         let mut words = ["rollback", DRY_RUN, "--platform=host"]
             .map(str::to_owned)
             .to_vec();
-        words.extend(self.server.iter().chain(self.run).cloned());
-        let has_key = |it: &str| it.starts_with("--seal-key-file") && *machine == self.machines[0];
-        let keeps = |it: &&String| *it == "--keep-writes" || has_key(it);
-        words.extend(self.flags.iter().filter(keeps).cloned());
+        // Only a leader exports, and the first server may not lead until the others have left.
+        let except = [self.list_withheld(machine), &["dry-run", "export", "json"]].concat();
+        words.extend(self.list_words("rollback", &except));
         machine.read(&words, self.keys.as_ref()).map(drop)
     }
 
     fn is_dry_run(&self) -> bool {
-        self.shared.iter().any(|flag| flag == DRY_RUN)
+        !self.flags.list_named(&["dry-run"]).is_empty()
     }
 
-    /// Runs a command with the flags that it has on this machine.
+    /// Lists the flags of a migration that are not for this machine.
+    fn list_withheld(&self, machine: &Machine) -> &'static [&'static str] {
+        if *machine == self.machines[0] {
+            &[]
+        } else {
+            &OF_FIRST
+        }
+    }
+
+    /// Lists the given flags that a command has, and the named run.
+    fn list_words(&self, command: &str, except: &[&str]) -> Vec<String> {
+        let mut words = self.flags.list_for(command, except);
+        words.extend(self.run.cloned());
+        words
+    }
+
+    /// Runs a command of a migration, with the flags that it has on this machine.
     fn run(&self, machine: &Machine, command: &[String]) -> Outcome {
-        let is_given = *machine == self.machines[0] && command[0] == self.command;
-        let flags = if is_given { &self.flags } else { &self.shared };
-        self.run_with(machine, command, flags)
+        self.run_without(machine, command, self.list_withheld(machine))
     }
 
-    fn run_with(&self, machine: &Machine, command: &[String], flags: &[String]) -> Outcome {
+    /// Runs a command with each given flag that it has, but for the names in `except`.
+    fn run_without(&self, machine: &Machine, command: &[String], except: &[&str]) -> Outcome {
+        let flags = &self.list_words(&command[0], except);
         ui::print_note(&format!("{}: baoctl {}", machine.0, command[0]));
         let words = [command, &["--platform=host".to_owned()], flags].concat();
         machine.baoctl(&words, self.keys.as_ref())

@@ -277,6 +277,7 @@ fn print_json(target: &OpenTarget, status: &Status) {
         Some(json!({
             "run": header.run,
             "runbook": header.runbook.name,
+            "arguments": super::hosts::list_arguments(state),
             "finished": state.ended_at().is_some(),
             "rolling_back": state.is_rolling_back(),
             "blocks_new_run": blocks_new_run(state),

@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt;
 
 use serde_json::Value;
 
-use crate::machine::{BAOCTL, Container, attempt, image, outage, run, run_until};
+use crate::machine::{BAOCTL, Container, assert_ends, attempt, image, outage, run, run_until};
 use crate::unit::{CONFIGURATION, LOG_IN, assert_old_data_is_whole, assert_serves};
 
 const JOIN: &str = "join-host";
@@ -193,6 +193,13 @@ fn three_machines_become_one_cluster_and_return_byte_for_byte() {
             .shell("sha256sum /usr/local/bin/baoctl")
             .starts_with(&sum[..64])
     );
+    // A repeated command resumes the run: with the consent, and with its limits.
+    for _ in 0..2 {
+        machines.baoctl(&["migrate-raft", "--until=test-keys"]);
+    }
+    let hasty = machines.command(&["migrate-raft", "--max-outage=1ms"]);
+    assert_ends(&hasty, 5, &["--max-outage"]);
+    assert_serves(&machines.machines[0], "file");
     let migrate = ["migrate-raft", "--max-outage=5m"];
     let events = machines.run_until(&migrate, None, "0");
     println!("outage of the first machine: {} s", outage(&events));
@@ -231,6 +238,8 @@ fn full_machines_that_are_killed_in_each_step_become_one_cluster() {
     let before = machines.observe();
     let migrate = ["migrate-raft", "--max-outage=5m"];
     machines.run_until(&migrate, Some("migrate"), "0");
+    let other = machines.command(&["migrate-raft", "--runbook=own.yaml"]);
+    assert_ends(&other, 5, &["cannot take --runbook=own.yaml"]);
     // Those of the second machine, then that of the third, which takes longest.
     for (step, wait) in [
         ("check", "0"),
@@ -243,6 +252,8 @@ fn full_machines_that_are_killed_in_each_step_become_one_cluster() {
         let last = events.last().unwrap();
         assert_eq!(last["step"], step, "{events:#?}");
     }
+    let limited = machines.command(&["migrate-raft", "--until=test-keys"]);
+    assert_ends(&limited, 2, &["on Raft already"]);
     machines.baoctl(&["resume"]);
     machines.assert_one_cluster();
     machines.roll_back(&before);

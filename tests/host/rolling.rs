@@ -162,6 +162,9 @@ fn full_three_machines_get_a_seal_and_2_7_with_the_leader_last() {
     all.machines.iter().for_each(add_seal_key);
     let migrate = ["migrate-seal", "--seal", seal.to_str().unwrap()];
     all.run_until(&migrate, Some("migrate"), "1");
+    let other = all.command(&["migrate-seal", "--seal=shamir"]);
+    assert_ends(&other, 5, &["cannot take --seal=shamir"]);
+    assert_ends(&all.command(&["resume", "--until=trial"]), 2, &["--until"]);
     all.baoctl(&["resume"]);
     for host in &all.machines {
         assert_status(host, "type", "static");
@@ -174,8 +177,33 @@ fn full_three_machines_get_a_seal_and_2_7_with_the_leader_last() {
     for host in &all.machines {
         assert_status(host, "version", "2.7.2");
     }
+    let lossy = all.command(&["rollback", "--lose-writes"]);
+    assert_ends(&lossy, 5, &["on several machines at once"]);
     all.baoctl(&["history"]);
     all.baoctl(&["cleanup", "migrate-raft", "--grace=0s"]);
     all.baoctl(&["cleanup", "--all", "--grace=0s"]);
     all.assert_one_cluster();
+}
+
+#[test]
+fn full_rollback_of_an_upgrade_by_ssh_gets_its_export_or_its_consent_to_the_loss() {
+    let all = Machines::start();
+    let host = &all.machines[0];
+    let on_first = |words: &[&str], code| {
+        let mut words = all.command(&[words, &["--work-dir=/var/lib/own"]].concat());
+        words.retain(|it| !it.starts_with("--host="));
+        words.push("--host=bao-1".to_owned());
+        assert_ends(&words, code, &[]);
+    };
+    on_first(&["migrate-raft"], 0);
+    for flag in ["--lose-writes", "--export=/root/lost.snap"] {
+        host.shell("cp /usr/bin/bao /root/bao");
+        install(host, NEWER_BAO);
+        on_first(&["upgrade", "--to=2.7.2"], 0);
+        host.shell("mv /root/bao /usr/bin/bao");
+        on_first(&["rollback"], 5);
+        on_first(&["rollback", flag], 0);
+        assert_status(host, "version", "2.6.2");
+    }
+    host.shell("baoctl snapshot verify /root/lost.snap");
 }

@@ -2,9 +2,10 @@
 
 use clap::ArgMatches;
 
+use super::flags::OF_FIRST;
 use super::ssh::Machine;
 use super::status::{Next, Status};
-use super::{Hosts, Outcome, Stop, join_command};
+use super::{Hosts, Outcome, join_command};
 use crate::context::{Diagnosis, GONE, REPAIR_AGAIN};
 use crate::session::{Exit, OrExit, Result};
 use crate::ui;
@@ -29,12 +30,8 @@ impl Hosts<'_> {
     pub(super) fn repair(&self, given: &ArgMatches) -> Outcome {
         let gone = given.try_get_many::<String>(GONE).ok().flatten();
         let mut gone: Vec<String> = gone.into_iter().flatten().cloned().collect();
-        let is_foreign = |it: &&String| !self.shared.contains(it) && !it.starts_with("--gone=");
-        if let Some(flag) = self.flags.iter().find(is_foreign) {
-            let why = format!("{flag} is not for a repair of several machines");
-            let next = "the same command without it";
-            return Exit::Usage.refuse(why, next).map_err(Stop::Failed);
-        }
+        let why = "is not for a repair of several machines";
+        self.refuse_flags(&OF_FIRST, why)?;
         let all = self.order()?;
         if all.iter().filter(|it| it.1.leads()).count() > 1 {
             let why = "two machines lead. Restart the one that `baoctl check` names. If they are two clusters, stop the \
@@ -55,6 +52,9 @@ impl Hosts<'_> {
             return Ok(());
         }
         let (source, status, found) = self.find_source(&gone)?;
+        if is_under_way(&status) {
+            self.check_run_takes_flags(source, &status, "resume", &[])?;
+        }
         let (has_leader, members) = (found.has_leader, found.members);
         let others = || self.machines.iter().filter(|it| *it != source);
         let address = match others().next() {
@@ -129,6 +129,6 @@ impl Hosts<'_> {
             words.extend(gone.iter().map(|it| format!("--gone={it}")));
         }
         words.extend(until.map(|it| format!("--until={it}")));
-        self.run_with(machine, &words, &self.shared)
+        self.run_without(machine, &words, &[GONE])
     }
 }

@@ -54,26 +54,24 @@ impl Hosts<'_> {
             });
         }
         let mut start = vec![name.to_owned()];
-        if self.command == name {
-            let own = self.flags.iter().filter(|it| !self.shared.contains(it));
-            start.extend(own.cloned());
-            if let Some(named) = given.try_get_one::<String>("seal").ok().flatten() {
-                let stanza = read_seal(named)?.0.stanza;
-                start.extend((!stanza.is_empty()).then(|| format!("--seal-stanza={stanza}")));
-            }
+        if let Some(named) = given.try_get_one::<String>("seal").ok().flatten() {
+            let stanza = read_seal(named)?.0.stanza;
+            start.extend((!stanza.is_empty()).then(|| format!("--seal-stanza={stanza}")));
         }
-        let is_given = |flag: &&str| start.iter().any(|it| it.starts_with(flag));
-        if ["--until=", "--from=", "--repo="].iter().any(is_given) {
-            let why = "--until, --from and --repo are not for several machines";
-            let next = "the same command without them";
-            return Exit::Usage.refuse(why, next).map_err(Stop::Failed);
-        }
+        let why = format!("is not for `{name}` on several machines");
+        self.refuse_flags(&["until", "from", "repo", "max-outage"], &why)?;
         if self.is_dry_run() {
             return self.in_order(|_| Ok(Some(start.clone())));
         }
         let rounds = ROUNDS.into_iter().filter(|it| it.0 == name);
         let is_open = |it: &Status| has_run(it) && it.run.as_ref().is_some_and(|it| !it.finished);
-        let is_under_way = self.order()?.iter().any(|it| is_open(&it.1));
+        let mut is_under_way = false;
+        for (machine, status) in self.order()?.iter().filter(|it| is_open(&it.1)) {
+            is_under_way = true;
+            if status.run.as_ref().is_some_and(|it| it.has_changes) {
+                self.check_run_takes_flags(machine, status, "resume", &[])?;
+            }
+        }
         for (round, until) in rounds.flat_map(|it| it.1).enumerate() {
             self.in_order(|status| {
                 let continues = round > 0 || self.command != name;
@@ -110,7 +108,7 @@ impl Hosts<'_> {
     fn in_order(&self, choose: impl Fn(&Status) -> Outcome<Option<Vec<String>>>) -> Outcome {
         for (machine, status) in self.order()? {
             if let Some(words) = choose(&status)? {
-                self.run_with(machine, &words, &self.shared)?;
+                self.run_without(machine, &words, &[])?;
             }
         }
         Ok(())

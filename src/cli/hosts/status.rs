@@ -22,6 +22,7 @@ pub(super) struct Run {
     #[serde(rename = "run")]
     pub id: String,
     pub runbook: String,
+    pub arguments: super::flags::RunArguments,
     running: bool,
     pub finished: bool,
     pub rolling_back: bool,

@@ -1,0 +1,217 @@
+//! The flags of a command on several machines. Each travels to every command there that has it.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::path::Path;
+
+use clap::parser::ValueSource;
+use clap::{ArgAction, ArgMatches, Command, CommandFactory};
+
+use crate::cli::args::parse_duration;
+use crate::cli::command::Cli;
+use crate::context::{GONE, Request};
+use crate::journal::State;
+use crate::runbook::Loaded;
+use crate::session::find_request;
+
+/// Flags that this process uses itself.
+const OWN: [&str; 6] = [
+    super::HOST,
+    "platform",
+    "keys-file",
+    "keys-command",
+    "keys-fd",
+    "ask-keys",
+];
+/// Flags that name the server and its runs.
+pub(super) const TARGET: [&str; 4] = ["unit", "container", "work-dir", "journal"];
+/// Flags about the move of the data, which the machines that join have no part in.
+pub(super) const OF_FIRST: [&str; 12] = [
+    "runbook",
+    "voters",
+    "from",
+    "until",
+    "max-outage",
+    "export",
+    "seal-key-file",
+    "vault",
+    "from-snapshot",
+    "cluster-id",
+    "repo",
+    "cluster-dir",
+];
+/// Flags that only answer questions. Without them a run asks.
+const ANSWERS: [&str; 2] = ["yes", "confirm-outage"];
+
+/// The values that a run was started with, by the names of their flags.
+pub(super) type RunArguments = BTreeMap<String, String>;
+
+/// A flag as it was given. One with several values counts once for each.
+pub(super) struct Flag {
+    name: String,
+    value: Option<String>,
+}
+
+impl fmt::Display for Flag {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "--{}", self.name)?;
+        self.value.iter().try_for_each(|it| write!(out, "={it}"))
+    }
+}
+
+impl Flag {
+    fn is_among(&self, arguments: &RunArguments) -> bool {
+        let Some(recorded) = arguments.get(&self.name) else {
+            return false;
+        };
+        self.value.as_ref().is_none_or(|given| match &*self.name {
+            "max-outage" => parse_duration(given) == parse_duration(recorded),
+            "runbook" => Path::new(recorded).ends_with(given.trim_start_matches("./")),
+            "to" => given.trim_start_matches('v') == recorded,
+            GONE => recorded.split(',').any(|it| it == given),
+            _ => given == recorded,
+        })
+    }
+}
+
+/// The given flags that are meant for the machines.
+pub(super) struct GivenFlags {
+    root: Command,
+    all: Vec<Flag>,
+}
+
+impl GivenFlags {
+    /// Reads the flags of the command with this name.
+    pub fn read(root: Command, name: &str, given: &ArgMatches) -> Self {
+        let mut all = Vec::new();
+        let command = root.find_subcommand(name).into_iter();
+        for arg in command.flat_map(Command::get_arguments) {
+            let id = arg.get_id().as_str();
+            let is_given = given.value_source(id) == Some(ValueSource::CommandLine);
+            let Some(long) = arg.get_long().filter(|it| is_given && !OWN.contains(it)) else {
+                continue;
+            };
+            let values = match arg.get_action() {
+                ArgAction::SetTrue => vec![None],
+                ArgAction::Count => vec![None; given.get_count(id).into()],
+                _ => {
+                    let values = given.get_raw(id).into_iter().flatten();
+                    values.map(|it| Some(it.to_string_lossy().into())).collect()
+                }
+            };
+            all.extend(values.into_iter().map(|value| Flag {
+                name: long.to_owned(),
+                value,
+            }));
+        }
+        Self { root, all }
+    }
+
+    /// Lists those with one of these names.
+    pub fn list_named(&self, names: &[&str]) -> Vec<String> {
+        let found = self.all.iter().filter(|it| names.contains(&&*it.name));
+        found.map(Flag::to_string).collect()
+    }
+
+    /// Lists those that a command has, but for the names in `except`.
+    pub fn list_for(&self, command: &str, except: &[&str]) -> Vec<String> {
+        let fits = |it: &&Flag| self.is_flag_of(command, it) && !except.contains(&&*it.name);
+        self.all.iter().filter(fits).map(Flag::to_string).collect()
+    }
+
+    /// Finds one that neither the command which continues a run has, nor the run itself.
+    pub fn find_lost(&self, command: &str, run: &RunArguments, except: &[&str]) -> Option<&Flag> {
+        self.all.iter().find(|it| {
+            let is_needless = ANSWERS.iter().chain(except).any(|name| *name == it.name);
+            !is_needless && !self.is_flag_of(command, it) && !it.is_among(run)
+        })
+    }
+
+    fn is_flag_of(&self, command: &str, flag: &Flag) -> bool {
+        let command = self.root.find_subcommand(command);
+        command.is_some_and(|it| has_flag(it, &flag.name))
+    }
+}
+
+fn has_flag(command: &Command, name: &str) -> bool {
+    let mut all = command.get_arguments();
+    all.any(|it| it.get_long() == Some(name))
+}
+
+/// Lists the arguments of a run, for the status of its machine.
+pub(in crate::cli) fn list_arguments(state: &State) -> Option<RunArguments> {
+    let (header, root) = (state.header()?, Cli::command());
+    let mut all = header.inputs.clone();
+    all.retain(|name, _| root.get_subcommands().any(|it| has_flag(it, name)));
+    let mut add = |name: &str, value: Option<_>| all.extend(value.map(|it| (name.to_owned(), it)));
+    match find_request(&header.inputs) {
+        Some(Request::Version(version)) => add("to", Some(version)),
+        Some(Request::Seal(_, named)) => add("seal", Some(named)),
+        Some(Request::Keys(_)) | None => {}
+    }
+    let runbook = &header.runbook;
+    let file = runbook.file.as_ref().map(|it| it.display().to_string());
+    add("runbook", file.or_else(|| Some(runbook.name.clone())));
+    let loaded = Loaded::recorded(runbook).ok();
+    add("voters", loaded.map(|it| it.runbook.replicas.to_string()));
+    let limit = state.max_outage();
+    add(
+        "max-outage",
+        limit.map(|it| format!("{}ms", it.as_millis())),
+    );
+    Some(all)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read(line: &str) -> GivenFlags {
+        let line = format!("baoctl {line} --host=a,b --keys-file=keys.json");
+        let matches = Cli::command()
+            .try_get_matches_from(line.split(' '))
+            .unwrap();
+        let (name, given) = matches.subcommand().unwrap();
+        GivenFlags::read(Cli::command(), name, given)
+    }
+
+    #[test]
+    fn limits_travel_with_the_consent_and_only_to_the_first_machine() {
+        let flags = read("migrate-raft --work-dir=/w --until=test-keys --max-outage=5s -y -vv");
+        assert_eq!(
+            flags.list_for("resume", &[]).join(" "),
+            "--work-dir=/w --until=test-keys --max-outage=5s --yes --verbose --verbose"
+        );
+        assert_eq!(
+            flags.list_for("join", &OF_FIRST).join(" "),
+            "--work-dir=/w --yes --verbose --verbose"
+        );
+    }
+
+    #[test]
+    fn flag_is_lost_unless_the_command_or_the_run_has_it() {
+        let run = [
+            ("to", "2.7.2"),
+            ("gone", "a,b"),
+            ("max-outage", "60000ms"),
+            ("runbook", "/root/own.yaml"),
+        ];
+        let run = run.map(|it| (it.0.to_owned(), it.1.to_owned())).into();
+        for (line, command, lost) in [
+            ("upgrade --to=v2.7.2", "resume", ""),
+            ("upgrade --to=2.7.3", "resume", "--to=2.7.3"),
+            ("upgrade --to=2.7.2 --image=a:b", "resume", "--image=a:b"),
+            ("repair --gone=b,c", "resume", "--gone=c"),
+            ("migrate-raft --runbook=./own.yaml", "resume", ""),
+            ("migrate-raft --dry-run", "resume", "--dry-run"),
+            ("migrate-raft --max-outage=1m --yes --json", "attach", ""),
+            ("migrate-raft --max-outage=5s", "attach", "--max-outage=5s"),
+            ("resume --until=backup", "attach", "--until=backup"),
+        ] {
+            let found = read(line)
+                .find_lost(command, &run, &[])
+                .map(Flag::to_string);
+            assert_eq!(found.unwrap_or_default(), lost, "{line}");
+        }
+    }
+}
