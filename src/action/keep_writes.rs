@@ -5,6 +5,7 @@
 
 mod checks;
 mod staging;
+mod stores;
 
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -12,15 +13,14 @@ use std::sync::{Arc, Mutex, PoisonError};
 use futures_util::future::try_join_all;
 use secrecy::SecretSlice;
 
-use self::checks::list_stores;
 use self::staging::{check_manifest, check_space, plan_staging};
+use self::stores::StoreSurvey;
 use super::prelude::*;
 use super::support::cluster::{await_active_member, rollback_label, start_majority};
 use super::support::cluster_copy::save_verified_snapshot;
 use super::support::release::keep_reconcilers_suspended;
 use super::support::run_files::{RETURNED_FILES, hash_run_file};
 use super::support::source::read_manifest;
-use super::support::source_cluster::save_newest_store;
 use super::support::trial::{TrialData, test_seal};
 use crate::files::remove_file;
 use crate::storage::{DigestList, SourceState};
@@ -66,14 +66,13 @@ impl KeepWrites {
     async fn replace_data(
         &self,
         ctx: &Context,
-        stores: &[String],
+        stores: &StoreSurvey,
         armed: &Armed,
     ) -> Result<Option<(String, usize)>> {
         for member in ctx.platform.members() {
             ctx.platform.stop_server(&member, armed).await?;
         }
-        let Some(newest) = save_newest_store(ctx, stores, &ctx.file(CLUSTER_SNAPSHOT)).await?
-        else {
+        let Some(newest) = stores.save_newest(ctx).await? else {
             return Ok(None);
         };
         let (staged, manifest) = (plan_staging(ctx)?, self.stage(ctx, armed).await?);
@@ -132,7 +131,7 @@ impl Action for KeepWrites {
 
     async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
         keep_reconcilers_suspended(ctx, &armed).await?;
-        let (mut stores, aside) = (list_stores(ctx).await?, name_old_data(ctx));
+        let (stores, aside) = (StoreSurvey::observe(ctx).await?, name_old_data(ctx));
         let replaced = self.replace_data(ctx, &stores, &armed).await;
         discard_copies(ctx, replaced.is_err().then_some(&armed)).await;
         if replaced.is_err() {
@@ -150,6 +149,7 @@ impl Action for KeepWrites {
         };
         // No member may take a write from now on. The newest store goes last, so that a process
         // which finds any store finds every write.
+        let mut stores = stores.with_files;
         stores.retain(|it| *it != newest);
         let (platform, label) = (&ctx.platform, rollback_label(ctx));
         let move_aside = |member| platform.move_raft_aside(member, &label, &armed);

@@ -1,8 +1,7 @@
 //! Refuses to keep writes, before anything stops, for the reasons that the trial does not find.
 
-use futures_util::future::try_join_all;
-
 use super::KeepWrites;
+use super::stores::StoreSurvey;
 use crate::action::prelude::*;
 use crate::action::support::cluster::list_unsealed_members;
 use crate::action::support::lost_writes::check_program_opens_source;
@@ -61,14 +60,23 @@ impl KeepWrites {
             voters <= ctx.platform.members().len(),
             "the release has more members than any run gave it, and their stores would not be read: remove those"
         );
-        let serves = is_serving(ctx).await? || list_unsealed_members(ctx).await?.len() > voters / 2;
+        let unsealed = list_unsealed_members(ctx).await?;
+        for member in &unsealed {
+            let id = ctx.node(member)?.seal_status().await?.cluster_id;
+            ensure!(
+                id.is_none_or(|it| it == source.cluster_id),
+                "{member} was initialised again and serves another cluster, whose writes would not be kept: save \
+                 what you need of it, and seal it"
+            );
+        }
+        let serves = is_serving(ctx).await? || unsealed.len() > voters / 2;
         if !serves && ctx.state.keeps_writes() {
             return Ok(false);
         }
-        ensure!(
-            list_stores(ctx).await?.len() >= voters || serves,
-            "a member has no Raft store, and may have had the last writes: unseal the others, or run `baoctl repair`"
-        );
+        let stores = StoreSurvey::observe(ctx).await?;
+        if !serves {
+            stores.check(ctx, voters).await?;
+        }
         if source.storage == StorageKind::File {
             check_other_files(ctx).await?;
         }
@@ -87,12 +95,4 @@ async fn check_other_files(ctx: &Context) -> Result<()> {
         );
     }
     Ok(())
-}
-
-/// Lists the members with Raft files. Each volume must answer: any member may lead at the end.
-pub(super) async fn list_stores(ctx: &Context) -> Result<Vec<String>> {
-    let members = ctx.platform.members();
-    let volumes = try_join_all(members.iter().map(|it| ctx.platform.volume(it))).await?;
-    let found = members.into_iter().zip(volumes);
-    Ok(found.filter(|it| it.1.raft_files).map(|it| it.0).collect())
 }

@@ -9,7 +9,7 @@ use baoctl::platform::prelude::*;
 use serde_json::{Value, json};
 
 use super::mounts::{add_sealed_namespace, static_seal};
-use super::{YES, clean_up, cluster, kill, run, write_during};
+use super::{YES, clean_up, cluster, kill, restart, run, write_during};
 use crate::behaviour::armed;
 use crate::exact::call;
 use crate::later_writes::{LaterWrites, NAMESPACES};
@@ -179,6 +179,73 @@ fn full_write_to_a_member_that_started_again_after_the_exchange_is_kept() {
     run(&target, &["rollback"]).expect_code(0);
     assert_back(&target);
     call(&target, "GET", "legacy/latest", &Value::Null);
+}
+
+/// Starts a member without its Raft files.
+fn restart_empty(target: &TestTarget, member: &str) {
+    kill(target, member);
+    wait(target.platform().move_raft_aside(member, "lost", &armed())).unwrap();
+    restart(target, member).unwrap();
+}
+
+#[test]
+fn full_stale_store_beside_empty_or_initialised_ones_is_not_taken_for_every_write() {
+    let (target, lost) = (cluster("3"), [FIRST, "openbao-1"]);
+    kill(&target, "openbao-2");
+    call(&target, "POST", "legacy/latest", &json!({"v": 1}));
+    let journal = fs::read(target.journal()).unwrap();
+    let refuse = |why| {
+        run(&target, &KEEP).expect_code(5).expect_words(&[why]);
+        assert!(journal == fs::read(target.journal()).unwrap());
+    };
+    kill(&target, lost[1]);
+    for member in lost {
+        restart_empty(&target, member);
+    }
+    refuse("may have been on openbao-0 and openbao-1");
+    for member in lost {
+        let shape = json!({"secret_shares": 1, "secret_threshold": 1});
+        let (code, keys) = target.ask("PUT", member, "sys/init", "", &shape);
+        assert_eq!(code, 200, "{keys}");
+        if member != FIRST {
+            target.send(
+                "PUT",
+                member,
+                "sys/unseal",
+                "",
+                &json!({"key": keys["keys"][0]}),
+            );
+        }
+    }
+    refuse("openbao-1 was initialised again");
+    kill(&target, lost[1]);
+    refuse("may have been on openbao-0 and openbao-1");
+
+    // With all stores it needs no leader.
+    for member in lost {
+        kill(&target, member);
+        wait(
+            target
+                .platform()
+                .return_raft_files(member, "lost", &armed()),
+        )
+        .unwrap();
+    }
+    run(&target, &KEEP).expect_code(0);
+    assert_back(&target);
+    call(&target, "GET", "legacy/latest", &Value::Null);
+}
+
+#[test]
+fn full_leader_has_every_write_beside_a_damaged_store() {
+    let target = cluster("3");
+    kill(&target, "openbao-2");
+    let store = target.work().join("nodes/openbao-2/data/vault.db");
+    fs::write(store, [7; 16384]).unwrap();
+    assert_no_loss(&target, || {
+        run(&target, &KEEP).expect_code(0);
+    });
+    assert_back(&target);
 }
 
 #[test]
