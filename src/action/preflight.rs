@@ -37,6 +37,7 @@ impl Action for Preflight {
                 Evidence::new(passed + &size.unwrap_or_default())
                     .with(&source)
                     .with_optional(ctx.find::<ExternalStorage>())
+                    .with_optional(ctx.find::<ConsulPrefix>())
                     .with(&ctx.platform.release().await?)
                     .with_optional(ctx.find::<CheckedCluster>())
                     .with_optional(checked.snapshot)

@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::Findings;
 use crate::bao::SealStatus;
-use crate::context::{Context, ExternalStorage, Fact, Result};
+use crate::context::{ConsulPrefix, Context, ExternalStorage, Fact, Result};
 use crate::platform;
 use crate::storage::SourceState;
 
@@ -15,6 +15,10 @@ const TRIED: [&str; 2] = ["consul", "postgresql"];
 pub(super) async fn observe(ctx: &Context) -> Result<()> {
     if let Some(name) = ctx.platform.release().await?.find_stanza("storage") {
         ctx.add_facts([(ExternalStorage::NAME.to_owned(), json!(name))].into());
+        if let Some(cluster) = ctx.platform.in_cluster().filter(|_| name == "consul") {
+            let prefix = ConsulPrefix::of(cluster.read_storage_path().await?.as_deref());
+            ctx.add_facts([(ConsulPrefix::NAME.to_owned(), json!(prefix))].into());
+        }
     }
     Ok(())
 }

@@ -2,7 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Context, Keys, Result, Source, ensure};
+use super::{Context, Keys, Result, Source, ensure, fact};
+use crate::journal::State;
+use crate::model::quote;
 use crate::storage::SourceState;
 
 /// The type of the source's external storage, for example `postgresql`.
@@ -13,18 +15,43 @@ pub(crate) struct ExternalStorage(pub(crate) String);
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct StorageLock {}
 
+/// The beginning of the source's keys in Consul, with its closing `/`. Empty at the top.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct ConsulPrefix(String);
+
+impl ConsulPrefix {
+    /// Completes the stanza's `path` as `NewConsulBackend` of Vault does.
+    pub(crate) fn of(path: Option<&str>) -> Self {
+        let path = path.unwrap_or("vault");
+        let path = format!("{}/", path.strip_suffix('/').unwrap_or(path));
+        Self(path.strip_prefix('/').unwrap_or(&path).to_owned())
+    }
+
+    /// Says how to delete the keys. Consul deletes by prefix: `vault` takes `vault-prod/` along.
+    fn describe_removal(&self) -> String {
+        // The command drops a leading `/`, and deletes all keys for an empty prefix.
+        if self.0.is_empty() || self.0.starts_with('/') {
+            return "delete its keys one by one: they have no prefix of their own".to_owned();
+        }
+        format!("run `consul kv delete -recurse {}`", quote(&self.0))
+    }
+}
+
 impl ExternalStorage {
     /// Says that the storage stays, and how to delete it.
-    pub(crate) fn describe_leftover(&self) -> String {
+    pub(crate) fn describe_leftover(&self, state: &State) -> String {
         let Self(name) = self;
-        let how = match name.as_str() {
-            "postgresql" => "`DROP TABLE` its `table` and `ha_table`",
-            "consul" => "`consul kv delete -recurse` its `path`",
+        let how = match (name.as_str(), fact::<ConsulPrefix>(state)) {
+            ("postgresql", _) => "`DROP TABLE` its `table` and `ha_table`",
+            ("consul", Some(prefix)) => &prefix.describe_removal(),
+            ("consul", None) => {
+                "run `consul kv delete -recurse PATH/` with its `path` and the closing `/`"
+            }
             _ => "delete what its stanza names",
         };
         format!(
-            "the old data in {name}, locked against servers: baoctl never deletes it. After `baoctl cleanup`, {how} \
-             (`baoctl docs other-storages`)"
+            "the old data in {name}, locked against servers: baoctl never deletes it. After `baoctl cleanup`, {how}. \
+             The lock goes with it (`baoctl docs other-storages`)"
         )
     }
 }
@@ -71,5 +98,22 @@ impl Context {
             "baoctl would stop {own} server(s), and sys/ha-status lists {all:?}. Stop the others, and wait 20 s"
         );
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn command_for_consul_names_only_the_keys_below_the_path() {
+        let advise = |path| ConsulPrefix::of(path).describe_removal();
+        for path in [None, Some("vault"), Some("vault/"), Some("/vault")] {
+            assert_eq!(advise(path), "run `consul kv delete -recurse vault/`");
+        }
+        assert!(advise(Some("a b/c")).ends_with(" 'a b/c/'`"));
+        for top in ["", "/", "//"] {
+            assert!(!advise(Some(top)).contains("-recurse"), "{top}");
+        }
     }
 }

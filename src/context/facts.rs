@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::addresses::{TestedAddresses, UsedAddresses};
-use super::external::{ExternalStorage, StorageLock};
+use super::external::{ConsulPrefix, ExternalStorage, StorageLock};
 use super::{
     Achievement, AutoSeal, AwaitedPromotion, CheckedCluster, ChosenStore, Diagnosis, Error,
     FormerImage, FormerShares, NewShares, RecoveredIndex, RestartFindings, Result, RetiredShares,
@@ -70,6 +70,7 @@ facts! {
     Source: "source" from "preflight",
     AutoSeal: "auto-seal" from "preflight",
     ExternalStorage: "external-storage" from "preflight",
+    ConsulPrefix: "consul-prefix" from "preflight",
     StorageLock: "storage-lock" from "write-migration-lock",
     AwaitedPromotion: "awaited-promotion" from "await-voters",
     Snapshot: "snapshot" from "preflight",

@@ -32,7 +32,7 @@ pub use configuration::{read_namespaces, read_tables};
 pub use error::{Error, Result};
 pub(crate) use error::{bail, ensure};
 pub use estimate::{EstimateBuilder, SLEEP, Timings};
-pub(crate) use external::{ExternalStorage, StorageLock};
+pub(crate) use external::{ConsulPrefix, ExternalStorage, StorageLock};
 pub use facts::*;
 pub use keys::{Keys, ROOT_TOKEN, UNSEAL_KEY, decode_share, read_shares};
 pub(crate) use member_health::{FALSE_LEADER, has_quorum, is_false_leader};

@@ -38,7 +38,7 @@ pub(super) const MIGRATE: SourceOperation = SourceOperation {
 };
 
 fn list_leftovers(state: &State) -> Vec<String> {
-    let external = fact::<ExternalStorage>(state).map(|it| it.describe_leftover());
+    let external = fact::<ExternalStorage>(state).map(|it| it.describe_leftover(state));
     let mut leftovers = vec![external.unwrap_or_else(|| source::describe_old_data(state))];
     leftovers.extend(super::request::suggest_next(state));
     leftovers

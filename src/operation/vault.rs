@@ -39,7 +39,7 @@ fn list_leftovers(state: &State) -> Vec<String> {
     let stopped = "the old server, stopped, with its data: `baoctl rollback` starts it again. \
                    Uninstall its release when you need no rollback";
     let all = [stopped].into_iter().chain(lasting_task(state));
-    let external = fact::<ExternalStorage>(state).map(|it| it.describe_leftover());
+    let external = fact::<ExternalStorage>(state).map(|it| it.describe_leftover(state));
     all.map(str::to_owned).chain(external).collect()
 }
 

@@ -56,6 +56,12 @@ impl StorageTask {
     }
 }
 
+/// Returns the `path` of a configuration's storage stanza, if it has one.
+pub(super) fn read_path(config: &str) -> Result<Option<String>> {
+    let body = Object::parse(config)?;
+    Ok(find_storage(&body)?.object.text("path").map(str::to_owned))
+}
+
 /// Refuses the output of a script that has not succeeded. `place` says where it ran.
 pub(super) fn check_output(output: &[u8], place: &str) -> Result<()> {
     let output = String::from_utf8_lossy(output);

@@ -223,6 +223,13 @@ pub trait ClusterRelease: Send + Sync {
     async fn has_same_seal(&self, _: &PreviousRelease) -> Result<bool> {
         Ok(false)
     }
+    /// Returns the `path` of the storage stanza, if it has one.
+    #[doc(hidden)]
+    async fn read_storage_path(&self) -> Result<Option<String>> {
+        Err(super::refused!(
+            "this platform cannot read the storage stanza"
+        ))
+    }
     /// Tries [`ReleaseControl::route_clients`] without changing anything.
     async fn try_route(&self, service: &str, to: &str) -> Result<()>;
     /// Lists the reconcilers that apply the unseal Secret, each with the commit that it has fetched.

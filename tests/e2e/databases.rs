@@ -84,6 +84,15 @@ impl Database {
         psql
     }
 
+    /// Runs a command line of `consul` on this server.
+    pub fn run_consul(&self, line: &str) -> String {
+        let mut shell = Command::new("sh");
+        shell.args(["-ec", &format!("{ROOT}/.cache/consul/1.7.3/bin/{line}")]);
+        shell.env("CONSUL_HTTP_ADDR", &self.address);
+        shell.env("CONSUL_HTTP_TOKEN", PASSWORD);
+        expect_success(&shell.output().unwrap(), line)
+    }
+
     pub fn query(&self, sql: &str) -> String {
         expect_success(&self.psql(sql).output().unwrap(), sql)
     }

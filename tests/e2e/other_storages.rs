@@ -70,7 +70,7 @@ pub fn full_vault_on_consul_moves_and_rolls_back() -> Figures {
     let database = Database::consul();
     let address = &database.address;
     let stanza = format!(
-        r#"storage "consul" {{ address = "{address}", path = "vault", token = "{PASSWORD}" }}"#
+        r#"storage "consul" {{ address = "{address}", path = "safe", token = "{PASSWORD}" }}"#
     );
     let manifest = render_vault()
         .replace("server -config", "server -config=/vault/audit/it -config")
@@ -88,7 +88,18 @@ pub fn full_vault_on_consul_moves_and_rolls_back() -> Figures {
     let migrate = ["migrate-vault", "--take-services"];
     refuse_password(&release, &migrate, &stanza, "ACL not found");
     let figures = move_with_client(&release, &migrate);
+    let report = release.run(&["report"]).expect(0).text;
     roll_back(&release, "consul", &["rollback", "--lose-writes"]);
+
+    // The printed command deletes the server's keys, and no others.
+    release.kubectl(&["delete", "statefulset", "vault", "--cascade=foreground"]);
+    database.run_consul("consul kv put safe-prod/key value");
+    let advice = report.split('`').find(|it| it.starts_with("consul kv"));
+    database.run_consul(advice.expect(&report));
+    assert_eq!(
+        database.run_consul("consul kv get -keys").trim(),
+        "safe-prod/"
+    );
     figures
 }
 

@@ -203,7 +203,7 @@ impl Action for RemoveSourceData {
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
         if let Some(storage) = ctx.find::<ExternalStorage>() {
-            let kept = storage.describe_leftover();
+            let kept = storage.describe_leftover(&ctx.state);
             // A cleanup shows only the actions that apply.
             ctx.note(Level::Info, format!("keep {kept}"));
             return Ok(Observation::NotApplicable(kept));

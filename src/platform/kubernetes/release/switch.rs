@@ -271,6 +271,10 @@ impl ClusterRelease for KubernetesPlatform {
         Ok(seal::have_same_seals(&before, &self.config_text().await?))
     }
 
+    async fn read_storage_path(&self) -> Result<Option<String>> {
+        crate::platform::external::read_path(&self.config_text().await?)
+    }
+
     async fn try_route(&self, service: &str, to: &str) -> Result<()> {
         self.select_member(service, Some(to), None).await
     }
