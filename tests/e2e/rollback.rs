@@ -68,7 +68,12 @@ pub fn full_operator_migrate_from_pebbledb() -> Figures {
     let clean = ["cleanup", "--grace", "0s"];
     release.run(&release.with_consent(&clean)).expect(0);
     release.verify();
-    assert_eq!(store(&release), "", "cleanup removes the store");
+    let left = store(&release);
+    assert!(
+        left.lines().count() == 1 && left.contains("moved-to-raft"),
+        "{left}"
+    );
+    release.run(&["check"]).expect(0);
     Figures {
         outage: Some(outage),
         client: None,

@@ -139,6 +139,8 @@ fn unit_with_an_unseal_script_gets_a_seal_new_keys_and_2_7_and_returns_from_it()
         0,
         &["remove-source-data", "latest.snap"],
     );
+    let old = host.shell("timeout 60 bao server -config=/root/file.hcl 2>&1 || true");
+    assert!(old.contains("Storage migration in progress"), "{old}");
     repair_old_file(&host, "file.hcl", "was set back to file storage");
     repair_old_file(&host, "raft.hcl", "no longer has the `static` seal");
     crate::assert_commands_ran();

@@ -59,7 +59,7 @@ fn cleanup_removes_exactly_what_its_dry_run_lists() {
     let list = target.run(&["cleanup", "--grace", "0s", "--dry-run"]);
     list.expect_code(0).expect_words(&[
         "files of the data directory",
-        "remove the entry core/migration",
+        "keep the migration lock core/_migration",
         "1 other files stay: core/notes.txt",
         "backup.tar",
         "nothing was changed",
@@ -86,7 +86,7 @@ fn cleanup_removes_exactly_what_its_dry_run_lists() {
         target.run(&CLEANUP).expect_code(0);
     }
     let left = beside_raft(&target);
-    assert_eq!(left.len(), 1, "{:?}", left.keys());
+    assert_eq!(left.len(), 2, "{:?}", left.keys());
     assert_eq!(left[&PathBuf::from("core/notes.txt")], b"mine");
     let run = target.work().join("run");
     for name in ["backup.tar", "final.tar", "final.snap", "final.manifest"] {
@@ -107,6 +107,36 @@ fn cleanup_removes_exactly_what_its_dry_run_lists() {
         .expect_words(&["remove-source-data", "a rollback is no longer possible"]);
     // A second cleanup succeeds too.
     target.run(&CLEANUP).expect_code(0);
+    crate::traps::assert_no_file_server_starts(&target);
+    target
+        .run(&["check"])
+        .expect_code(0)
+        .expect_words(&["the cluster is healthy"]);
+}
+
+/// Loses the Raft files of a cluster that is cleaned up, and restores it beside the migration lock.
+pub fn restore_beside_the_lock(target: &TestTarget) {
+    let (platform, snapshot) = (target.platform(), target.path("kept.snap"));
+    std::fs::copy(target.work().join("run/latest.snap"), &snapshot).unwrap();
+    target.run(&["repair", "--yes"]).expect_code(0);
+    for member in platform.members() {
+        wait(platform.kill_now(&member)).unwrap();
+        wait(platform.move_raft_aside(&member, "lost", &crate::behaviour::armed())).unwrap();
+    }
+    let restore = ["restore", snapshot.to_str().unwrap(), "--yes"];
+    target
+        .run(&[&restore, &CLEANUP[3..]].concat())
+        .expect_code(0);
+    target.run(&CLEANUP).expect_code(0);
+    target.assert_data(&target.leader());
+}
+
+#[test]
+fn full_migration_lock_outlasts_a_repair_and_a_restore() {
+    let target = TestTarget::migrated("finish");
+    target.run(&CLEANUP).expect_code(0);
+    restore_beside_the_lock(&target);
+    crate::traps::assert_no_file_server_starts(&target);
 }
 
 #[test]

@@ -45,7 +45,9 @@ fn kill_at(mut run: Running, fits: impl FnMut(&Value) -> bool) {
 /// Expects that a server on the store ends at once and changes nothing.
 #[track_caller]
 fn assert_no_server_starts_on(target: &TestTarget) {
-    let before = files(&store(target));
+    let mut before = files(&store(target));
+    // It creates that file before it reads any other.
+    before.entry(store(target).join("LOCK")).or_default();
     let config = target.path("by-hand.hcl");
     let text = format!(
         "storage \"pebbledb\" {{\n  path = \"{}\"\n}}\nlistener \"tcp\" {{\n  address = \"127.0.0.1:0\"\n  tls_disable = true\n}}\n",
@@ -133,8 +135,12 @@ fn full_pebbledb_source_survives_kills_rollback_and_a_second_migration() {
         .expect_code(0)
         .expect_words(&["files of the store"]);
     let node = target.work().join("nodes/openbao-0");
-    assert!(!store(&target).exists() && !node.join("laid-out").exists());
+    assert!(files(&store(&target)).len() == 1 && !node.join("laid-out").exists());
     target.assert_data(&target.leader());
+    assert_no_server_starts_on(&target);
+    target.run(&cleanup).expect_code(0);
+    crate::cleanup::restore_beside_the_lock(&target);
+    assert_no_server_starts_on(&target);
 }
 
 /// Counts the keys with this prefix.

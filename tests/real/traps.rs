@@ -189,7 +189,11 @@ fn temporary_cluster_has_the_shares_and_threshold_of_the_source() {
 /// The source starts again and writes after the final archive.
 #[test]
 fn migration_lock_keeps_a_file_server_from_starting() {
-    let target = TestTarget::until("switch", &[]);
+    assert_no_file_server_starts(&TestTarget::until("switch", &[]));
+}
+
+/// Expects that a server with the old storage stanza ends at once.
+pub fn assert_no_file_server_starts(target: &TestTarget) {
     let data = target.work().join("nodes/openbao-0/data");
     assert!(data.join("core/_migration").is_file());
     let config = target.path("file.hcl");

@@ -14,7 +14,10 @@ use crate::platform::{PEBBLEDB_LOCK, is_pebbledb_file};
 use crate::storage::key::{key_to_path, path_to_key, split};
 use crate::storage::{Digest, DigestList, SourceState};
 
-/// Removes the files as they were sealed, and the migration lock last.
+/// Removes the files as they were sealed.
+///
+/// The migration lock stays for good. Without it the old configuration would start an empty server,
+/// which a Job could initialise.
 pub struct RemoveSourceData;
 
 /// Files that a message names.
@@ -108,7 +111,7 @@ impl SourceFiles {
     }
 
     fn is_gone(&self) -> bool {
-        self.known.is_empty() && self.lock.is_none()
+        self.known.is_empty()
     }
 
     /// Describes the files to remove, and why they are known to be the source's.
@@ -194,8 +197,10 @@ impl Action for RemoveSourceData {
         if !files.known.is_empty() {
             calls.push(format!("{first}: remove {}", files.describe_known()));
         }
-        if files.lock.is_some() {
-            calls.push(format!("{first}: remove the entry {}", migration_lock::KEY));
+        if let Some(lock) = &files.lock {
+            calls.push(format!(
+                "{first}: keep the migration lock {lock}, so that the old configuration starts no empty server"
+            ));
         }
         calls.extend(Some(files.describe_kept()).filter(|kept| !kept.is_empty()));
         Ok(calls)
@@ -235,12 +240,11 @@ impl Action for RemoveSourceData {
             let manifest = SealedCopyFiles::of(ctx).manifest;
             blocking(move || list.save(&manifest)).await?;
         }
-        // The lock goes last: no server may start on a part of the data.
-        let platform = &ctx.platform;
-        for paths in [&files.known[..], files.lock.as_slice()] {
-            if !paths.is_empty() {
-                platform.remove_volume_files(&first, paths, &armed).await?;
-            }
+        if !files.is_gone() {
+            let platform = &ctx.platform;
+            platform
+                .remove_volume_files(&first, &files.known, &armed)
+                .await?;
         }
         let (count, kind, bytes) = (files.known.len(), files.kind, HumanBytes(files.bytes));
         let kept = files.describe_kept();

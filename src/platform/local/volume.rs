@@ -16,6 +16,7 @@ use crate::files::{self, file_error};
 use crate::journal::Armed;
 use crate::model::{Meter, SilentMeter};
 use crate::platform::external::StorageTask;
+use crate::platform::pebbledb::{LOCK, PEBBLEDB_LOCK};
 use crate::platform::{Result, StagedData, Volume, Volumes, bail};
 use crate::storage::{self, Digest, DigestList, SavedStore, SourceState, StoreVoter};
 
@@ -244,11 +245,12 @@ fn inspect(data: &Path) -> Result<Volume> {
         |name: &&String| !name.starts_with('_') && !is_foreign(name) && data.join(name).is_file();
     let other_files = names.iter().filter(is_other).cloned().collect();
     let is_data = |name: &String| name.starts_with('_') && !NOT_DATA.contains(&name.as_str());
+    let is_of_store = |name: &String| ![LOCK, PEBBLEDB_LOCK].contains(&name.as_str());
     let aside = names.iter().filter(|name| name.starts_with(ASIDE));
     Ok(Volume {
         exists: data.exists(),
         file_data: self::names(&data.join("core"))?.iter().any(is_data),
-        pebbledb_data: names.iter().any(|name| name == STORE),
+        pebbledb_data: self::names(&data.join(STORE))?.iter().any(is_of_store),
         raft_files: names.iter().any(|name| RAFT.contains(&name.as_str())),
         raft_aside: aside.cloned().collect(),
         other_files,

@@ -556,7 +556,10 @@ impl Lab {
         let mut world = self.world();
         world.tick();
         assert_eq!(world.violations, [""; 0]);
-        assert_eq!(data_dir::digests(&world.data).len(), 0);
+        let left: Vec<_> = data_dir::digests(&world.data).into_keys().collect();
+        // A source in another release has the lock on its own volume.
+        let lock = self.source.is_none().then_some("core/_migration");
+        assert_eq!(left, lock.as_slice());
         for name in MEMBERS {
             assert!(world.server(name).unwrap().open.is_some());
             assert_eq!(world.member(name).aside.len(), 0, "{name}");
