@@ -33,7 +33,7 @@ cat >/usr/local/bin/unseal-openbao <<'END'
 #!/bin/sh
 # Unseals the server if there is a key, as some installers do.
 [ -n "${BAO_UNSEAL_KEY:-}" ] || exit 0
-exec bao operator unseal -tls-skip-verify "$BAO_UNSEAL_KEY" >/dev/null
+exec bao operator unseal -address=https://127.0.0.1:8200 -tls-skip-verify "$BAO_UNSEAL_KEY" >/dev/null
 END
 chmod 755 /usr/local/bin/unseal-openbao
 cat >/etc/systemd/system/openbao.service <<'END'

@@ -179,7 +179,8 @@ impl Container {
     /// Runs a script, which must succeed, and returns its standard output.
     #[track_caller]
     pub fn shell(&self, script: &str) -> String {
-        let shell = ["podman", "exec", "--interactive", &self.0];
+        let address = "--env=BAO_ADDR=https://127.0.0.1:8200";
+        let shell = ["podman", "exec", "--interactive", address, &self.0];
         // A script may wait for something that never comes.
         run_with_input(
             &[&shell[..], &["timeout", "600", "sh", "-s"]].concat(),
