@@ -16,10 +16,8 @@ fn run(release: &Release, words: &[&str]) -> Value {
     release.run(words).expect(0).events.pop().unwrap()["backup"].take()
 }
 
-/// Sets up a schedule with the documented rights, after refusals that change nothing.
-pub fn schedule(release: &Release) {
-    let consent = [&SCHEDULE[..], &["--yes"]].concat();
-    release.run(&consent).expect(4);
+/// Gives the operator the documented rights for a schedule.
+pub fn grant_rights(release: &Release) {
     let resources = "--resource=cronjobs,serviceaccounts,persistentvolumeclaims";
     release.kubectl(&[
         "create",
@@ -30,6 +28,13 @@ pub fn schedule(release: &Release) {
     ]);
     let account = format!("--serviceaccount={}:baoctl", release.namespace);
     release.kubectl(&["create", "rolebinding", "backup", "--role=backup", &account]);
+}
+
+/// Sets up a schedule with the documented rights, after refusals that change nothing.
+pub fn schedule(release: &Release) {
+    let consent = [&SCHEDULE[..], &["--yes"]].concat();
+    release.run(&consent).expect(4);
+    grant_rights(release);
     release.run(&SCHEDULE).expect(3);
     release
         .run(&["backup", "--schedule=61 * * * *", "--yes"])

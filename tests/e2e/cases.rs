@@ -120,6 +120,7 @@ pub const SHARED: &[Case] = cases![
     other_storages::full_vault_on_consul_moves_and_rolls_back,
     vault::full_vault_moves_to_the_release_beside_it,
     vault::full_vault_on_raft_moves_to_the_release_beside_it,
+    released::full_released_schedule_runs_and_is_replaced,
     backup::full_schedule_with_tls_survives_kills_and_a_new_leader_and_goes_to_git,
     whole_way::file_storage_becomes_three_voters_on_2_7_whose_snapshot_restores,
 ];

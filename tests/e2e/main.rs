@@ -41,6 +41,7 @@ mod own_volume;
 mod platform;
 mod reading_client;
 mod release;
+mod released;
 mod repair;
 mod rescue;
 mod reseed;

@@ -59,7 +59,7 @@ pub struct Release {
     pub kind: Kind,
     pub namespace: String,
     pub token: String,
-    cluster_id: String,
+    pub cluster_id: String,
     /// Transit ciphertext of "hello".
     ciphertext: String,
     /// A token that is not root.

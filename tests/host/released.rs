@@ -91,3 +91,27 @@ fn full_released_join_resumes_rolls_back_and_cleans_up() {
         assert_serves(&first, "raft");
     }
 }
+
+#[test]
+fn full_released_timer_is_checked_and_replaced() {
+    let host = Container::start("released-timer", "bao-1", true);
+    unpack(&host, "a1a95bef-schedules/host");
+    host.shell(START);
+    host.shell(AWAIT_LEADER);
+    host.shell("systemctl daemon-reload; systemctl start baoctl-backup-openbao.timer");
+    crate::backup::baoctl(&host, "check", 0, &["timer last succeeded"]);
+    let login = || host.shell("cat /var/lib/baoctl-backup-*/secret-id");
+    let snapshots = || host.shell("ls /var/backups/openbao");
+    let before = (login(), snapshots());
+    crate::backup::baoctl(
+        &host,
+        "backup --schedule --keep=1 --yes",
+        0,
+        &["today's shares open"],
+    );
+    assert_eq!(login(), before.0);
+    // The new job counts the old one's snapshot as its own.
+    assert!(snapshots() != before.1 && snapshots().lines().count() == 1);
+    host.shell("test $(ls /etc/systemd/system/baoctl-*.timer | wc -l) = 1");
+    finish_and_clean_up(&host, "finished");
+}

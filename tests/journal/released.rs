@@ -57,6 +57,10 @@ fn released_runs_are_never_recorded_again() {
         hash_file(fixtures::CHAINS.as_ref()).unwrap(),
         "381263e7c182ec63eb4119f6e6e2a4101ea4edf27a6e855fb73a574966779c95"
     );
+    assert_eq!(
+        hash_file(fixtures::SCHEDULES.as_ref()).unwrap(),
+        "150143bab179e353aa645640331447298a5e87d7cc7228eedbe553b361e3baa2"
+    );
 }
 
 #[test]

@@ -26,6 +26,12 @@ pub const CHAINS: &str = concat!(
     "/tests/released/a1a95bef.tar.xz"
 );
 
+/// The archive with that release's schedules of backups: `a1a95bef-schedules/…`.
+pub const SCHEDULES: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/tests/released/a1a95bef-schedules.tar.xz"
+);
+
 /// Returns the files of a run as a tar; `name` is for example `scale.midway`.
 pub fn read(name: &str) -> Vec<u8> {
     read_file(&format!("{name}.tar"))
@@ -37,6 +43,7 @@ pub fn read_file(name: &str) -> Vec<u8> {
         Some(("565e4f8", name)) => (EARLIER, name),
         Some(("7e6908ac", name)) => (ROLLING, name),
         Some(("a1a95bef", name)) => (CHAINS, name),
+        Some(("a1a95bef-schedules", name)) => (SCHEDULES, name),
         _ => (ARCHIVE, name),
     };
     let output = Command::new("tar")

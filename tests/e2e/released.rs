@@ -1,0 +1,67 @@
+//! The schedule of a released version, continued by this one. See `tests/released/README.md`.
+
+#[path = "../released/mod.rs"]
+mod fixtures;
+
+use serde_json::{Value, json};
+
+use crate::backup::{await_next, fetch, grant_rights};
+use crate::figures::Figures;
+use crate::release::{PLAIN, Release};
+use crate::rolling::run;
+
+/// Creates the recorded login and objects, without what their cluster had added.
+fn apply_schedule(release: &Release) {
+    let read = |name| fixtures::read_file(&format!("a1a95bef-schedules/{name}"));
+    let login: Vec<(String, Value)> = serde_json::from_slice(&read("login.json")).unwrap();
+    for (path, mut body) in login {
+        body.as_object_mut().unwrap().remove("config");
+        release.api(&release.member(0)).put(&path, &body);
+    }
+    let text = String::from_utf8(read("objects.json")).unwrap();
+    let recorded = &text.split_once("\"scheduled-").unwrap().1[..8];
+    let text = text.replace(recorded, &release.cluster_id[..8]);
+    let mut list: Value = serde_json::from_str(&text).unwrap();
+    for object in list["items"].as_array_mut().unwrap() {
+        let old = object["metadata"].take();
+        object["metadata"] = json!({"name": old["name"], "labels": old["labels"]});
+        if let Some(Value::Object(spec)) = object.get_mut("spec") {
+            spec.remove("volumeName");
+        }
+    }
+    let file = release.directory.path().join("objects.json");
+    std::fs::write(&file, list.to_string()).unwrap();
+    let file = format!("--filename={}", file.display());
+    release.kubectl(&["apply", "--server-side", "--field-manager=baoctl", &file]);
+}
+
+pub fn full_released_schedule_runs_and_is_replaced() -> Figures {
+    let release = Release::install("released-schedule", PLAIN);
+    run(
+        &release,
+        &[
+            "migrate-raft",
+            "--runbook=migrate-raft-direct",
+            "--voters=1",
+        ],
+    );
+    apply_schedule(&release);
+    await_next(&release);
+    let health = release.run(&["check", "--json"]).expect(0).text;
+    assert!(health.contains("raft-backup last succeeded"), "{health}");
+    let list = || {
+        release.kubectl(&[
+            "get",
+            "cronjob,pvc,sa",
+            "-ojsonpath={.items[*].metadata.uid}",
+        ])
+    };
+    let (objects, snapshot) = (list(), fetch(&release));
+    grant_rights(&release);
+    release
+        .run(&["backup", "--schedule=yearly", "--yes"])
+        .expect(0);
+    assert_eq!(list(), objects);
+    assert!(fetch(&release) > snapshot);
+    Figures::default()
+}
