@@ -4,6 +4,7 @@
 //! starts or resumes what is missing, in order. It keeps nothing, so it can be killed and started again.
 
 mod flags;
+mod reads;
 mod repair;
 mod rolling;
 mod ssh;
@@ -128,6 +129,9 @@ pub(super) async fn run(matches: ArgMatches, root: clap::Command) -> Result<Exit
     for machine in &hosts.machines {
         machine.install()?;
     }
+    if name == "migrate-raft" {
+        hosts.choose_reads().await?;
+    }
     let rolling = hosts.find_rolling()?;
     let outcome = match name {
         "repair" | "resume" if rolling == Some("repair") => hosts.repair(given),
@@ -235,7 +239,7 @@ impl Hosts<'_> {
         if self.machines.len() == 1 {
             return Ok(());
         }
-        let mut join = join_command(first, &self.machines[0])?;
+        let mut join = self.plan_join(first)?;
         if !self.is_dry_run() {
             join.push(DRY_RUN.to_owned());
         }
@@ -282,7 +286,7 @@ impl Hosts<'_> {
             // `--until` may have ended it.
             return Ok(());
         }
-        let join = join_command(&leader, first)?;
+        let join = self.plan_join(&leader)?;
         for machine in &self.machines[1..] {
             let status = self.status(machine)?;
             if status.next() == Next::Nothing && status.cluster_id() != leader.cluster_id() {

@@ -13,6 +13,7 @@ use crate::engine::{ExecutionPlan, fact};
 use crate::journal::{self, State};
 use crate::model::Mode;
 use crate::platform::kubernetes;
+use crate::platform::standbys::forwards_reads;
 use crate::runbook::Loaded;
 use crate::session::{
     Exit, KEEP, MemberStatus, OpenTarget, Result, STOPPED, blocks_new_run, describe_max_outage,
@@ -86,7 +87,7 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
     };
     let status = show_long_work("ask each member", observe).await;
     if args.json {
-        print_json(&target, &status);
+        print_json(&target, &status).await;
     } else {
         print_text(&target, &status);
         if chain.runs.len() > 1 {
@@ -270,7 +271,7 @@ fn print_text(target: &OpenTarget, status: &Status) {
     }
 }
 
-fn print_json(target: &OpenTarget, status: &Status) {
+async fn print_json(target: &OpenTarget, status: &Status) {
     let run = status.state.as_ref().and_then(|state| {
         let header = state.header()?;
         let outage = measure_outage(state, &status.members);
@@ -294,6 +295,7 @@ fn print_json(target: &OpenTarget, status: &Status) {
     let members = status.members.iter().map(|it| {
         json!({"member": it.member, "process": it.process, "role": it.role, "seal_status": it.seal_status})
     });
+    let consistent_reads = forwards_reads(target.platform.as_ref()).await.ok();
     let address = target.platform.cluster_address();
     ui::print_json(&json!({
         "version": 1,
@@ -302,6 +304,7 @@ fn print_json(target: &OpenTarget, status: &Status) {
         "journal_error": status.journal_error,
         "locked_by": status.locked_by,
         "members": members.collect::<Vec<_>>(),
+        "consistent_reads": consistent_reads,
         "cluster_address": address.as_ref().ok(),
         "cluster_address_error": address.as_ref().err().map(ToString::to_string),
     }));

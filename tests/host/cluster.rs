@@ -133,7 +133,7 @@ impl Machines {
     }
 
     /// Returns configuration and data directory of each machine.
-    fn observe(&self) -> Vec<(String, String)> {
+    pub fn observe(&self) -> Vec<(String, String)> {
         let machines = self.machines.iter();
         let observe = |it: &Container| (it.shell(CONFIGURATION), it.shell(DATA));
         machines.map(observe).collect()
@@ -160,7 +160,7 @@ impl Machines {
 
     /// Rolls all machines back, and compares them with what they were.
     #[track_caller]
-    fn roll_back(&self, before: &[(String, String)]) {
+    pub fn roll_back(&self, before: &[(String, String)]) {
         self.baoctl(&["rollback", "--lose-writes"]);
         assert_serves(&self.machines[0], "file");
         assert_old_data_is_whole(&self.machines[0]);

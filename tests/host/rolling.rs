@@ -149,8 +149,6 @@ fn unit_with_an_unseal_script_gets_a_seal_new_keys_and_2_7_and_returns_from_it()
 #[test]
 fn full_three_machines_get_a_seal_and_2_7_with_the_leader_last() {
     let all = Machines::start();
-    let seal = all.own.path().join("seal.hcl");
-    std::fs::write(&seal, STATIC).unwrap();
     all.baoctl(&["migrate-raft"]);
     let standby = &all.machines[2];
     backup::baoctl(
@@ -159,7 +157,44 @@ fn full_three_machines_get_a_seal_and_2_7_with_the_leader_last() {
         0,
         &["today's shares open"],
     );
+    change_seal_and_version(&all);
+}
 
+#[test]
+fn full_three_machines_with_consistent_reads_return_and_get_a_schedule_a_seal_and_2_7() {
+    let all = Machines::start();
+    let before = all.observe();
+    let migrate = ["migrate-raft", "--consistent-reads"];
+    all.baoctl(&migrate);
+    all.roll_back(&before);
+
+    all.baoctl(&[&migrate[..], &["--until=test-keys"]].concat());
+    let said = all.baoctl(&["resume"]);
+    assert_eq!(said.matches("none different").count(), 2, "{said}");
+    let (leader, standby) = (&all.machines[0], &all.machines[2]);
+    backup::baoctl(standby, "backup /root/own", 5, &["leader's machine"]);
+    backup::baoctl(
+        standby,
+        "backup --schedule --yes",
+        0,
+        &["only while it leads"],
+    );
+    backup::baoctl(
+        leader,
+        "backup --schedule --yes",
+        0,
+        &["today's shares open"],
+    );
+    let said = all.baoctl(&["check"]);
+    assert_eq!(said.matches("standbys forward reads").count(), 2, "{said}");
+    assert_eq!(said.matches("left the snapshot").count(), 1, "{said}");
+    all.baoctl(&["repair"]);
+    change_seal_and_version(&all);
+}
+
+fn change_seal_and_version(all: &Machines) {
+    let seal = all.own.path().join("seal.hcl");
+    std::fs::write(&seal, STATIC).unwrap();
     all.machines.iter().for_each(remove_hook);
     all.machines.iter().for_each(add_seal_key);
     let migrate = ["migrate-seal", "--seal", seal.to_str().unwrap()];

@@ -107,6 +107,12 @@ impl GivenFlags {
         Self { root, all }
     }
 
+    /// Adds a flag without a value, as if it had been given.
+    pub fn add(&mut self, name: &str) {
+        let name = name.to_owned();
+        self.all.push(Flag { name, value: None });
+    }
+
     /// Lists those with one of these names.
     pub fn list_named(&self, names: &[&str]) -> Vec<String> {
         let found = self.all.iter().filter(|it| names.contains(&&*it.name));
