@@ -74,6 +74,7 @@ pub use spec::{
     ADD_MEMBERS, ActionSpec, DeclaredImpact, JOIN_CLUSTER, Key, Members, RollTo, STOP_SOURCE,
     STORE_KEYS,
 };
+pub(crate) use support::majority::ask_all;
 pub(crate) use support::previous_release;
 pub(crate) use support::{credentials, last_writes, mounts, rollback_trial};
 pub use support::{live_copy::copy_live_data, lost_writes, program::OUTPUT_DIRECTORY};

@@ -97,6 +97,24 @@ impl Error {
         }
     }
 
+    /// True for the answers of a deposed leader, and of a standby that knows no leader yet.
+    pub(crate) const fn is_between_leaders(&self) -> bool {
+        matches!(self.status(), Some(500 | 503)) || matches!(self, Self::Redirected { .. })
+    }
+
+    /// Returns the name of the node that was called.
+    pub(crate) fn node(&self) -> Option<&str> {
+        match self {
+            Self::Unreachable { node, .. }
+            | Self::Timeout { node, .. }
+            | Self::Broken { node, .. }
+            | Self::Status { node, .. }
+            | Self::Redirected { node, .. }
+            | Self::Malformed { node, .. } => Some(node),
+            Self::File(_) => None,
+        }
+    }
+
     /// Returns the HTTP status, if the server answered.
     pub const fn status(&self) -> Option<u16> {
         match self {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::election::outlast_election;
 use super::execution_plan::StepAction;
 use super::replicate::IntentKind;
 use super::run::{Engine, StepOutcome};
@@ -119,7 +120,16 @@ impl Engine {
             self.record_failure(action, &source)?;
             self.cancel_cutover(action, &ctx).await?;
             ctx = self.context(action);
-            if attempt == TRIES || !self.can_retry(action, &ctx, &source).await {
+            let is_own = !action.inner.is_foreign();
+            let was_election = is_own
+                && tokio::select! {
+                    biased;
+                    found = Box::pin(outlast_election(&ctx, &source, attempt)) => found,
+                    _ = self.interrupt.wait(1) => false,
+                    _ = self.wait_for_limit() => false,
+                };
+            let has_tries = was_election || attempt < TRIES;
+            if !has_tries || !self.can_retry(action, &ctx, &source, was_election).await {
                 return Err(action.failed(source));
             }
             self.show_retry(action, attempt, &source);
@@ -165,15 +175,21 @@ impl Engine {
 
     /// True when a failed action may be tried again, beginning with an observation.
     ///
-    /// That is so after a transient failure, when the Kubernetes API was away, or when the leftovers
-    /// of the try are safe to clear.
-    async fn can_retry(&self, action: &StepAction, ctx: &Context, source: &context::Error) -> bool {
+    /// That is so after a transient failure or an election, when the Kubernetes API was away, or
+    /// when the leftovers of the try are safe to clear.
+    async fn can_retry(
+        &self,
+        action: &StepAction,
+        ctx: &Context,
+        source: &context::Error,
+        was_election: bool,
+    ) -> bool {
         let was_api_away = ctx.outlast_api_failure().await;
-        let is_transient = was_api_away || source.is_transient();
+        let is_transient = was_api_away || was_election || source.is_transient();
         match action.impact {
             Impact::Read | Impact::Change | Impact::Outage => is_transient,
             // Nothing was done: leftovers are not of this try.
-            Impact::Once if matches!(source, context::Error::Refused { .. }) => was_api_away,
+            Impact::Once if matches!(source, context::Error::Refused { .. }) => is_transient,
             Impact::Once => {
                 if source.may_have_effect() && !was_api_away {
                     // A call on its way could still arrive.
@@ -202,7 +218,7 @@ impl Engine {
         .await
     }
 
-    /// Repeats a call after transient failures. This number of signals stops it.
+    /// Repeats a call after transient failures and elections. This number of signals stops it.
     ///
     /// Tries while the Kubernetes API is away do not count.
     pub(super) async fn retry<T>(
@@ -215,20 +231,25 @@ impl Engine {
         loop {
             let ask = async {
                 let answer = call().await;
-                let is_transient =
-                    matches!(&answer, Err(Error::Action { source, .. }) if source.is_transient());
-                (answer, is_transient && self.ctx.outlast_api_failure().await)
+                let Err(Error::Action { source, .. }) = &answer else {
+                    return (answer, false, false);
+                };
+                let was_api_away = source.is_transient() && self.ctx.outlast_api_failure().await;
+                let ctx = self.context(action);
+                let repeats = was_api_away
+                    || source.is_transient() && attempt < TRIES
+                    || !action.inner.is_foreign()
+                        && Box::pin(outlast_election(&ctx, source, attempt)).await;
+                (answer, repeats, was_api_away)
             };
-            let (answer, was_api_away) = tokio::select! {
+            let (answer, repeats, was_api_away) = tokio::select! {
                 answer = ask => answer,
                 signal = self.interrupt.wait(signals) => {
                     return Err(Error::interrupted(signal, signals > 1));
                 }
             };
             match answer {
-                Err(Error::Action { source, .. })
-                    if was_api_away || source.is_transient() && attempt < TRIES =>
-                {
+                Err(Error::Action { source, .. }) if repeats => {
                     self.show_retry(action, attempt, &source);
                     attempt += u32::from(!was_api_away);
                     tokio::time::sleep(Duration::from_secs(1)).await;
@@ -254,19 +275,18 @@ impl Engine {
             })
         };
         let what = format!("the effect of {}", action.kind);
-        let observed = tokio::select! {
-            observed = after.wait_for(&what, EFFECT_LIMIT, Duration::from_secs(1), observe) => observed,
-            // The action has acted: the first signal does not stop it.
-            signal = self.interrupt.wait(2) => return Err(Error::interrupted(signal, true)),
-        };
-        let found = match observed {
-            Ok(Observation::Done(_) | Observation::NotApplicable(_)) => return Ok(()),
-            Ok(Observation::Conflict(why) | Observation::Redo(why)) => why,
+        let pause = Duration::from_secs(1);
+        let wait = async || match after.wait_for(&what, EFFECT_LIMIT, pause, &observe).await {
             Err(context::Error::Stuck { what: awaited, .. }) if awaited == what => {
-                action.inner.explain_missing_effect().to_owned()
+                Ok(Observation::Pending)
             }
-            Ok(Observation::Pending) => action.inner.explain_missing_effect().to_owned(),
-            Err(source) => return Err(action.failed(source)),
+            observed => observed.map_err(|source| action.failed(source)),
+        };
+        // The action has acted: the first signal does not stop it.
+        let found = match self.retry(action, 2, wait).await? {
+            Observation::Done(_) | Observation::NotApplicable(_) => return Ok(()),
+            Observation::Conflict(why) | Observation::Redo(why) => why,
+            Observation::Pending => action.inner.explain_missing_effect().to_owned(),
         };
         let (step, kind) = action.names();
         Err(Error::EffectMissing { step, kind, found })

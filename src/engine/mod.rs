@@ -6,6 +6,7 @@ mod check_rollback;
 mod cleanup;
 mod confirm;
 mod describe_plan;
+mod election;
 mod error;
 mod execution_plan;
 mod interrupt;

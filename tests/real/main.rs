@@ -12,6 +12,7 @@ mod backup;
 mod behaviour;
 mod cleanup;
 mod direct;
+mod elections;
 mod exact;
 mod faults;
 mod health;

@@ -383,10 +383,9 @@ impl Running {
 }
 
 pub fn signal(pid: i32, number: i32) {
-    let status = Command::new("kill")
-        .args([format!("-{number}"), pid.to_string()])
-        .status();
-    assert!(status.unwrap().success(), "kill -{number} {pid}");
+    use rustix::process::{Pid, Signal, kill_process};
+    let signal = Signal::from_named_raw(number).unwrap();
+    kill_process(Pid::from_raw(pid).unwrap(), signal).unwrap();
 }
 
 /// Runs a future of the library.

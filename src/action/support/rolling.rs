@@ -15,7 +15,7 @@ use super::opening::check_shares_are_valid;
 use super::voters::await_applied_index;
 use crate::action::prelude::*;
 use crate::action::{JOIN_CLUSTER, RollTo};
-use crate::bao::{self, Node};
+use crate::bao::Node;
 use crate::files::{read_if_exists, remove_file, write_private};
 use crate::platform::ServerChange;
 
@@ -129,7 +129,7 @@ pub async fn read_voters(ctx: &Context, node: &dyn Node) -> Result<Vec<Value>> {
     let token = Keys::find_old(ctx).await?.token;
     let observe = async || {
         let state = match node.read(&token, "sys/storage/raft/autopilot/state").await {
-            Err(error) if is_between_leaders(&error) => {
+            Err(error) if error.is_between_leaders() => {
                 return Ok(Readiness::NotYet(error.to_string()));
             }
             read => read?.unwrap_or_default(),
@@ -141,11 +141,6 @@ pub async fn read_voters(ctx: &Context, node: &dyn Node) -> Result<Vec<Value>> {
     };
     ctx.wait_for("the state of the voters", LIMIT, PAUSE, observe)
         .await
-}
-
-/// True for the answer of a member that cannot forward to a leader yet.
-fn is_between_leaders(error: &bao::Error) -> bool {
-    matches!(error.status(), Some(500 | 503)) || matches!(error, bao::Error::Redirected { .. })
 }
 
 /// Waits until these members have applied a new write. Returns the spokesman and its Raft index.
@@ -162,7 +157,7 @@ pub async fn await_write(
             return Ok(Readiness::Ready(node));
         }
         match node.write_probe(token, armed).await {
-            Err(error) if is_between_leaders(&error) => Ok(Readiness::NotYet(error.to_string())),
+            Err(error) if error.is_between_leaders() => Ok(Readiness::NotYet(error.to_string())),
             written => Ok(written.map(|()| Readiness::Ready(node))?),
         }
     };
