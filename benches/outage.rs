@@ -45,7 +45,7 @@ struct Outage {
 
 fn main() {
     let setting = |name: &str, default: &str| std::env::var(name).unwrap_or(default.to_owned());
-    let runs: u32 = setting("RUNS", "3").parse().expect("RUNS is a number");
+    let runs: u32 = setting("RUNS", "5").parse().expect("RUNS is a number");
     let is_big = std::env::var_os("BIG").is_some();
     let sizes = setting(
         "ENTRIES",
@@ -77,6 +77,7 @@ fn main() {
         for book in of.keys().copied().filter(|it| *it != BASELINE) {
             let limit = match (book, entries) {
                 (DIRECT, "5000") => Some(0.3),
+                ("migrate-raft", "5000") => Some(3.3),
                 (DIRECT, "100000") => Some(0.1),
                 ("migrate-raft-fast", "100000") => Some(0.5),
                 _ => None,

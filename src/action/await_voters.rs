@@ -68,7 +68,7 @@ impl Action for AwaitVoters {
             observe_voters(ctx, self.voters).await
         };
         let what = count_voters(self.voters);
-        let (limit, pause) = (Duration::from_mins(3), Duration::from_millis(250));
+        let (limit, pause) = (Duration::from_mins(3), Duration::from_millis(100));
         let evidence = ctx.wait_for(&what, limit, pause, &observe).await?;
         // Other runs do that when they compare the entries. A reseed has none to compare.
         if ctx.has_action("abandon-data") && voters == ctx.platform.members() {

@@ -11,8 +11,8 @@ use super::support::keys::{check_old_key_is_stashed, current_keys};
 /// See [`super::ActionSpec::Join`].
 pub struct Join;
 
-/// Seconds until the followers have found their leader, as measured.
-const SECONDS: f64 = 2.0;
+/// Seconds until the followers have found their leader, as measured: they ask every 2 s.
+const SECONDS: f64 = 1.5;
 /// Time in which a follower repeats its join twice. A log line may be older than a repair.
 const TWO_JOINS: Duration = Duration::from_secs(5);
 /// Lines at the end of a log that cover one attempt to join.

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use super::prelude::*;
 use super::support::cluster::{
-    await_active_member, await_status, reset_cluster, start_members, voter_processes,
+    active_member, await_active_member, await_status, reset_cluster, start_members, voter_processes,
 };
 use super::support::majority::ask_all;
 use super::support::parity::exact::check_converted_snapshot;
@@ -35,6 +35,8 @@ enum ClusterState {
     Temporary,
     /// A restore may be running: some voters have sealed themselves, none was restarted.
     Sealing(String),
+    /// Some voters are sealed, and the others have a leader on the temporary data.
+    Split(String),
     /// A majority took the data, and the others have not yet: `absent` lists those, too.
     Majority(RestoredVoters),
     /// Every voter that was present took the data.
@@ -140,9 +142,29 @@ async fn observe_cluster(ctx: &Context) -> Result<ClusterState> {
         ClusterState::Broken(describe())
     } else if sealed.is_empty() {
         ClusterState::Temporary
+    } else if has_temporary_leader(ctx).await? {
+        ClusterState::Split(describe())
     } else {
         ClusterState::Sealing(describe())
     })
+}
+
+/// True if a leader accepts the temporary token. One that restores answers nothing until it is sealed.
+async fn has_temporary_leader(ctx: &Context) -> Result<bool> {
+    let Some((leader, keys)) = active_member(ctx)
+        .await?
+        .zip(Keys::find_temporary(ctx).await?)
+    else {
+        return Ok(false);
+    };
+    Ok(ctx.node(&leader)?.lookup_self(&keys.token).await.is_ok())
+}
+
+/// True if the only voter has the data, and this run may have stopped it.
+///
+/// One of several that is down joins again later, like one that missed the restore.
+fn is_restarting_only_voter(ctx: &Context) -> Result<bool> {
+    Ok(ctx.state.is_restore_received() && ctx.fact::<VoterProcesses>()?.instances.len() <= 1)
 }
 
 /// Prolongs a limit for data that took long in the trial restore.
@@ -201,8 +223,7 @@ impl Action for Restore {
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
-        if ctx.state.is_restore_received() && ctx.platform.instance(&ctx.first()?).await?.is_none()
-        {
+        if is_restarting_only_voter(ctx)? && ctx.platform.instance(&ctx.first()?).await?.is_none() {
             return Ok(Observation::Pending);
         }
         let is_sent = ctx.has_sent_data();
@@ -215,7 +236,10 @@ impl Action for Restore {
             ClusterState::Temporary => return Ok(Observation::Pending),
             ClusterState::Foreign(why) => return Ok(Observation::Conflict(why)),
             // Before the restore is sent, the checks of `apply` decide.
-            ClusterState::Sealing(_) | ClusterState::Majority(_) | ClusterState::Restored(_)
+            ClusterState::Sealing(_)
+            | ClusterState::Split(_)
+            | ClusterState::Majority(_)
+            | ClusterState::Restored(_)
                 if !is_sent =>
             {
                 return Ok(Observation::Pending);
@@ -238,7 +262,9 @@ impl Action for Restore {
                     "a voter restarted or stopped before the restore, and would miss it ({seen})"
                 )
             }
-            ClusterState::Broken(seen) | ClusterState::Sealing(seen) => format!(
+            ClusterState::Broken(seen)
+            | ClusterState::Split(seen)
+            | ClusterState::Sealing(seen) => format!(
                 "the restore did not reach every voter ({seen}): an unseal now would serve an \
                  empty cluster"
             ),
@@ -253,18 +279,14 @@ impl Action for Restore {
     fn estimate(&self, estimate: &mut EstimateBuilder) {
         let timings = estimate.timings;
         let work = (timings.restore - SLEEP).max(0.0);
-        let server = if estimate.members == 1 {
-            work + timings.start
-        } else {
-            // The followers get the data from the leader once it has it.
-            2.0 * work + SLEEP
-        };
-        estimate.add(server, 0.0);
+        // The followers get the data from the leader once it has it.
+        let rounds = if estimate.members == 1 { 1.0 } else { 2.0 };
+        estimate.add(rounds * work + timings.start, 0.0);
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
         let first = ctx.first()?;
-        if ctx.state.is_restore_received() {
+        if is_restarting_only_voter(ctx)? {
             start_members(ctx, std::slice::from_ref(&first), &armed).await?;
             return Ok(await_restarted_voter(ctx, &first).await?.into());
         }
@@ -293,16 +315,10 @@ async fn send_snapshot(ctx: &Context, copied: &SealedCopy, armed: &Armed) -> Res
     let what = "the temporary cluster to be ready";
     let pause = Duration::from_millis(200);
     let (leader, token) = ctx.wait_for(what, REACTION, pause, check).await?;
-    // A single voter may be restarted as soon as it has the data. With others that would leave
-    // them on the temporary data.
-    let is_single = ctx.running().await?.len() == 1;
+    let voters: VoterProcesses = ctx.fact()?;
     let node = ctx.node(&leader)?;
     let snapshot = SealedCopyFiles::of(ctx).snapshot;
-    let lines = if is_single {
-        count_restored_lines(ctx, &leader).await
-    } else {
-        0
-    };
+    let lines = count_restored_lines(ctx, &leader).await;
     let sent = node.restore_snapshot(&token, &snapshot, ctx.meter.as_ref(), armed);
     if let Err(error) = sent.await {
         // After an error response the node is unchanged: the next attempt checks it again.
@@ -312,21 +328,26 @@ async fn send_snapshot(ctx: &Context, copied: &SealedCopy, armed: &Armed) -> Res
         let message = format!("{error}. Checking if the restore took effect");
         ctx.note(Level::Warn, message);
     }
-    if is_single {
-        // The server answers nothing while it sleeps, and its log tells more.
-        tokio::select! {
-            restored = await_sealed_voters(ctx, &leader) => return Ok(evidence(&restored?)),
-            () = await_restored_line(ctx, &leader, lines) => {}
+    // The leader answers nothing while it sleeps, and its log tells more. A restart ends the sleep,
+    // but would leave a follower that has not sealed itself on the temporary data.
+    let received = async {
+        await_restored_line(ctx, &leader, lines).await;
+        while !matches!(are_followers_sealed(ctx, &voters, &leader).await, Ok(true)) {
+            tokio::time::sleep(Duration::from_millis(50)).await;
         }
-        ctx.mark(Mark::RestoreReceived).await?;
-        let ctx = &ctx.with_mark(Mark::RestoreReceived);
-        match ctx.platform.force_restart(&leader, armed).await {
-            Ok(true) => return await_restarted_voter(ctx, &leader).await,
-            Err(error) if !error.is_transient() => return Err(error.into()),
-            // The server seals itself all the same.
-            Ok(false) | Err(_) => {}
-        }
-        return Ok(evidence(&await_sealed_voters(ctx, &leader).await?));
+    };
+    tokio::select! {
+        biased;
+        restored = await_sealed_voters(ctx, &leader) => return Ok(evidence(&restored?)),
+        () = received => {}
+    }
+    ctx.mark(Mark::RestoreReceived).await?;
+    let ctx = &ctx.with_mark(Mark::RestoreReceived);
+    match ctx.platform.force_restart(&leader, armed).await {
+        Ok(true) => return await_restarted_voter(ctx, &leader).await,
+        Err(error) if !error.is_transient() => return Err(error.into()),
+        // The server seals itself all the same.
+        Ok(false) | Err(_) => {}
     }
     Ok(evidence(&await_sealed_voters(ctx, &leader).await?))
 }
@@ -357,7 +378,9 @@ async fn await_sealed_voters(ctx: &Context, leader: &str) -> Result<RestoredVote
             ClusterState::Restored(RestoredVoters { absent, .. }) => {
                 format!("{} restarted or stopped", join_or_none(&absent))
             }
-            ClusterState::Broken(seen) | ClusterState::Foreign(seen) => seen,
+            ClusterState::Broken(seen)
+            | ClusterState::Split(seen)
+            | ClusterState::Foreign(seen) => seen,
         };
         Err(Error::Stuck {
             what: what.to_owned(),
@@ -368,6 +391,20 @@ async fn await_sealed_voters(ctx: &Context, leader: &str) -> Result<RestoredVote
     let pause = Duration::from_millis(100);
     let limit = prolong(ctx, SEALING);
     ctx.wait_for(what, limit, pause, observe).await
+}
+
+/// True if all voters but the leader have sealed themselves. A restart would seal one, too.
+async fn are_followers_sealed(
+    ctx: &Context,
+    voters: &VoterProcesses,
+    leader: &str,
+) -> Result<bool> {
+    for follower in voters.instances.keys().filter(|it| *it != leader) {
+        if !ctx.reports(follower, |it| it.sealed).await? {
+            return Ok(false);
+        }
+    }
+    Ok(voter_processes(ctx).await? == *voters)
 }
 
 /// Waits until the member's log has more than `lines` lines about a restore.
@@ -384,7 +421,7 @@ async fn count_restored_lines(ctx: &Context, member: &str) -> usize {
     log.iter().filter(|it| it.contains(RESTORED_LINE)).count()
 }
 
-/// Waits for a single voter that was restarted with the data.
+/// Waits for the leader that was restarted when every voter had the data.
 async fn await_restarted_voter(ctx: &Context, member: &str) -> Result<Evidence> {
     let node = ctx.node(member)?;
     let what = format!("{member} to start with the data");
@@ -392,7 +429,11 @@ async fn await_restarted_voter(ctx: &Context, member: &str) -> Result<Evidence> 
     let limit = prolong(ctx, REACTION);
     await_status(ctx, node.as_ref(), &what, limit, is_sealed).await?;
     let restored = RestoredVoters {
-        sealed: vec![member.to_owned()],
+        sealed: ctx
+            .fact::<VoterProcesses>()?
+            .instances
+            .into_keys()
+            .collect(),
         absent: Vec::new(),
     };
     // Records the process: a later one was not started by this run.

@@ -1,6 +1,7 @@
 //! Unseals members with the temporary, the old or a new key.
 
 use futures_util::StreamExt;
+use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 
 use super::prelude::*;
@@ -30,8 +31,8 @@ pub struct Unseal {
 /// The default is 10 s. This cluster lives for seconds and serves no client, and the setting
 /// disappears with its data: the restored cluster has the default.
 const STABILIZATION: Duration = Duration::from_secs(1);
-/// Seconds until followers are unsealed, as measured.
-const FOLLOWERS: f64 = 4.0;
+/// Seconds until followers are unsealed: their next join comes after 2 s, their unseal 1 s later.
+const FOLLOWERS: f64 = 3.0;
 /// Seconds that an election among several takes longer than that of one alone, as measured.
 const ELECTION: f64 = 1.5;
 
@@ -205,7 +206,19 @@ impl Unseal {
             keep_clients_out(ctx, armed).await;
         }
         let keys = current_keys(ctx).await?;
-        start_and_unseal(ctx, &self.needed_members(ctx), &keys, armed).await?;
+        let members = self.needed_members(ctx);
+        let (first, followers) = members.split_at(1);
+        start_and_unseal(ctx, first, &keys, armed).await?;
+        let unseal = async |follower: &String| {
+            start_and_unseal(ctx, std::slice::from_ref(follower), &keys, armed).await?;
+            // It votes only after it has reported to its leader. This call makes it do so at once,
+            // and not after 2.5 s. Source: `periodicLeaderRefresh` of OpenBao.
+            let _ = ctx.node(follower)?.leader().await;
+            Ok(())
+        };
+        // A failure cancels no other unseal: the next try could unseal that member twice.
+        let unsealed = join_all(followers.iter().map(unseal)).await;
+        unsealed.into_iter().collect::<Result<()>>()?;
         if self.starts_temporary_cluster() {
             let leader = await_active_member(ctx).await?;
             ctx.node(&leader)?

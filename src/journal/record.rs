@@ -109,7 +109,7 @@ pub enum Mark {
     OutageFoundEnded,
     /// The source refused to be sealed: it serves as before.
     OutageCancelled,
-    /// A single voter has received the whole restore, and only its own waiting is left.
+    /// Every voter has received the whole restore, and only the leader's waiting is left.
     RestoreReceived,
     /// The tables of the child namespaces are where a server on Raft reads them.
     ///

@@ -236,7 +236,10 @@ fn majority_with_the_data_does_not_wait_for_a_follower_that_hangs() {
     let [plain, hung] = [scenario, scenario.with(Mishap::FollowerHangs)]
         .map(|it| in_virtual_time(time_to_serve(&it.lab(), "snapshot-force")));
     println!("{plain:?} undisturbed, {hung:?} with a follower that hangs");
-    assert!(hung <= plain + Duration::from_secs(12));
+    // Only when all followers have the data does a restart end the leader's sleep.
+    let sleep = Duration::from_secs(5);
+    assert!(plain < sleep);
+    assert!(hung <= plain + sleep + Duration::from_secs(12));
 }
 
 #[test]

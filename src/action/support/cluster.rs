@@ -385,6 +385,12 @@ pub async fn observe_client_writes(ctx: &Context) -> Result<Option<String>> {
         // No client has reached it, whatever it serves.
         return Ok(None);
     }
+    // An unfinished restore may have restarted its leader, which takes no write without the others.
+    let mut expects_restart = ctx.state.is_restore_received()
+        && ctx.find::<RestoredVoters>().is_none()
+        && ctx
+            .find()
+            .is_some_and(|it: VoterProcesses| it.instances.len() > 1);
     for member in ctx.running().await? {
         // A member that does not answer serves no client.
         let Ok(status) = ctx.node(&member)?.seal_status().await else {
@@ -404,6 +410,7 @@ pub async fn observe_client_writes(ctx: &Context) -> Result<Option<String>> {
             && before.is_some()
             && let Some(now) = ctx.platform.instance(&member).await?
             && Some(now) != before
+            && !std::mem::take(&mut expects_restart)
         {
             return Ok(Some(format!(
                 "{member} restarted after it received the data: it may have been unsealed with \

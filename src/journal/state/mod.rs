@@ -352,7 +352,7 @@ impl State {
         self.max_outage_ms.map(Duration::from_millis)
     }
 
-    /// True when a single voter has received the whole restore, since the last rewind.
+    /// True when every voter has received the whole restore, since the last rewind.
     pub const fn is_restore_received(&self) -> bool {
         self.restore_received
     }

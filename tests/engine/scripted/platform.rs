@@ -239,9 +239,10 @@ impl Servers for ScriptedPlatform {
 
     async fn force_restart(&self, member: &str, armed: &Armed) -> Result<bool> {
         self.read(|world| {
-            let running = MEMBERS.iter().filter(|name| world.server(name).is_some());
-            if running.count() > 1 {
-                world.violation("a voter among others was restarted before it had sealed itself");
+            let others = MEMBERS.iter().filter(|name| **name != member);
+            let mut others = others.filter_map(|name| world.server(name));
+            if others.any(|it| !it.restored || it.open.is_some()) {
+                world.violation("the leader was restarted before its followers had the data");
             }
         })
         .await?;

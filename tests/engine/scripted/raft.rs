@@ -400,7 +400,14 @@ impl World {
                 member.raft.as_mut().unwrap().entries = restore.entries.clone();
                 if let Some(server) = &mut member.server {
                     server.restored = true;
-                    server.seals = Some(restore.at + SEAL_TIME + LAG * after);
+                    // Only the leader sleeps. After a mishap the followers are even later.
+                    let is_prompt = name != restore.leader && restore.mishap.is_none();
+                    let delay = if is_prompt {
+                        LAG
+                    } else {
+                        SEAL_TIME + LAG * after
+                    };
+                    server.seals = Some(restore.at + delay);
                 }
             }
             if restore.mishap == Some(Mishap::LeaderDies) {
