@@ -7,7 +7,7 @@
 
 use super::prelude::*;
 use super::support::parity::exact::{check_migrated_store, check_store_has_not_served};
-use super::support::release::{check_automation_is_suspended, check_release_is_on_raft};
+use super::support::release::check_switch_holds;
 use super::support::run_files::SealedCopyFiles;
 use super::support::sealed_copy::ensure_sealed_copy;
 use super::support::source::{check_source_is_unchanged, describe_new_store, discard_new_store};
@@ -64,8 +64,7 @@ impl Action for OperatorMigrate {
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
         let first = ctx.first()?;
-        check_automation_is_suspended(ctx).await?;
-        check_release_is_on_raft(ctx).await?;
+        check_switch_holds(ctx).await?;
         check_source_is_unchanged(ctx).await?;
         let copied: SealedCopy = ctx.fact()?;
         // The comparison reads only its lists, so clients do not wait for the hash of its snapshot.

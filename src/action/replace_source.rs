@@ -6,9 +6,7 @@ use super::support::cluster::{
     await_active_member, await_cluster_id, describe_clear, voter_processes,
 };
 use super::support::new_cluster::is_serving;
-use super::support::release::{
-    check_automation_is_suspended, check_release_is_on_raft, start_dependents,
-};
+use super::support::release::{check_switch_holds, start_dependents};
 use super::support::source::{ROLLBACK_HINT, check_source_is_unchanged, take_source_off_raft};
 
 /// See [`super::ActionSpec::ReplaceSource`].
@@ -84,8 +82,7 @@ impl Action for ReplaceSource {
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
         let first = ctx.first()?;
-        check_automation_is_suspended(ctx).await?;
-        check_release_is_on_raft(ctx).await?;
+        check_switch_holds(ctx).await?;
         // A migration made this check before it started. What changes the data directory afterwards
         // does not get into the Raft storage.
         if !has_migrated_data(ctx) {

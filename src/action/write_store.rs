@@ -7,7 +7,7 @@ use super::prelude::*;
 use super::support::data_keys::split_mount_tables;
 use super::support::new_cluster::is_serving;
 use super::support::parity::exact::{check_store_has_not_served, check_written_store};
-use super::support::release::{check_automation_is_suspended, check_release_is_on_raft};
+use super::support::release::check_switch_holds;
 use super::support::run_files::{SealedCopyFiles, WRITTEN_STORE};
 use super::support::sealed_copy::ensure_sealed_copy;
 use super::support::source::{check_source_is_unchanged, describe_new_store, discard_new_store};
@@ -66,8 +66,7 @@ impl Action for WriteStore {
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
         let (first, store) = (ctx.first()?, ctx.file(WRITTEN_STORE));
-        check_automation_is_suspended(ctx).await?;
-        check_release_is_on_raft(ctx).await?;
+        check_switch_holds(ctx).await?;
         stop_if_empty(ctx, &first, &armed).await?;
         let write = async {
             ensure_sealed_copy(ctx).await?;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join_all};
 use jiff::Timestamp;
 use serde_json::Value;
 use tokio::time::Instant;
@@ -297,9 +297,10 @@ impl Context {
 
     /// Returns the members whose server runs.
     pub async fn running(&self) -> Result<Vec<String>> {
-        let mut running = Vec::new();
-        for member in self.platform.members() {
-            if self.platform.instance(&member).await?.is_some() {
+        let (members, mut running) = (self.platform.members(), Vec::new());
+        let instances = join_all(members.iter().map(|it| self.platform.instance(it))).await;
+        for (member, instance) in members.into_iter().zip(instances) {
+            if instance?.is_some() {
                 running.push(member);
             }
         }

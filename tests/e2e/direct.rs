@@ -1,5 +1,6 @@
 //! Migration by a written store.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::client::Client;
@@ -14,15 +15,24 @@ const DIRECT: [&str; 3] = ["migrate-raft", "--runbook", "migrate-raft-direct"];
 /// The hook unseals each restarted voter afterwards. `RUNS` repeats it, for `make bench-cluster`.
 pub fn full_direct_route_keeps_each_acknowledged_write() -> Figures {
     let count = std::env::var("RUNS").map_or(1, |it| it.parse().unwrap());
-    let mut runs: Vec<_> = (0..count).map(|_| migrate_after_restart()).collect();
+    let mut parts = BTreeMap::new();
+    let mut runs: Vec<_> = (0..count)
+        .map(|_| migrate_after_restart(&mut parts))
+        .collect();
     runs.sort_by(|one, other| one.0.total_cmp(&other.0));
     let (more, figures) = runs[count / 2];
-    println!("    more than a restart, median of {count}: {more:.1} s");
+    println!("    more than a restart, median of {count}: {more:.2} s (target: 2 s)");
+    for (part, mut seconds) in parts {
+        seconds.sort_by(f64::total_cmp);
+        println!("      {part:<32} {:>6.2} s", seconds[seconds.len() / 2]);
+    }
     figures
 }
 
 /// Also returns the seconds that a client waits longer than for a restart of the pod.
-fn migrate_after_restart() -> (f64, Figures) {
+///
+/// Adds both waits and the seconds of each action to `parts`.
+fn migrate_after_restart(parts: &mut BTreeMap<String, Vec<f64>>) -> (f64, Figures) {
     let release = Release::install(
         "direct",
         Kind {
@@ -38,6 +48,11 @@ fn migrate_after_restart() -> (f64, Figures) {
     let client = Client::start(&release);
     let output = release.run(&release.with_consent(&DIRECT)).expect(0);
     let gap = client.end();
+    let actions = output.summary()["outage_parts"].as_array().unwrap().iter();
+    let actions = actions.map(|it| (it[0].as_str().unwrap(), it[1].as_f64().unwrap()));
+    for (part, seconds) in actions.chain([("client: restart", restart), ("client: move", gap)]) {
+        parts.entry(part.to_owned()).or_default().push(seconds);
+    }
     let client = Some(gap);
     let figures = verify_migration(&release, &output);
     release.expect_hook_unseals();

@@ -68,8 +68,17 @@ pub async fn tidy_up_release(ctx: &Context, armed: &Armed) -> Option<String> {
     ctx.platform.in_cluster()?.tidy_up(&before, armed).await
 }
 
+/// Refuses to continue unless the release is on Raft, and no automation can change that.
+pub(crate) async fn check_switch_holds(ctx: &Context) -> Result<()> {
+    let (suspended, on_raft) = tokio::join!(
+        check_automation_is_suspended(ctx),
+        check_release_is_on_raft(ctx)
+    );
+    suspended.and(on_raft)
+}
+
 /// Refuses to continue if the release was changed back from Raft.
-pub async fn check_release_is_on_raft(ctx: &Context) -> Result<()> {
+async fn check_release_is_on_raft(ctx: &Context) -> Result<()> {
     ensure!(
         ctx.platform.release().await?.storage == StorageKind::Raft,
         "the release is no longer configured for Raft: something changed it back. Find out what, \

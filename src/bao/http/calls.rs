@@ -32,12 +32,14 @@ impl Node for HttpNode {
     }
 
     async fn seal_status(&self) -> Result<SealStatus> {
-        let request = self.request(Method::GET, "sys/seal-status");
-        request.send().await?.parse()
+        self.ask_status("sys/seal-status")
+            .await?
+            .accepted()?
+            .parse()
     }
 
     async fn health(&self) -> Result<Health> {
-        let answer = match self.request(Method::GET, "sys/health").answer().await {
+        let answer = match self.ask_status("sys/health").await {
             Err(error)
                 if error.status() == Some(429) && !error.to_string().contains(OVER_QUOTA) =>
             {
@@ -54,8 +56,7 @@ impl Node for HttpNode {
     }
 
     async fn leader(&self) -> Result<Leader> {
-        let request = self.request(Method::GET, "sys/leader");
-        request.send().await?.parse()
+        self.ask_status("sys/leader").await?.accepted()?.parse()
     }
 
     async fn init(&self, shares: u32, threshold: u32, _armed: &Armed) -> Result<Keys> {

@@ -10,10 +10,13 @@ use serde_json::Value;
 
 use super::error::Call;
 use super::path::encode;
-use super::request::Request;
+use super::request::{Answer, Request};
 use super::tls;
 use crate::bao::{Error, Result};
 use crate::journal::Armed;
+
+/// Time for which an unused connection is kept. A proxy may drop an older one without a word.
+const IDLE_LIMIT: Duration = Duration::from_secs(5);
 
 /// The deadlines of calls. The defaults suit a real server; tests shorten them.
 #[derive(Debug, Clone, Copy)]
@@ -76,6 +79,8 @@ pub struct HttpNode {
     fresh: Client,
     /// Reuses connections, for reads and for sample data.
     kept: Client,
+    /// Reuses connections for the server's status, where a new one is slow.
+    status: Option<Client>,
     pub(super) deadlines: Deadlines,
 }
 
@@ -103,6 +108,7 @@ impl HttpNode {
                 .dns_resolver(crate::bao::lookup::Resolver)
                 .http1_only()
                 .connect_timeout(deadlines.connect)
+                .pool_idle_timeout(IDLE_LIMIT)
                 .pool_max_idle_per_host(idle);
             if let Some(socket) = &transport.socket {
                 builder = builder.unix_socket(socket.as_path());
@@ -122,8 +128,25 @@ impl HttpNode {
             name,
             fresh,
             kept,
+            status: None,
             deadlines,
         })
+    }
+
+    /// Asks for the server's status on the connections of another client, which lives longer.
+    pub(crate) fn share_status_connection(&mut self, of: &Self) {
+        self.status = Some(of.kept.clone());
+    }
+
+    /// `GET <path>` without a token. A shared connection may have ended with its server.
+    pub(super) async fn ask_status(&self, path: &str) -> Result<Answer> {
+        if let Some(shared) = &self.status {
+            match self.prepare(shared, Method::GET, path).answer().await {
+                Err(Error::Broken { .. }) => {}
+                answer => return answer,
+            }
+        }
+        self.request(Method::GET, path).answer().await
     }
 
     /// `POST <path>` with a JSON body: returns the response, `None` if it has no content.

@@ -1,5 +1,6 @@
 //! A release in a cluster: how it is found, and what stays the same during a run.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, OnceLock, PoisonError};
@@ -88,6 +89,8 @@ pub struct KubernetesPlatform {
     /// The members' certificate.
     certificate: Option<Vec<u8>>,
     forwards: Forwards,
+    /// For each member, the client that keeps a port-forward for its status.
+    status_clients: Mutex<BTreeMap<String, HttpNode>>,
     pub(super) volumes: VolumeAccess,
     pub(super) helm: Helm,
     /// The upgrade that `helm` tried last.
@@ -169,6 +172,7 @@ impl KubernetesPlatform {
             is_external,
             storage_pod: format!("baoctl-storage-{}", options.release),
             forwards: Forwards::new(&cluster)?,
+            status_clients: Mutex::default(),
             helm: Helm::new(&options, cluster.context(), helm_namespace),
             tried_upgrade: AsyncMutex::default(),
             sealed_manifest: AsyncMutex::default(),
@@ -240,6 +244,31 @@ impl KubernetesPlatform {
     pub fn http_node(&self, member: &str) -> Result<HttpNode> {
         self.layout.ordinal(member)?;
         self.node_like(member, member)
+    }
+
+    /// Returns a client that asks for the member's status through one lasting port-forward.
+    pub(super) fn shared_node(&self, member: &str) -> Result<HttpNode> {
+        let mut node = self.http_node(member)?;
+        // The old pod of a Deployment may still answer beside the new one.
+        if !self.cluster.has_deployment() {
+            let mut clients = self
+                .status_clients
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner);
+            node.share_status_connection(match clients.entry(member.to_owned()) {
+                Entry::Occupied(known) => known.into_mut(),
+                Entry::Vacant(new) => new.insert(self.http_node(member)?),
+            });
+        }
+        Ok(node)
+    }
+
+    /// Forgets that port-forward, which may outlast the member's server for a moment.
+    pub(super) fn forget_status_client(&self, member: &str) {
+        let clients = self.status_clients.lock();
+        clients
+            .unwrap_or_else(PoisonError::into_inner)
+            .remove(member);
     }
 
     /// Returns a client for the API in a pod that has the listener and certificate of a member.

@@ -53,7 +53,7 @@ impl Servers for KubernetesPlatform {
     }
 
     fn node(&self, member: &str) -> Result<Arc<dyn Node>> {
-        Ok(Arc::new(self.http_node(member)?))
+        Ok(Arc::new(self.shared_node(member)?))
     }
 
     async fn instance(&self, member: &str) -> Result<Option<Instance>> {
@@ -66,7 +66,7 @@ impl Servers for KubernetesPlatform {
         if found.is_some() || pod.metadata.deletion_timestamp.is_some() {
             return Ok(found);
         }
-        let status = self.http_node(member)?.seal_status().await;
+        let status = self.shared_node(member)?.seal_status().await;
         let answers = status.err().is_none_or(|it| it.is_other_seal());
         Ok(unreported_instance(&pod, container).filter(|_| answers))
     }
@@ -202,6 +202,7 @@ impl KubernetesPlatform {
         let shell = Shell::new(&self.cluster, member, &self.layout.container);
         // The shell dies with the container, so its result means nothing.
         let _ = timeout(KILL_TIMEOUT, shell.run(END_SERVER, &[])).await;
+        self.forget_status_client(member);
     }
 
     /// Deletes a pod if it still has this uid, ends its server, and waits until it is gone.
@@ -271,7 +272,7 @@ impl KubernetesPlatform {
     /// Its pod must not have the uid `old`. A server that exits twice with the same error ends the
     /// wait.
     async fn await_answer(&self, member: &str, old: Option<&str>) -> Result<()> {
-        let node = self.http_node(member)?;
+        let node = self.shared_node(member)?;
         let exits = Mutex::new(Exits::default());
         let observe = || async {
             let Some(pod) = self.pod(member).await? else {

@@ -12,7 +12,11 @@ use crate::model::{Meter, Unit};
 use crate::platform::Result;
 
 const APPEND: &str = include_str!("scripts/append_store.sh");
+/// Appends the last part, whose offset and length are $4 and $5, and puts the store in place.
 const PLACE: &str = concat!(
+    "set -e\n(\nset -- \"$1\" \"$4\" \"$5\"\n",
+    include_str!("scripts/append_store.sh"),
+    ")\n",
     include_str!("scripts/check_store.sh"),
     // That script exits if there is nothing to move.
     "(\n",
@@ -38,14 +42,16 @@ pub(crate) async fn upload(
         chunk.clear();
         let read = (&mut file).take(CHUNK).read_to_end(&mut chunk).await;
         let length = read.map_err(file_error("read", store))?;
-        if length == 0 {
-            let sum = hex::encode(sum.finalize());
-            return data.change(PLACE, &[label, &sum], b"", armed).await;
-        }
         sum.update(&chunk);
         let [from, bytes] = [sent, length].map(|it| it.to_string());
-        data.change(APPEND, &[&from, &bytes], &chunk, armed).await?;
         meter.advance(Unit::Bytes, length as u64);
+        if (length as u64) < CHUNK {
+            let sum = hex::encode(sum.finalize());
+            return data
+                .change(PLACE, &[label, &sum, &from, &bytes], &chunk, armed)
+                .await;
+        }
+        data.change(APPEND, &[&from, &bytes], &chunk, armed).await?;
         sent += length;
     }
 }
