@@ -56,6 +56,8 @@ fn append(
     mut takes: impl FnMut(&str) -> bool,
 ) -> io::Result<()> {
     let mut archive = tar::Archive::new(BufReader::with_capacity(1 << 18, File::open(from)?));
+    // The changed files come as several archives in a row.
+    archive.set_ignore_zeros(true);
     for member in archive.entries()? {
         let member = member?;
         let path = member.path()?.into_owned();

@@ -20,7 +20,7 @@ pub(super) const ARCHIVE: &str = concat!(
     include_str!("scripts/skip_other_files.sh"),
     include_str!("scripts/archive.sh")
 );
-const ARCHIVE_FILES: &str = include_str!("scripts/archive_files.sh");
+pub(super) const ARCHIVE_FILES: &str = include_str!("scripts/archive_files.sh");
 /// Bytes of changed files up to which an archive is updated and not written again.
 const UPDATE_LIMIT: u64 = 32 << 20;
 
@@ -76,11 +76,10 @@ async fn read_changes(
     let Ok(Ok((paths, bytes))) = found else {
         return Ok(None);
     };
-    let plain = paths.iter().all(|path| !path.contains('\n'));
-    if !plain || bytes > UPDATE_LIMIT || paths.len() > manifest.len() / 2 {
+    if bytes > UPDATE_LIMIT || paths.len() > manifest.len() / 2 {
         return Ok(None);
     }
-    let names: String = paths.iter().flat_map(|path| [path, "\n"]).collect();
+    let names: String = paths.iter().flat_map(|path| ["./", path, "\0"]).collect();
     let length = names.len().to_string();
     let tar = data
         .shell

@@ -11,7 +11,7 @@ use std::process::{Command, Stdio};
 use tempfile::TempDir;
 
 use super::access::FUNCTIONS;
-use super::archive::{ARCHIVE, reports_only_changes};
+use super::archive::{ARCHIVE, ARCHIVE_FILES, reports_only_changes};
 use super::tar_stream::TarMonitor;
 use super::*;
 use crate::model::SilentMeter;
@@ -299,6 +299,34 @@ fn archive_holds_the_files_of_the_manifest() {
             0
         );
         watch.check_end().unwrap();
+    }
+}
+
+/// A failure would not show in a run, which then archives everything while clients wait.
+#[test]
+fn changed_files_are_archived_in_batches_by_each_tar() {
+    let (data, out) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let [base, news, merged] = ["base", "news", "merged"].map(|it| out.path().join(it));
+    fs::write(&base, [0; 1024]).unwrap();
+    let mut names = String::new();
+    for number in 0..300 {
+        let path = format!("-a b/_{number}");
+        put(data.path(), &path, b"new");
+        names.extend(["./", &path, "\0"]);
+    }
+    let (wanted, length) = (
+        reference(data.path(), SourceState::Sealed),
+        names.len().to_string(),
+    );
+    assert_eq!(wanted.len(), 300);
+    for programs in programs() {
+        let args = [text(data.path()), &length];
+        let (exit, tar) = programs.run(ARCHIVE_FILES, &args, names.as_bytes());
+        assert_eq!(exit.code, 0, "{exit:?}");
+        fs::write(&news, tar).unwrap();
+        storage::data_dir::merge_archives(&base, &news, &wanted, &merged).unwrap();
+        let stale = storage::data_dir::find_stale_files(&merged, &wanted);
+        assert_eq!(stale.unwrap(), (Vec::new(), 0));
     }
 }
 

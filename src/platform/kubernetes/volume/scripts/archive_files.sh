@@ -1,7 +1,8 @@
-# Writes files of the data directory $1 as a tar stream. The first $2 bytes of the standard input
-# are their names, one per line. The migration lock, which no manifest lists, is added.
+# Writes files of the data directory $1 as tar streams, one after the other. The first $2 bytes of
+# the standard input are their names, each ended by NUL. The migration lock, which no manifest lists,
+# is added. Not every busybox has `tar -T`.
 cd "$1" || exit 1
 {
     head -c "$2"
-    if [ -e core/_migration ]; then echo core/_migration; fi
-} | tar -cf - -T -
+    if [ -e core/_migration ]; then printf './core/_migration\000'; fi
+} | xargs -0 -r -n 256 tar -cf -
