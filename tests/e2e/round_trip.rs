@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use crate::addresses::expect_all_answer;
 use crate::backup;
 use crate::cluster::{cluster, expect_success, wait_for};
 use crate::figures::Figures;
@@ -144,9 +145,9 @@ impl<'a> Story<'a> {
 
     fn tell(&mut self) -> Figures {
         let release = self.release;
-        let outage = self
-            .run(&["migrate-raft", "--consistent-reads"])
-            .expect_parity();
+        let migrated = self.run(&["migrate-raft", "--consistent-reads"]);
+        let outage = migrated.expect_parity();
+        expect_all_answer(&migrated);
         self.land();
         for script in LATER_VALUES {
             self.change_values(script);
@@ -156,7 +157,9 @@ impl<'a> Story<'a> {
 
         let said = self.run(&["rollback", "--keep-writes"]).text;
         assert!(
-            said.contains("server.resources.limits.memory") && !said.contains("could not"),
+            said.contains("server.resources.limits.memory")
+                && !said.contains("could not")
+                && !said.contains("did not pass"),
             "{said}"
         );
         expect_rolled_back(release);
