@@ -37,7 +37,10 @@ impl Engine {
     pub(super) fn find_repository_undo(&self) -> Option<StepAction> {
         let action = self.action_at_end(4, RETURN_REPOSITORY, Box::new(ReturnRepository));
         let state = self.state();
-        let may_be_merged = state.ended_at().is_some() || state.has_ended_before();
+        // The run commits near its end, and `land` only after that.
+        let last = self.plan.actions().last();
+        let may_be_merged = state.count_intents("write-repository") > 0
+            || last.is_some_and(|it| state.action(&it.step, it.index).is_some());
         let is_done = state
             .action(&action.step, action.index)
             .is_some_and(|it| it.undone);

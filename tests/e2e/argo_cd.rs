@@ -412,6 +412,8 @@ pub fn argo_cd_follows_a_migration_an_upgrade_and_a_rollback() -> Figures {
         "{}",
         rolled_back.text
     );
+    let committed = rolled_back.finished("return-repository");
+    assert!(committed.contains("undoes the change"), "{committed}");
     let early = release.run(&["land", &repository]).expect(5).text;
     assert!(early.contains("git revert"), "{early}");
     assert_eq!(platform.merge(), "values/openbao.yaml\n");

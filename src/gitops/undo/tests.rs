@@ -94,10 +94,10 @@ fn only_the_hook_and_the_job_keep_their_change_with_both_line_ends() {
 fn later_values_and_clients_return_with_the_release() {
     let repository = Repository::move_platform("");
     repository.shell(&format!(
-        r#"perl -pi -e 's/ui = true/ui = \${{ui:=false}}/; s/^(      replicas)/      logLevel: debug\n$1/; s/^      ha:/      ha:\n        apiAddr: x/' {RELEASE}
+        r"perl -pi -e 's/ui = true/ui = \${{ui:=false}}/; s/^(      replicas)/      logLevel: debug\n$1/; s/^      ha:/      ha:\n        apiAddr: x/' {RELEASE}
            printf 'kind: ConfigMap\nmetadata: {{name: new}}\ndata:\n  url: http://openbao-active.openbao.svc:8200\n' >bases/new.yaml
            printf 'kind: Other\nmetadata: {{name: other}}\nservice: openbao-active\n' >bases/other.yaml
-           git add --all; git commit -qm later"#
+           git add --all; git commit -qm later"
     ));
     let change = repository.merge_return();
     let read = |at: &str| repository.shell(&format!("git show {at}:{RELEASE} | sed /postStart/q"));
