@@ -18,7 +18,7 @@ const SCRIPT: &str = r#"
         fi
     }
     i=0
-    while sleep 0.3; do
+    while sleep 0.5; do
         i=$((i + 1))
         (
             call --post-data "{\"n\":\"$i\"}"
