@@ -57,11 +57,7 @@ impl Engine {
 
     /// Appends a record that belongs to no action, with a fact.
     pub(super) fn record_with(&self, record: Record, fact: &impl Fact) -> Result<()> {
-        if let Some(mut journal) = self.journal() {
-            journal.append_with(record, &Evidence::default().with(fact).facts)?;
-        }
-        self.notify_replicator();
-        Ok(())
+        self.append_record(record, &Evidence::default().with(fact).facts)
     }
 }
 

@@ -38,13 +38,10 @@ impl Engine {
         if self.find_client_writes().await?.is_none() {
             return self.undo_run(options).await;
         }
-        let (ctx, closing) = (self.observing_context(), self.closing_action());
+        let ctx = self.observing_context();
         let own = StepAction {
-            step: closing.step,
-            index: closing.index + 1,
-            kind: KEEP_WRITES,
             impact: Impact::Outage,
-            inner: Box::new(keep.clone()),
+            ..self.action_at_end(1, KEEP_WRITES, Box::new(keep.clone()))
         };
         let fails = |source| Error::CannotRollBack { source };
         let (mut actions, mut serves) = (self.actions_to_undo(), false);

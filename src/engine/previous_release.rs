@@ -2,26 +2,9 @@
 
 use super::execution_plan::StepAction;
 use super::{Engine, Result};
-use crate::action::{Action, KEEP_REVISIONS, KeepRevisions, RETURN_REPOSITORY, ReturnRepository};
-use crate::journal::Record;
+use crate::action::{KEEP_REVISIONS, KeepRevisions, RETURN_REPOSITORY, ReturnRepository};
 
 impl Engine {
-    /// Returns an action of the last step. `offset` is its lasting place in the journal.
-    fn action_at_end(
-        &self,
-        offset: usize,
-        kind: &'static str,
-        inner: Box<dyn Action>,
-    ) -> StepAction {
-        let closing = self.closing_action();
-        StepAction {
-            index: closing.index + offset,
-            kind,
-            inner,
-            ..closing
-        }
-    }
-
     /// Copies the revisions that the rollback needs, where another tool may remove them.
     pub(super) async fn keep_revisions(&self) -> Result<()> {
         let action = self.action_at_end(3, KEEP_REVISIONS, Box::new(KeepRevisions));
@@ -53,8 +36,6 @@ impl Engine {
         let Some(action) = self.find_repository_undo() else {
             return Ok(());
         };
-        let summary = self.undo_action(&action).await?;
-        let action = action.id();
-        self.record(Record::Undone { action, summary })
+        self.undo_and_record(&action).await
     }
 }

@@ -241,8 +241,17 @@ impl Engine {
     }
 
     pub(super) fn record(&self, record: Record) -> Result<()> {
+        self.append_record(record, &BTreeMap::new())
+    }
+
+    /// Appends a record to the journal, and lets its copy follow.
+    pub(super) fn append_record(
+        &self,
+        record: Record,
+        run_facts: &BTreeMap<String, Value>,
+    ) -> Result<()> {
         if let Some(mut journal) = self.journal() {
-            journal.append(record)?;
+            journal.append_with(record, run_facts)?;
         }
         self.notify_replicator();
         Ok(())

@@ -129,4 +129,11 @@ impl Engine {
         self.show_result(action, ActionStatus::Done, started, &summary);
         Ok(summary)
     }
+
+    /// Undoes an action outside the runbook, and records that.
+    pub(super) async fn undo_and_record(&self, action: &StepAction) -> Result<()> {
+        let summary = self.undo_action(action).await?;
+        let action = action.id();
+        self.record(Record::Undone { action, summary })
+    }
 }

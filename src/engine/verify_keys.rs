@@ -2,9 +2,9 @@
 
 use super::execution_plan::StepAction;
 use super::{Engine, Result};
-use crate::action::VerifyKeys;
+use crate::action::{Action, VerifyKeys};
 use crate::event::Level;
-use crate::journal::{Record, VERIFY_KEYS};
+use crate::journal::VERIFY_KEYS;
 use crate::model::Impact;
 
 /// The step of that action. A step of the runbook may have the same id.
@@ -19,6 +19,22 @@ impl Engine {
             kind: VERIFY_KEYS,
             impact: Impact::Change,
             inner: Box::new(VerifyKeys),
+        }
+    }
+
+    /// Returns an action of the last step. `offset` is its lasting place in the journal.
+    pub(super) fn action_at_end(
+        &self,
+        offset: usize,
+        kind: &'static str,
+        inner: Box<dyn Action>,
+    ) -> StepAction {
+        let closing = self.closing_action();
+        StepAction {
+            index: closing.index + offset,
+            kind,
+            inner,
+            ..closing
         }
     }
 
@@ -47,9 +63,7 @@ impl Engine {
         let has_restarted = ["set-version", "add-seal"].map(|it| state.count_intents(it)) != [0, 0];
         let is_done = state.action(END, action.index).is_some_and(|it| it.undone);
         if has_restarted && !is_done {
-            let summary = self.undo_action(&action).await?;
-            let action = action.id();
-            self.record(Record::Undone { action, summary })?;
+            self.undo_and_record(&action).await?;
         }
         Ok(())
     }
