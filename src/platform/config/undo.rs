@@ -1,16 +1,16 @@
 //! Returns a configuration to its old storage, and keeps what was edited on Raft.
 
-use super::STORAGE;
 use super::edits::{TextEdits, edit_json};
 use super::hcl::{Object, is_json};
 use super::seal::INITIALIZE;
+use super::{DISABLE_STANDBY_READS, STORAGE};
 use crate::platform::{Result, ensure};
 
 /// The items that come and go with the storage, each with all its names.
 const OF_STORAGE: [&[&str]; 4] = [
     &STORAGE,
     &["service_registration"],
-    &["disable_standby_reads"],
+    &[DISABLE_STANDBY_READS],
     &[INITIALIZE],
 ];
 

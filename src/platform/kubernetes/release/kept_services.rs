@@ -16,7 +16,7 @@ use crate::platform::kubernetes::api::fields::{pod_labels, selector_of};
 use crate::platform::kubernetes::api::objects::with_uid;
 
 /// The labels that tell the leader from a standby.
-const ROLES: [&str; 2] = ["openbao-active", "vault-active"];
+pub(super) const ROLES: [&str; 2] = ["openbao-active", "vault-active"];
 /// The annotations of a kept Service: the `label=value` that it selected, and the run.
 const ROLE: &str = "baoctl/kept-role";
 const RUN: &str = "baoctl/kept-for";

@@ -8,7 +8,7 @@ use kube::ResourceExt;
 use kube::api::ListParams;
 use serde_json::json;
 
-use super::kept_services::find_kept_role;
+use super::kept_services::{ROLES, find_kept_role};
 use crate::journal::Armed;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::apply::merge_or_try;
@@ -101,9 +101,7 @@ fn client_service(
     let is_changed = selector_of(service) != selector;
     let only = service.annotations().get(ROUTED).cloned();
     let only = only.filter(|_| is_changed);
-    selector.retain(|key, _| {
-        !(is_replaced && ["vault-active", "openbao-active"].contains(&key.as_str()))
-    });
+    selector.retain(|key, _| !(is_replaced && ROLES.contains(&key.as_str())));
     let selects_all = !selector.is_empty()
         && selector
             .iter()
