@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `raft` | the release's values: Raft in place of the old storage |
 //! | `settings` | the values of a release on Raft: another version or seal |
+//! | `reads` | the values of `--consistent-reads` |
 //! | `obstacles` | nothing: it refuses or names values that suit a single server only |
 //! | `scripts`, `hook`, `background` | unseal hooks, which retry |
 //! | `replicas` | the number of replicas, and a policy that exempts single ones |

@@ -1,4 +1,4 @@
-//! The network between the members: the policies that restrict it, and connections that test it.
+//! The network: policies between the members, connections that test it, and the Services of clients.
 
 mod addresses;
 mod closed_services;

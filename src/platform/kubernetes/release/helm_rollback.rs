@@ -20,7 +20,7 @@ use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::{Result, RollbackKeeper, bail, ensure, refused};
 
 impl KubernetesPlatform {
-    /// Writes the objects of this revision again, as far as servers and clients need them.
+    /// Writes the objects of the return to this revision, as far as servers and clients need them.
     pub(super) async fn restore_objects(
         &self,
         revision: &str,
