@@ -175,12 +175,14 @@ $(SEMVER_CHECKS) $(MUTANTS):
 	  cargo install --quiet --locked --root $(@D:/bin=) $(@F) --version $(@D:.cache/tools/$(@F)-%/bin=%)
 
 ## Conversion, start-up, journal and outage, each beside what a user would use instead; `BIG=1` adds larger trees.
+## BINARY names a program that is built, such as that of a package.
+MEASURED = $(BINARY:%=BAOCTL_BINARY=$(abspath $(BINARY)))
 bench: bao
-	cargo bench --locked $(ARGS)
+	$(MEASURED) cargo bench --locked $(ARGS)
 
 ## The direct route beside a restart of the pod, as the median of RUNS on the test cluster. It needs root.
 bench-cluster: cluster-up
-	RUNS=$(or $(RUNS),5) cargo test --locked --profile $(or $(PROFILE),bench) --test e2e -- full_direct_route_keeps
+	$(MEASURED) RUNS=$(or $(RUNS),5) cargo test --locked --profile $(or $(PROFILE),$(if $(BINARY),test,bench)) --test e2e -- full_direct_route_keeps
 
 ## Writes again what is generated from the program and committed.
 generated:

@@ -159,7 +159,7 @@ fn ours(data: &Path, directory: &Path) -> Used {
         "--out".as_ref(),
         out.as_os_str(),
     ];
-    run(env!("CARGO_BIN_EXE_baoctl").as_ref(), &arguments, directory)
+    run(&common::baoctl(), &arguments, directory)
 }
 
 fn theirs(bao: &Path, data: &Path, directory: &Path) -> Used {

@@ -22,7 +22,6 @@ use common::{Table, Target};
 use secrecy::ExposeSecret;
 use serde_json::json;
 
-const BAOCTL: &str = env!("CARGO_BIN_EXE_baoctl");
 /// In the versioned mount, which has half of the entries.
 const SECRET: &str = "secret/bench/db";
 const RUNS: usize = 3;
@@ -38,7 +37,7 @@ fn main() {
     std::env::set_current_dir(&directory).expect("the directory of the bench");
     let keys = create_source(&entries);
     let data = "work/nodes/openbao-0/data";
-    execute(Command::new(BAOCTL).args(["snapshot", "convert", data, "--out", "data.snap"]));
+    execute(Command::new(common::baoctl()).args(["snapshot", "convert", data, "--out", "data.snap"]));
     execute(Command::new("tar").args(["-czf", "data.tar.gz", data]));
     let theirs = best((0..RUNS).map(|_| restore_and_get(&keys)));
 
@@ -51,7 +50,7 @@ fn main() {
         ("get, tar.gz", "get", "data.tar.gz", SECRET),
     ] {
         let words = ["snapshot", verb, file, path, "--keys-file", "keys.json"].map(OsStr::new);
-        let ours = best((0..RUNS).map(|_| run(BAOCTL.as_ref(), &words, directory.path())));
+        let ours = best((0..RUNS).map(|_| run(&common::baoctl(), &words, directory.path())));
         let fast = Target::below(ours.seconds, 2.0, "s");
         let small = Target::below(ours.peak_mib, 64.0, "MiB");
         table.row(
@@ -79,7 +78,7 @@ fn create_source(entries: &str) -> Keys {
         "--entries",
         entries,
     ];
-    execute(Command::new(BAOCTL).args(words).env("BAOCTL_BAO", &*BAO));
+    execute(Command::new(common::baoctl()).args(words).env("BAOCTL_BAO", &*BAO));
     let platform = LocalPlatform::open(Path::new("work")).expect("the source");
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
     let secret = runtime.block_on(platform.secret(SecretName::Unseal));

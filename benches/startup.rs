@@ -13,7 +13,7 @@ const RUNS: usize = 50;
 
 fn main() {
     let bao = common::bao();
-    let ours = Path::new(env!("CARGO_BIN_EXE_baoctl"));
+    let ours = &common::baoctl();
     let (mut own, mut others) = (Vec::new(), Vec::new());
     // Alternates, so that a busy moment of the machine affects both.
     for _ in 0..RUNS {

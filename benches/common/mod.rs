@@ -13,6 +13,12 @@ use std::path::PathBuf;
 
 use tempfile::TempDir;
 
+/// Returns the program that is measured: the one of this build, unless `BAOCTL_BINARY` names another.
+pub fn baoctl() -> PathBuf {
+    let named = std::env::var_os("BAOCTL_BINARY");
+    named.map_or_else(|| env!("CARGO_BIN_EXE_baoctl").into(), PathBuf::from)
+}
+
 /// Returns the `bao` program; exits with a hint if there is none.
 pub fn bao() -> PathBuf {
     baoctl::platform::local::find_bao(None, baoctl::model::StorageKind::File).unwrap_or_else(

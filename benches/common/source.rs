@@ -27,7 +27,7 @@ impl Source {
     }
 
     pub fn run(&self, words: &[&str]) -> String {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_baoctl"));
+        let mut command = Command::new(super::baoctl());
         command.args(words).env("BAOCTL_BAO", &self.bao);
         let work = self.directory.path().join("work");
         let said = command.arg("--work-dir").arg(work).output();

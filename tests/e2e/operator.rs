@@ -77,7 +77,8 @@ impl Release {
 
     pub fn command(&self, args: &[&str], work: &Path) -> Command {
         let secret = format!("{}:{}", self.kind.unseal_secret, self.kind.unseal_field);
-        let mut command = Command::new(env!("CARGO_BIN_EXE_baoctl"));
+        let program = std::env::var_os("BAOCTL_BINARY");
+        let mut command = Command::new(program.unwrap_or(env!("CARGO_BIN_EXE_baoctl").into()));
         command
             .args(args)
             .args(["--context", &self.context(), "--namespace", &self.namespace])
