@@ -12,7 +12,7 @@ macro_rules! topics {
 }
 
 /// The pages by the names that messages use.
-const TOPICS: [(&str, &str); 38] = topics![
+const TOPICS: [(&str, &str); 44] = topics![
     "whole-way" "guide/whole-way.md",
     "platforms" "platforms.md",
     "rehearse" "guide/rehearse.md",
@@ -34,6 +34,7 @@ const TOPICS: [(&str, &str); 38] = topics![
     "monitoring" "guide/monitoring.md",
     "alerts" "alerts.yaml",
     "repair" "guide/repair.md",
+    "recover-a-host" "guide/recover-a-host.md",
     "scale" "guide/scale.md",
     "migrate-seal" "guide/migrate-seal.md",
     "rotate-keys" "guide/rotate-keys.md",
@@ -42,8 +43,13 @@ const TOPICS: [(&str, &str); 38] = topics![
     "read-a-snapshot" "guide/read-a-snapshot.md",
     "reseed" "guide/reseed.md",
     "runbooks" "guide/write-a-runbook.md",
+    "runbook-format" "runbook-format.md",
+    "glossary" "reference/glossary.md",
     "keys" "reference/keys.md",
     "checks" "reference/checks.md",
+    "exit-codes" "reference/exit-codes.md",
+    "events" "reference/events.md",
+    "files" "reference/files.md",
     "limits" "reference/limits.md",
     "compatibility" "compatibility.md",
     "guarantees" "guarantees.md",
