@@ -40,7 +40,8 @@ pub struct Args {
     /// Print each call and change nothing
     #[arg(long)]
     pub(super) dry_run: bool,
-    /// Undo `migrate-raft` with today's data and keys, also after later runs but `upgrade`: no write is lost
+    /// Undo `migrate-raft` with today's data and keys, so that no write is lost. It works after
+    /// `rotate-keys`, `migrate-seal`, `scale` and `repair`, but not after `upgrade`
     #[arg(long, conflicts_with_all = ["export", "lose_writes"])]
     keep_writes: bool,
     /// File or pipe with the key of a `static` seal, for --keep-writes

@@ -26,7 +26,7 @@ use crate::ui;
 /// It also shows which process runs the migration, and changes nothing.
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// With --host, `rollback RUN` asks each machine about that run
+    /// Show this run instead of the newest
     #[arg(long = "run", hide = true)]
     run: Option<String>,
     #[command(flatten)]

@@ -35,8 +35,10 @@ pub(super) struct ListArgs {
 
 /// Print a KV secret from a snapshot or data directory, without a server
 ///
-/// The output is that of `bao kv get`. No policy applies, and no audit device records the read. Exit code 2 means that
-/// the secret does not exist.
+/// The output is that of `bao kv get`. No policy applies, and no audit device records the read.
+///
+/// Exit code 2 means that the secret or version does not exist, or that the file or the keys are
+/// wrong: the message says which.
 #[derive(Debug, Clone, clap::Args)]
 #[command(after_help = "\
 Examples:
