@@ -69,11 +69,6 @@ pub async fn make_sealed_copy(
     if ctx.origin().is_on_raft() {
         return copy_newest_store(ctx, raft_tls, expected).await;
     }
-    let migration_lock = find_own_lock(ctx).await?;
-    ensure!(
-        migration_lock.is_some() || ctx.find::<StorageLock>().is_some(),
-        "the migration lock is not in the data directory"
-    );
     ctx.meter.waiting("the copy of the sealed data directory");
     let files = SealedCopyFiles::of(ctx);
     let check = |manifest: &DigestList, kept: &str| {
@@ -83,12 +78,21 @@ pub async fn make_sealed_copy(
         );
         Ok(())
     };
-    if expected.is_some() {
-        let archive = files.archive.display();
-        let kept = format!("Nothing was copied; the sealed data is in {archive}");
-        check(&read_manifest(ctx, SourceState::Sealed).await?, &kept)?;
-    }
-    let manifest = archive_again(ctx, SourceState::Sealed).await?;
+    let copy = async {
+        if expected.is_some() {
+            let archive = files.archive.display();
+            let kept = format!("Nothing was copied; the sealed data is in {archive}");
+            check(&read_manifest(ctx, SourceState::Sealed).await?, &kept)?;
+        }
+        archive_again(ctx, SourceState::Sealed).await
+    };
+    // Clients wait. The copy of another storage runs a program on it, which needs the lock in place.
+    let (migration_lock, manifest) = if ctx.source_storage()? == StorageKind::File.name() {
+        let (lock, manifest) = tokio::join!(require_lock(ctx), copy);
+        (lock?, manifest?)
+    } else {
+        (require_lock(ctx).await?, copy.await?)
+    };
     check(&manifest, "Find out what writes to it")?;
     let meter = ctx.meter.clone();
 
@@ -121,6 +125,16 @@ pub async fn make_sealed_copy(
     );
     let copied = SealedCopy::of(&conversion, manifest_digest);
     Ok((copied, conversion.seal_material))
+}
+
+/// Returns the migration lock of this run; `None` if it is in an external storage.
+async fn require_lock(ctx: &Context) -> Result<Option<Vec<u8>>> {
+    let lock = find_own_lock(ctx).await?;
+    ensure!(
+        lock.is_some() || ctx.find::<StorageLock>().is_some(),
+        "the migration lock is not in the data directory"
+    );
+    Ok(lock)
 }
 
 /// Archives the source's data directory before the seal.
