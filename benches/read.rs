@@ -37,7 +37,13 @@ fn main() {
     std::env::set_current_dir(&directory).expect("the directory of the bench");
     let keys = create_source(&entries);
     let data = "work/nodes/openbao-0/data";
-    execute(Command::new(common::baoctl()).args(["snapshot", "convert", data, "--out", "data.snap"]));
+    execute(Command::new(common::baoctl()).args([
+        "snapshot",
+        "convert",
+        data,
+        "--out",
+        "data.snap",
+    ]));
     execute(Command::new("tar").args(["-czf", "data.tar.gz", data]));
     let theirs = best((0..RUNS).map(|_| restore_and_get(&keys)));
 
@@ -78,7 +84,11 @@ fn create_source(entries: &str) -> Keys {
         "--entries",
         entries,
     ];
-    execute(Command::new(common::baoctl()).args(words).env("BAOCTL_BAO", &*BAO));
+    execute(
+        Command::new(common::baoctl())
+            .args(words)
+            .env("BAOCTL_BAO", &*BAO),
+    );
     let platform = LocalPlatform::open(Path::new("work")).expect("the source");
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
     let secret = runtime.block_on(platform.secret(SecretName::Unseal));

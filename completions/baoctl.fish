@@ -24,7 +24,7 @@ function __fish_baoctl_using_subcommand
     contains -- $cmd[1] $argv
 end
 
-complete -c baoctl -n "__fish_baoctl_needs_command" -s h -l help -d 'Print help'
+complete -c baoctl -n "__fish_baoctl_needs_command" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_needs_command" -s V -l version -d 'Print version'
 complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "check" -d 'Run the preflight checks, or check the health of a cluster on Raft'
 complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "watch" -d 'Estimate the outage on the live data, and change nothing'
@@ -54,110 +54,110 @@ complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "docs" -d 'Print a gui
 complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "man" -d 'Print the manual page, or write one page per command'
 complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "completions" -d 'Print the completion script of a shell'
 complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
-complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l platform -d 'Platform of the server [default: the one that the other flags are for, else local]' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
+complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l platform -d 'Platform of the server' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
-complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l container -d 'Container of Podman or Docker that runs the server' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, repair, status, history, resume, rollback and cleanup' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l release -d 'Release, as `helm list` names it' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l kubeconfig -d 'Kubeconfig' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l driver -d 'Driver that changes the release' -r -f -a "helm\t''
 flux\t''
 manifests\t''
 manual\t''"
-complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l chart -d 'Chart of a Helm release, needed only if it has subcharts' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l values -d 'With --driver helm or flux' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l journal -d 'Journal of the run, if it was moved' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l voters -d 'Members of the cluster afterwards: 1, 3 or 5 [default: as the runbook says, 3]. A single one has no failover: clients wait while it restarts' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l vault -l source -d 'Check the move of this other release to the target: a HashiCorp Vault, or an OpenBao on PostgreSQL' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l voters -d 'Members of the cluster afterwards' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l vault -l source -d 'Check the move of this other release to the target' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l from-snapshot -d 'Use this Raft snapshot instead of a server\'s data' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l cluster-id -d 'Id of the cluster that the snapshot must come from, as `bao status` shows it [default: that of the target\'s last run]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l cluster-id -d 'Id of the cluster that the snapshot must come from, as `bao status` shows it' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l cluster-dir -d 'Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads, to compare it with the release' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
-complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended): the leader then answers every read. See `baoctl docs consistent-reads`'
+complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended)'
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l json -d 'Print one JSON object per line instead of text'
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -s q -l quiet -d 'Print only failures and the summary'
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -s v -l verbose -d 'Print each call and more details'
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l platform -d 'Platform of the server [default: the one that the other flags are for, else local]' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
+complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l platform -d 'Platform of the server' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
-complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l container -d 'Container of Podman or Docker that runs the server' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, repair, status, history, resume, rollback and cleanup' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l release -d 'Release, as `helm list` names it' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l kubeconfig -d 'Kubeconfig' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l driver -d 'Driver that changes the release' -r -f -a "helm\t''
 flux\t''
 manifests\t''
 manual\t''"
-complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l chart -d 'Chart of a Helm release, needed only if it has subcharts' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l values -d 'With --driver helm or flux' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l journal -d 'Journal of the run, if it was moved' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l every -d 'Repeat after this time, for example 10m' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l max-outage -d 'Longest accepted outage, for example 60s. Without --every: exit code 5 if the estimate exceeds it, or if there is none. With --every: repeat until the estimate is below it' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l runbook -d 'Estimate for another runbook: a name that `baoctl runbook list` prints, or a file' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l max-outage -d 'Longest accepted outage, for example 60s' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l runbook -d 'Estimate for another runbook' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
 complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l json -d 'Print one JSON object per round'
 complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l platform -d 'Platform of the server [default: the one that the other flags are for, else local]' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l platform -d 'Platform of the server' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l container -d 'Container of Podman or Docker that runs the server' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, repair, status, history, resume, rollback and cleanup' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l release -d 'Release, as `helm list` names it' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l kubeconfig -d 'Kubeconfig' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l driver -d 'Driver that changes the release' -r -f -a "helm\t''
 flux\t''
 manifests\t''
 manual\t''"
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l chart -d 'Chart of a Helm release, needed only if it has subcharts' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l values -d 'With --driver helm or flux' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l journal -d 'Journal of the run, if it was moved' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l voters -d 'Members of the cluster afterwards: 1, 3 or 5 [default: as the runbook says, 3]. A single one has no failover: clients wait while it restarts' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l from -d 'First step to run, if those before it are done. `baoctl runbook show` prints the steps' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l voters -d 'Members of the cluster afterwards' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l until -d 'Last step to run' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, and they wait for that too' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l max-outage -d 'Limit of the outage, for example 60s' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data: the namespace, the unit or container of a host, or `local`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l source -d 'Move this release, which is on PostgreSQL, to the empty release that --release names' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads. The run checks first that it can change it, and commits the change to a new branch at its end; see `baoctl land`' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l cluster-dir -d 'Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l from-snapshot -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l cluster-id -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l sops-file -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended): the leader then answers every read. See `baoctl docs consistent-reads`'
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended)'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l dry-run -d 'Print each call and change nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
@@ -169,38 +169,38 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l take-serv
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l lose-data
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l vault -d 'Release of the Vault, as `helm list` names it, or the name of a Deployment' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l platform -d 'Platform of the server [default: the one that the other flags are for, else local]' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l platform -d 'Platform of the server' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l container -d 'Container of Podman or Docker that runs the server' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, repair, status, history, resume, rollback and cleanup' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l release -d 'Release, as `helm list` names it' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l kubeconfig -d 'Kubeconfig' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l driver -d 'Driver that changes the release' -r -f -a "helm\t''
 flux\t''
 manifests\t''
 manual\t''"
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l chart -d 'Chart of a Helm release, needed only if it has subcharts' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l values -d 'With --driver helm or flux' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l journal -d 'Journal of the run, if it was moved' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l voters -d 'Members of the cluster afterwards: 1, 3 or 5 [default: as the runbook says, 3]. A single one has no failover: clients wait while it restarts' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l from -d 'First step to run, if those before it are done. `baoctl runbook show` prints the steps' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l voters -d 'Members of the cluster afterwards' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l until -d 'Last step to run' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, and they wait for that too' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l max-outage -d 'Limit of the outage, for example 60s' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data: the namespace, the unit or container of a host, or `local`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l take-services -d 'Let the Services of the Vault lead to OpenBao afterwards, so that clients keep their address'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended): the leader then answers every read. See `baoctl docs consistent-reads`'
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended)'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l dry-run -d 'Print each call and change nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
@@ -208,38 +208,38 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l json -d 
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -s q -l quiet -d 'Print only failures and the summary'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -s v -l verbose -d 'Print each call and more details'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l certificate -d 'Certificate of that member (PEM), if no known authority signed it: a file, or its text' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l platform -d 'Platform of the server [default: the one that the other flags are for, else local]' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
+complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l certificate -d 'Certificate of that member (PEM), if no known authority signed it' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l platform -d 'Platform of the server' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
-complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l container -d 'Container of Podman or Docker that runs the server' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, repair, status, history, resume, rollback and cleanup' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l release -d 'Release, as `helm list` names it' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l kubeconfig -d 'Kubeconfig' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l driver -d 'Driver that changes the release' -r -f -a "helm\t''
 flux\t''
 manifests\t''
 manual\t''"
-complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l chart -d 'Chart of a Helm release, needed only if it has subcharts' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l values -d 'With --driver helm or flux' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l journal -d 'Journal of the run, if it was moved' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l voters -d 'Members of the cluster afterwards: 1, 3 or 5 [default: as the runbook says, 3]. A single one has no failover: clients wait while it restarts' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l from -d 'First step to run, if those before it are done. `baoctl runbook show` prints the steps' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l voters -d 'Members of the cluster afterwards' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l until -d 'Last step to run' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, and they wait for that too' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l max-outage -d 'Limit of the outage, for example 60s' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data: the namespace, the unit or container of a host, or `local`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
-complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended): the leader then answers every read. See `baoctl docs consistent-reads`'
+complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended)'
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l dry-run -d 'Print each call and change nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
@@ -247,39 +247,39 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l json -d 'Print on
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -s q -l quiet -d 'Print only failures and the summary'
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -s v -l verbose -d 'Print each call and more details'
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l from-directory -d 'Restore this data directory of a stopped server on file storage: a directory, or a tar, gzip, zstd or zip file, with the data at any depth' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l cluster-id -d 'Id of the cluster that the snapshot must come from, as `bao status` shows it [default: that of the target\'s last run]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l platform -d 'Platform of the server [default: the one that the other flags are for, else local]' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l from-directory -d 'Restore this data directory of a stopped server on file storage' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l cluster-id -d 'Id of the cluster that the snapshot must come from, as `bao status` shows it' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l platform -d 'Platform of the server' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
-complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l container -d 'Container of Podman or Docker that runs the server' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, repair, status, history, resume, rollback and cleanup' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l release -d 'Release, as `helm list` names it' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l kubeconfig -d 'Kubeconfig' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l driver -d 'Driver that changes the release' -r -f -a "helm\t''
 flux\t''
 manifests\t''
 manual\t''"
-complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l chart -d 'Chart of a Helm release, needed only if it has subcharts' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l values -d 'With --driver helm or flux' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l journal -d 'Journal of the run, if it was moved' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l voters -d 'Members of the cluster afterwards: 1, 3 or 5 [default: as the runbook says, 3]. A single one has no failover: clients wait while it restarts' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l from -d 'First step to run, if those before it are done. `baoctl runbook show` prints the steps' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l voters -d 'Members of the cluster afterwards' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l until -d 'Last step to run' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, and they wait for that too' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l max-outage -d 'Limit of the outage, for example 60s' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data: the namespace, the unit or container of a host, or `local`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
-complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended): the leader then answers every read. See `baoctl docs consistent-reads`'
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended)'
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l dry-run -d 'Print each call and change nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
@@ -288,38 +288,38 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -s q -l quiet -d 
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -s v -l verbose -d 'Print each call and more details'
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l sops-file -d 'Also write the new keys to this file (.json or .yaml), encrypted by `sops` as your `.sops.yaml` says' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l platform -d 'Platform of the server [default: the one that the other flags are for, else local]' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
+complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l platform -d 'Platform of the server' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
-complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l container -d 'Container of Podman or Docker that runs the server' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, repair, status, history, resume, rollback and cleanup' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l release -d 'Release, as `helm list` names it' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l kubeconfig -d 'Kubeconfig' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l driver -d 'Driver that changes the release' -r -f -a "helm\t''
 flux\t''
 manifests\t''
 manual\t''"
-complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l chart -d 'Chart of a Helm release, needed only if it has subcharts' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l values -d 'With --driver helm or flux' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l journal -d 'Journal of the run, if it was moved' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l voters -d 'Members of the cluster afterwards: 1, 3 or 5 [default: as the runbook says, 3]. A single one has no failover: clients wait while it restarts' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l from -d 'First step to run, if those before it are done. `baoctl runbook show` prints the steps' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l voters -d 'Members of the cluster afterwards' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l until -d 'Last step to run' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, and they wait for that too' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l max-outage -d 'Limit of the outage, for example 60s' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data: the namespace, the unit or container of a host, or `local`' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l lose-data -d 'Accept the loss of the source\'s data. Without this flag, baoctl refuses a source with data'
+complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l lose-data -d 'Accept the loss of the source\'s data'
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
-complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended): the leader then answers every read. See `baoctl docs consistent-reads`'
+complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended)'
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l dry-run -d 'Print each call and change nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
@@ -327,55 +327,55 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l json -d 'Print 
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -s q -l quiet -d 'Print only failures and the summary'
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -s v -l verbose -d 'Print each call and more details'
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l run -d 'With --host, `rollback RUN` asks each machine about that run' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l platform -d 'Platform of the server [default: the one that the other flags are for, else local]' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
+complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l run -d 'Show this run instead of the newest' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l platform -d 'Platform of the server' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
-complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l container -d 'Container of Podman or Docker that runs the server' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, repair, status, history, resume, rollback and cleanup' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand status" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l release -d 'Release, as `helm list` names it' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l kubeconfig -d 'Kubeconfig' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l driver -d 'Driver that changes the release' -r -f -a "helm\t''
 flux\t''
 manifests\t''
 manual\t''"
-complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l chart -d 'Chart of a Helm release, needed only if it has subcharts' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l values -d 'With --driver helm or flux' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l journal -d 'Journal of the run, if it was moved' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
 complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l json -d 'Print one JSON object'
 complete -c baoctl -n "__fish_baoctl_using_subcommand status" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l platform -d 'Platform of the server [default: the one that the other flags are for, else local]' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
+complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l platform -d 'Platform of the server' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
-complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l container -d 'Container of Podman or Docker that runs the server' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, repair, status, history, resume, rollback and cleanup' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l release -d 'Release, as `helm list` names it' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l kubeconfig -d 'Kubeconfig' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l driver -d 'Driver that changes the release' -r -f -a "helm\t''
 flux\t''
 manifests\t''
 manual\t''"
-complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l chart -d 'Chart of a Helm release, needed only if it has subcharts' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l values -d 'With --driver helm or flux' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l journal -d 'Journal of the run, if it was moved' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
@@ -384,33 +384,33 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l json -d 'Print 
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -s q -l quiet -d 'Print only failures and the summary'
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -s v -l verbose -d 'Print each call and more details'
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l from -d 'First step to run, if those before it are done. `baoctl runbook show` prints the steps' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l until -d 'Last step to run' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, and they wait for that too' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l platform -d 'Platform of the server [default: the one that the other flags are for, else local]' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
+complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l max-outage -d 'Limit of the outage, for example 60s' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l platform -d 'Platform of the server' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
-complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l container -d 'Container of Podman or Docker that runs the server' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, repair, status, history, resume, rollback and cleanup' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l release -d 'Release, as `helm list` names it' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l kubeconfig -d 'Kubeconfig' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l driver -d 'Driver that changes the release' -r -f -a "helm\t''
 flux\t''
 manifests\t''
 manual\t''"
-complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l chart -d 'Chart of a Helm release, needed only if it has subcharts' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l values -d 'With --driver helm or flux' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l journal -d 'Journal of the run, if it was moved' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data: the namespace, the unit or container of a host, or `local`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l from-snapshot -d 'New path of the snapshot, if it was moved' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l sops-file -d 'Write the new keys to this file, encrypted by `sops`' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l accept-changed-runbook -d 'Continue with the runbook as it was edited after the run started'
@@ -426,35 +426,35 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l lose-data -d 'A
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l no-sops-file -d 'Write the new keys to no `sops` file'
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l seal-key-file -d 'File or pipe with the key of a `static` seal, for --keep-writes' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l export -d 'Save a Raft snapshot of the new cluster to this file first. The old server lacks what clients wrote since. If they write until the members stop, FILE.last has that too' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads. If it has the change of the run, the rollback commits its undo to a new branch [default: that of the run]' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l export -d 'Save a Raft snapshot of the new cluster to this file first' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l cluster-dir -d 'Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l platform -d 'Platform of the server [default: the one that the other flags are for, else local]' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
+complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l platform -d 'Platform of the server' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
-complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l container -d 'Container of Podman or Docker that runs the server' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, repair, status, history, resume, rollback and cleanup' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l release -d 'Release, as `helm list` names it' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l kubeconfig -d 'Kubeconfig' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l driver -d 'Driver that changes the release' -r -f -a "helm\t''
 flux\t''
 manifests\t''
 manual\t''"
-complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l chart -d 'Chart of a Helm release, needed only if it has subcharts' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l values -d 'With --driver helm or flux' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l journal -d 'Journal of the run, if it was moved' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data: the namespace, the unit or container of a host, or `local`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l dry-run -d 'Print each call and change nothing'
-complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l keep-writes -d 'Undo `migrate-raft` with today\'s data and keys, also after later runs but `upgrade`: no write is lost'
+complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l keep-writes -d 'Undo `migrate-raft` with today\'s data and keys, so that no write is lost'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l lose-writes -d 'Accept the loss of what clients wrote to the new cluster, and save nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l from-cluster -d 'Take over a run that was started on another machine, with the journal copy in the Kubernetes cluster'
@@ -464,54 +464,54 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l json -d 'Prin
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -s q -l quiet -d 'Print only failures and the summary'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -s v -l verbose -d 'Print each call and more details'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c baoctl -n "__fish_baoctl_using_subcommand history" -l platform -d 'Platform of the server [default: the one that the other flags are for, else local]' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
+complete -c baoctl -n "__fish_baoctl_using_subcommand history" -l platform -d 'Platform of the server' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
-complete -c baoctl -n "__fish_baoctl_using_subcommand history" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand history" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand history" -l container -d 'Container of Podman or Docker that runs the server' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand history" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, repair, status, history, resume, rollback and cleanup' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand history" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand history" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand history" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand history" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand history" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand history" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand history" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand history" -l release -d 'Release, as `helm list` names it' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand history" -l kubeconfig -d 'Kubeconfig' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand history" -l driver -d 'Driver that changes the release' -r -f -a "helm\t''
 flux\t''
 manifests\t''
 manual\t''"
-complete -c baoctl -n "__fish_baoctl_using_subcommand history" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand history" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand history" -l chart -d 'Chart of a Helm release, needed only if it has subcharts' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand history" -l values -d 'With --driver helm or flux' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand history" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand history" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand history" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand history" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand history" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand history" -l journal -d 'Journal of the run, if it was moved' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand history" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand history" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand history" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand history" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand history" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
 complete -c baoctl -n "__fish_baoctl_using_subcommand history" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand history" -l json -d 'Print one JSON object'
 complete -c baoctl -n "__fish_baoctl_using_subcommand history" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l platform -d 'Platform of the server [default: the one that the other flags are for, else local]' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
+complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l platform -d 'Platform of the server' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
-complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l container -d 'Container of Podman or Docker that runs the server' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, repair, status, history, resume, rollback and cleanup' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand report" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l release -d 'Release, as `helm list` names it' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l kubeconfig -d 'Kubeconfig' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l driver -d 'Driver that changes the release' -r -f -a "helm\t''
 flux\t''
 manifests\t''
 manual\t''"
-complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l chart -d 'Chart of a Helm release, needed only if it has subcharts' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l values -d 'With --driver helm or flux' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l journal -d 'Journal of the run, if it was moved' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
@@ -519,34 +519,34 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l ask-keys -d 'As
 complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l json -d 'Print one JSON object: the run as in `baoctl history`, its summary, and the Markdown'
 complete -c baoctl -n "__fish_baoctl_using_subcommand report" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l repo -d 'Checkout of the repository' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l cluster-dir -d 'Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod [default: the one with the name of the context]' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l voters -d 'Members of the cluster: 1, 3 or 5 [default: those of the run, or else 3]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l render-chart -d 'Chart of the server, to verify the changed values with `helm template`: REPO/NAME, oci://…, or a path [default: the one in the repository, if there is one]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l cluster-dir -d 'Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l voters -d 'Members of the cluster: 1, 3 or 5' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l render-chart -d 'Chart of the server, to verify the changed values with `helm template`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l watch -d 'Time to keep watching the release once Flux or Argo CD has applied Git, for example 90s or 15m' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l platform -d 'Platform of the server [default: the one that the other flags are for, else local]' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
+complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l platform -d 'Platform of the server' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
-complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l container -d 'Container of Podman or Docker that runs the server' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, repair, status, history, resume, rollback and cleanup' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l release -d 'Release, as `helm list` names it' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l kubeconfig -d 'Kubeconfig' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l driver -d 'Driver that changes the release' -r -f -a "helm\t''
 flux\t''
 manifests\t''
 manual\t''"
-complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l chart -d 'Chart of a Helm release, needed only if it has subcharts' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l values -d 'With --driver helm or flux' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l journal -d 'Journal of the run, if it was moved' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data: the namespace, the unit or container of a host, or `local`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l network-only -d 'Change only network policies and node firewalls, which is harmless before the migration'
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l dry-run -d 'Print the difference, and change nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l push -d 'Push the branch to `origin`'
@@ -560,30 +560,30 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand land" -s q -l quiet -d 'Pr
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -s v -l verbose -d 'Print each call and more details'
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l grace -d 'Least time since the end of the run, for example 90m or 3d' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l platform -d 'Platform of the server [default: the one that the other flags are for, else local]' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
+complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l platform -d 'Platform of the server' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
-complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l container -d 'Container of Podman or Docker that runs the server' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, repair, status, history, resume, rollback and cleanup' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l release -d 'Release, as `helm list` names it' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l kubeconfig -d 'Kubeconfig' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l driver -d 'Driver that changes the release' -r -f -a "helm\t''
 flux\t''
 manifests\t''
 manual\t''"
-complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l chart -d 'Chart of a Helm release, needed only if it has subcharts' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l values -d 'With --driver helm or flux' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l journal -d 'Journal of the run, if it was moved' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data: the namespace, the unit or container of a host, or `local`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l all -d 'Clean up each run that has ended, the oldest first'
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l no-snapshot -d 'Keep no snapshot of the cluster, and do not test today\'s keys'
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l dry-run -d 'List what would be removed, and change nothing'
@@ -595,39 +595,39 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l json -d 'Print
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -s q -l quiet -d 'Print only failures and the summary'
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -s v -l verbose -d 'Print each call and more details'
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l platform -d 'Platform of the server [default: the one that the other flags are for, else local]' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
+complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l platform -d 'Platform of the server' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
-complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l container -d 'Container of Podman or Docker that runs the server' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, repair, status, history, resume, rollback and cleanup' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l release -d 'Release, as `helm list` names it' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l kubeconfig -d 'Kubeconfig' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l driver -d 'Driver that changes the release' -r -f -a "helm\t''
 flux\t''
 manifests\t''
 manual\t''"
-complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l chart -d 'Chart of a Helm release, needed only if it has subcharts' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l values -d 'With --driver helm or flux' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l journal -d 'Journal of the run, if it was moved' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l voters -d 'Members of the cluster afterwards: 1, 3 or 5 [default: as the runbook says, 3]. A single one has no failover: clients wait while it restarts' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l from -d 'First step to run, if those before it are done. `baoctl runbook show` prints the steps' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l voters -d 'Members of the cluster afterwards' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l until -d 'Last step to run' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, and they wait for that too' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l max-outage -d 'Limit of the outage, for example 60s' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data: the namespace, the unit or container of a host, or `local`' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads. The run checks first that it can change it, and commits the change to a new branch at its end; see `baoctl land`' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l cluster-dir -d 'Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
-complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended): the leader then answers every read. See `baoctl docs consistent-reads`'
+complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended)'
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l dry-run -d 'Print each call and change nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
@@ -635,42 +635,42 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l json -d 'Print o
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -s q -l quiet -d 'Print only failures and the summary'
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -s v -l verbose -d 'Print each call and more details'
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l seal -d 'File with the `seal` stanza, or `shamir`. A credential in it must be `env://NAME` or `file://PATH`' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l seal-secret -d 'On Kubernetes: Secret with the seal\'s credentials. Each of its fields becomes a variable of the servers' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l seal -d 'File with the `seal` stanza, or `shamir`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l seal-secret -d 'On Kubernetes: Secret with the seal\'s credentials' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l seal-stanza -d 'The stanza itself, from the machine that has its file' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l platform -d 'Platform of the server [default: the one that the other flags are for, else local]' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l platform -d 'Platform of the server' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l container -d 'Container of Podman or Docker that runs the server' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, repair, status, history, resume, rollback and cleanup' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l release -d 'Release, as `helm list` names it' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l kubeconfig -d 'Kubeconfig' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l driver -d 'Driver that changes the release' -r -f -a "helm\t''
 flux\t''
 manifests\t''
 manual\t''"
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l chart -d 'Chart of a Helm release, needed only if it has subcharts' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l values -d 'With --driver helm or flux' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l journal -d 'Journal of the run, if it was moved' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l voters -d 'Members of the cluster afterwards: 1, 3 or 5 [default: as the runbook says, 3]. A single one has no failover: clients wait while it restarts' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l from -d 'First step to run, if those before it are done. `baoctl runbook show` prints the steps' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l voters -d 'Members of the cluster afterwards' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l until -d 'Last step to run' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, and they wait for that too' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l max-outage -d 'Limit of the outage, for example 60s' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data: the namespace, the unit or container of a host, or `local`' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads. The run checks first that it can change it, and commits the change to a new branch at its end; see `baoctl land`' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l cluster-dir -d 'Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended): the leader then answers every read. See `baoctl docs consistent-reads`'
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended)'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l dry-run -d 'Print each call and change nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
@@ -680,41 +680,41 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -s v -l verb
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l shares -l key-shares -d 'Number of new shares' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l threshold -l key-threshold -d 'Number of them that is needed to unseal' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l out -d 'New private file for the shares, which --keys-file reads. With --encrypt-to a new directory' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l encrypt-to -d 'Public key of each holder, for PGP or age: one file for each share' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l platform -d 'Platform of the server [default: the one that the other flags are for, else local]' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l out -d 'New private file for the shares, which --keys-file reads' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l encrypt-to -d 'Public key of each holder, for PGP or age' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l platform -d 'Platform of the server' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
-complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l container -d 'Container of Podman or Docker that runs the server' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, repair, status, history, resume, rollback and cleanup' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l release -d 'Release, as `helm list` names it' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l kubeconfig -d 'Kubeconfig' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l driver -d 'Driver that changes the release' -r -f -a "helm\t''
 flux\t''
 manifests\t''
 manual\t''"
-complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l chart -d 'Chart of a Helm release, needed only if it has subcharts' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l values -d 'With --driver helm or flux' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l journal -d 'Journal of the run, if it was moved' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l voters -d 'Members of the cluster afterwards: 1, 3 or 5 [default: as the runbook says, 3]. A single one has no failover: clients wait while it restarts' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l from -d 'First step to run, if those before it are done. `baoctl runbook show` prints the steps' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l voters -d 'Members of the cluster afterwards' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l until -d 'Last step to run' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, and they wait for that too' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l max-outage -d 'Limit of the outage, for example 60s' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data: the namespace, the unit or container of a host, or `local`' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads. The run checks first that it can change it, and commits the change to a new branch at its end; see `baoctl land`' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l cluster-dir -d 'Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
-complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended): the leader then answers every read. See `baoctl docs consistent-reads`'
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended)'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l dry-run -d 'Print each call and change nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
@@ -722,41 +722,41 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l json -d 'P
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -s q -l quiet -d 'Print only failures and the summary'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -s v -l verbose -d 'Print each call and more details'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l to -d 'Version of OpenBao, for example 2.7.2. The image keeps its registry and the suffix of its tag' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l to -d 'Version of OpenBao, for example 2.7.2' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l image -d 'Image of that version, with its tag, if its name does not follow from the present one' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l platform -d 'Platform of the server [default: the one that the other flags are for, else local]' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l platform -d 'Platform of the server' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
-complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l container -d 'Container of Podman or Docker that runs the server' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, repair, status, history, resume, rollback and cleanup' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l release -d 'Release, as `helm list` names it' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l kubeconfig -d 'Kubeconfig' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l driver -d 'Driver that changes the release' -r -f -a "helm\t''
 flux\t''
 manifests\t''
 manual\t''"
-complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l chart -d 'Chart of a Helm release, needed only if it has subcharts' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l values -d 'With --driver helm or flux' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l journal -d 'Journal of the run, if it was moved' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l voters -d 'Members of the cluster afterwards: 1, 3 or 5 [default: as the runbook says, 3]. A single one has no failover: clients wait while it restarts' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l from -d 'First step to run, if those before it are done. `baoctl runbook show` prints the steps' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l voters -d 'Members of the cluster afterwards' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l until -d 'Last step to run' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, and they wait for that too' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l max-outage -d 'Limit of the outage, for example 60s' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data: the namespace, the unit or container of a host, or `local`' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads. The run checks first that it can change it, and commits the change to a new branch at its end; see `baoctl land`' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l cluster-dir -d 'Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
-complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended): the leader then answers every read. See `baoctl docs consistent-reads`'
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended)'
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l dry-run -d 'Print each call and change nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
@@ -764,39 +764,39 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l json -d 'Print
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -s q -l quiet -d 'Print only failures and the summary'
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -s v -l verbose -d 'Print each call and more details'
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l certificate -d 'Certificate of that leader (PEM), if no known authority signed it: a file, or its text' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l certificate -d 'Certificate of that leader (PEM), if no known authority signed it' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l gone -d 'Confirm that these members never return with their data, and give up what only they have' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l platform -d 'Platform of the server [default: the one that the other flags are for, else local]' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
+complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l platform -d 'Platform of the server' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
-complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l container -d 'Container of Podman or Docker that runs the server' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, repair, status, history, resume, rollback and cleanup' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l release -d 'Release, as `helm list` names it' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l kubeconfig -d 'Kubeconfig' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l driver -d 'Driver that changes the release' -r -f -a "helm\t''
 flux\t''
 manifests\t''
 manual\t''"
-complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l chart -d 'Chart of a Helm release, needed only if it has subcharts' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l values -d 'With --driver helm or flux' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l journal -d 'Journal of the run, if it was moved' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l voters -d 'Members of the cluster afterwards: 1, 3 or 5 [default: as the runbook says, 3]. A single one has no failover: clients wait while it restarts' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l from -d 'First step to run, if those before it are done. `baoctl runbook show` prints the steps' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l voters -d 'Members of the cluster afterwards' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l until -d 'Last step to run' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, and they wait for that too' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l max-outage -d 'Limit of the outage, for example 60s' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data: the namespace, the unit or container of a host, or `local`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
-complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended): the leader then answers every read. See `baoctl docs consistent-reads`'
+complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended)'
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l dry-run -d 'Print each call and change nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
@@ -805,28 +805,28 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -s q -l quiet -d '
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -s v -l verbose -d 'Print each call and more details'
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l entries -d 'Create at least this many entries' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l seal -d 'Let the servers unseal themselves by the `seal` stanza in this file. They contact that seal, and get no variables' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l seal -d 'Let the servers unseal themselves by the `seal` stanza in this file' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l shares -d 'Number of unseal shares' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l threshold -d 'Number of shares needed to unseal' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l source -d 'Storage of the source. pebbledb needs `bao` 2.7' -r -f -a "file\t''
 pebbledb\t''"
-complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l data-dir -d 'Use a copy of this data directory instead of sample data: a directory, or a tar, gzip, zstd or zip file, with the data at any depth. With --source pebbledb: the directory of the store' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l data-dir -d 'Use a copy of this data directory instead of sample data' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l from-snapshot -d 'Use this Raft snapshot instead of a server\'s data' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l cluster-id -d 'Id of the cluster that the snapshot must come from, as `bao status` shows it [default: that of the target\'s last run]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l cluster-id -d 'Id of the cluster that the snapshot must come from, as `bao status` shows it' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l voters -d 'Members of the cluster afterwards: 1, 3 or 5 [default: as the runbook says, 3]. A single one has no failover: clients wait while it restarts' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l voters -d 'Members of the cluster afterwards' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l work-dir -d 'Directory for the servers and the run\'s files' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l bao -d 'The `bao` program [default: `$BAOCTL_BAO`, .cache/bao/*/bao below the current directory, then the PATH]' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l from -d 'First step to run, if those before it are done. `baoctl runbook show` prints the steps' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l bao -d 'The `bao` program' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l until -d 'Last step to run' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l max-outage -d 'Limit of the outage, for example 60s. baoctl does not start an outage whose estimate exceeds it. If clients are still down after that time, it rolls back, and they wait for that too' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l max-outage -d 'Limit of the outage, for example 60s' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l large -d 'Add a value that exceeds Raft\'s default limit of 1 MiB'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l namespaces -d 'Add child namespaces. They need --runbook migrate-raft-direct or migrate-raft-fast'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
-complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended): the leader then answers every read. See `baoctl docs consistent-reads`'
+complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended)'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l keep -d 'Keep the servers running at the end'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l discard -d 'Remove the earlier rehearsal in the directory first, even if it is not finished'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l source-only -d 'Only create the source, for `baoctl migrate-raft --platform local`'
@@ -834,34 +834,34 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l json -d 'Prin
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -s q -l quiet -d 'Print only failures and the summary'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -s v -l verbose -d 'Print each call and more details'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l keep -d 'Number of snapshots to keep; with --s3, of days' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l schedule -d 'Set up a schedule: hourly, daily, or an expression of cron (Kubernetes) or systemd (host) [default: daily]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l keep -d 'Number of snapshots to keep' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l schedule -d 'Set up a schedule: hourly, daily, or an expression of cron (Kubernetes) or systemd (host)' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l s3 -d 'Let the chart\'s snapshot agent upload them, for example to `s3://bucket/openbao`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l s3-host -d 'Host of that store, for example s3.eu-west-1.amazonaws.com' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l s3-secret -d 'Secret with its `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l fetch -d 'Copy the newest scheduled snapshot from its PVC, or the newest of a day such as 20270131. It needs no server' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l platform -d 'Platform of the server [default: the one that the other flags are for, else local]' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
+complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l fetch -d 'Copy the newest scheduled snapshot from its PVC, or the newest of a day such as 20270131' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l platform -d 'Platform of the server' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
-complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l unit -d 'Systemd unit that runs the server [default with --platform host: the only server of this machine]' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l container -d 'Container of Podman or Docker that runs the server' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l host -d 'Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check, migrate-raft, migrate-seal, upgrade, repair, status, history, resume, rollback and cleanup' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l context -d 'Context of the kubeconfig; on Kubernetes there is no default' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l release -d 'Release, as `helm list` names it. Without Helm: the label app.kubernetes.io/instance, or the name of the StatefulSet [default: openbao]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l kubeconfig -d 'Kubeconfig [default: $KUBECONFIG, then ~/.kube/config]' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l driver -d 'Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux), manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]' -r -f -a "helm\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l release -d 'Release, as `helm list` names it' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l kubeconfig -d 'Kubeconfig' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l driver -d 'Driver that changes the release' -r -f -a "helm\t''
 flux\t''
 manifests\t''
 manual\t''"
-complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l chart -d 'Chart of a Helm release, needed only if it has subcharts: REPO/NAME, oci://… or a directory with the installed version [default: the chart that `helm` keeps with the release]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l values -d 'With --driver helm or flux: your own values for the switch to Raft, instead of generated ones. Other values stay' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l chart -d 'Chart of a Helm release, needed only if it has subcharts' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l values -d 'With --driver helm or flux' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys. A hook that unseals the server may read it too [default: openbao-unseal]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l work-dir -d 'Directory for the run\'s files, and for local servers [default: baoctl-local; on Kubernetes `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l journal -d 'Journal of the run, if it was moved' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l cluster-dir -d 'Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l repo -d 'Checkout of the Git repository that gets the schedule, on a new branch' -r -F
@@ -882,40 +882,40 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and not __fish_s
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and not __fish_seen_subcommand_from inspect verify convert diff list get help" -f -a "get" -d 'Print a KV secret from a snapshot or data directory, without a server'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and not __fish_seen_subcommand_from inspect verify convert diff list get help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from inspect" -l json -d 'Print one JSON object'
-complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from inspect" -s h -l help -d 'Print help'
-complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from verify" -s h -l help -d 'Print help'
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from inspect" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from verify" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from convert" -l out -d 'The snapshot to write. It appears when it is complete' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from convert" -l graft -d 'Snapshot to take `core/raft/tls` from' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from convert" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from diff" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from diff" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from diff" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from diff" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from diff" -l seal-key-file -d 'File or pipe with the key of a `static` seal: 32 bytes, or those in hex or base64' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from diff" -l seal-key-file -d 'File or pipe with the key of a `static` seal' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from diff" -l json -d 'Print one JSON object'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from diff" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from diff" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from list" -l mount -d 'The mount that PATH is relative to' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from list" -l namespace -l ns -d 'The OpenBao namespace that paths are relative to [default: `$BAO_NAMESPACE`]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from list" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from list" -l namespace -l ns -d 'The OpenBao namespace that paths are relative to' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from list" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from list" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from list" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from list" -l seal-key-file -d 'File or pipe with the key of a `static` seal: 32 bytes, or those in hex or base64' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from list" -l format -d 'The form of the output [default: `$BAO_FORMAT`, then table]' -r -f -a "table\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from list" -l seal-key-file -d 'File or pipe with the key of a `static` seal' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from list" -l format -d 'The form of the output' -r -f -a "table\t''
 json\t''
 yaml\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from list" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from list" -l versions -d 'Show the versions of the secret PATH, as `bao kv metadata get` does'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from list" -l json -d 'The same as --format json'
-complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from list" -s h -l help -d 'Print help'
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from list" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from get" -l mount -d 'The mount that PATH is relative to' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from get" -l namespace -l ns -d 'The OpenBao namespace that paths are relative to [default: `$BAO_NAMESPACE`]' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from get" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input: the output of `bao operator init` in any format, the web UI\'s download, NAME=VALUE lines, or one share on each line. Without a token in it: `$BAO_TOKEN`, `$VAULT_TOKEN`, or that of `bao login`. `baoctl docs policy` prints the rights that it needs' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from get" -l namespace -l ns -d 'The OpenBao namespace that paths are relative to' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from get" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from get" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from get" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from get" -l seal-key-file -d 'File or pipe with the key of a `static` seal: 32 bytes, or those in hex or base64' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from get" -l seal-key-file -d 'File or pipe with the key of a `static` seal' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from get" -l field -d 'Print only this field; into a pipe or file exactly as it is, without a line end' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from get" -l version -d 'The version to read; 0 is the current one' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from get" -l format -d 'The form of the output [default: `$BAO_FORMAT`, then table]' -r -f -a "table\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from get" -l format -d 'The form of the output' -r -f -a "table\t''
 json\t''
 yaml\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from get" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
@@ -936,7 +936,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and not __fish_se
 complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and not __fish_seen_subcommand_from list show validate schema help" -f -a "schema" -d 'Print the JSON schema of runbooks, for editors'
 complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and not __fish_seen_subcommand_from list show validate schema help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
 complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from list" -s h -l help -d 'Print help'
-complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from show" -s h -l help -d 'Print help'
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from show" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from validate" -l json -d 'Print one JSON object instead of text'
 complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from validate" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from schema" -s h -l help -d 'Print help'
@@ -945,9 +945,9 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_s
 complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from help" -f -a "validate" -d 'Validate a runbook file'
 complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from help" -f -a "schema" -d 'Print the JSON schema of runbooks, for editors'
 complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
-complete -c baoctl -n "__fish_baoctl_using_subcommand docs" -s h -l help -d 'Print help'
+complete -c baoctl -n "__fish_baoctl_using_subcommand docs" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand man" -l out -d 'Write the pages to this directory' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand man" -s h -l help -d 'Print help'
+complete -c baoctl -n "__fish_baoctl_using_subcommand man" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand completions" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade repair rehearse backup snapshot runbook docs man completions help" -f -a "check" -d 'Run the preflight checks, or check the health of a cluster on Raft'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade repair rehearse backup snapshot runbook docs man completions help" -f -a "watch" -d 'Estimate the outage on the live data, and change nothing'

@@ -9,7 +9,7 @@ title: File storage to Raft, join before restore
 replicas: 3
 steps:
   - id: backup
-    title: Check everything and back up the live data
+    title: Snapshot the live data, after checking everything
     rollback: nothing to undo, the server is unchanged
     manual: [back-up-volume]
     actions:
@@ -18,7 +18,7 @@ steps:
       - list-clients: {}
 
   - id: test-keys
-    title: Test the unseal keys with a trial restore, and preview the switch
+    title: Record keys, test them with a trial restore, and preview the switch
     rollback: removes the run's NetworkPolicy, if it added one; the server is unchanged
     actions:
       - read-keys: {}
@@ -28,7 +28,7 @@ steps:
       - back-up-volume: {}
 
   - id: switch
-    title: Seal the source, copy its data and switch the release to Raft
+    title: Apply Raft to the release, after sealing the source and copying its data
     rollback: possible until `baoctl cleanup`, without data loss
     actions:
       - preview-switch: {}
@@ -45,7 +45,7 @@ steps:
       - await-storage: {storage: raft}
 
   - id: init
-    title: Initialise a temporary cluster
+    title: Init a temporary cluster, exactly once
     rollback: possible until `baoctl cleanup`, without data loss
     actions:
       - init: {}
@@ -74,7 +74,7 @@ steps:
       - delete-temporary-keys: {}
 
   - id: verify
-    title: Compare every entry on every voter with the source
+    title: Verify every entry on every voter against the source
     rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
     manual: [check-clients]
     actions:
@@ -84,7 +84,7 @@ steps:
       - sync-clients: {}
 
   - id: finish
-    title: Resume the suspended Jobs, test the backup Jobs, and with --repo commit the change to Git
+    title: Land the change in Git with --repo, resume the Jobs and test backups
     rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
     manual: [update-git]
     actions:

@@ -6,6 +6,7 @@ use super::prelude::*;
 use super::support::auto_unseal::skip_without_token;
 use super::support::cluster::{can_read, start_cluster};
 use super::support::configuration::{find_differences, read_configuration};
+use crate::model::counted;
 
 /// See [`super::ActionSpec::CompareConfiguration`].
 pub struct CompareConfiguration;
@@ -60,16 +61,16 @@ impl Action for CompareConfiguration {
             differences.join("; ")
         );
         let mut summary = format!(
-            "{} mounts, {} auth methods, {} policies, {} audit devices as on the source; the old \
+            "{}, {}, {}, {} as on the source; the old \
              token is valid",
-            expected.mounts.len(),
-            expected.auth.len(),
-            expected.policies.len(),
-            expected.audit.len()
+            counted(expected.mounts.len(), "mount"),
+            counted(expected.auth.len(), "auth method"),
+            counted(expected.policies.len(), "policy"),
+            counted(expected.audit.len(), "audit device")
         );
         if has_children {
-            let children = expected.namespaces.len();
-            summary = format!("{summary}; the same in {children} child namespaces");
+            let children = counted(expected.namespaces.len(), "child namespace");
+            summary = format!("{summary}; the same in {children}");
         }
         if !new.is_empty() {
             let new: Vec<String> = new.into_iter().collect();

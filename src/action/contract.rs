@@ -33,6 +33,12 @@ pub trait Action: Send + Sync {
         true
     }
 
+    /// True if the run has found that clients are served throughout, whatever its impact allows.
+    #[doc(hidden)]
+    fn keeps_clients_served(&self, _: &Context) -> bool {
+        false
+    }
+
     /// Returns a missing requirement of the action, for example a program.
     ///
     /// The engine asks every action before the first one acts.

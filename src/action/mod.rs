@@ -80,3 +80,4 @@ pub(crate) use support::{credentials, last_writes, mounts, rollback_trial};
 pub use support::{live_copy::copy_live_data, lost_writes, program::OUTPUT_DIRECTORY};
 pub(crate) use support::{new_cluster, return_point::RETURN_POINT, source::ROLLBACK_HINT};
 pub(crate) use verify_keys::VerifyKeys;
+pub(crate) use write_repository::IN_REPOSITORY;

@@ -68,6 +68,10 @@ impl Action for Repair {
         *self != Self::Save || !plan_repair(ctx).is_ok_and(|it| it.is_empty())
     }
 
+    fn keeps_clients_served(&self, ctx: &Context) -> bool {
+        ctx.find::<Diagnosis>().is_some_and(|it| it.has_leader)
+    }
+
     fn title(&self, _: &Context) -> String {
         String::from(match self {
             Self::Examine => "start, unseal and examine each member",

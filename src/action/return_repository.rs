@@ -1,6 +1,7 @@
 //! Ends a rollback with the commit that undoes the run's change in Git.
 
 use super::prelude::*;
+use super::support::release::describe_merge;
 use crate::check::plan_repository;
 use crate::gitops;
 
@@ -25,11 +26,10 @@ async fn commit_return(ctx: &Context) -> Result<Option<String>> {
         if !gitops::has_branch(&plan.root, &branch.name)? {
             gitops::commit(&plan.root, &change, &branch)?;
         }
-        let task = format!(
-            "branch {} undoes the change in Git; merge it, then run `baoctl land`",
-            branch.name
-        );
-        Ok(Some(change.add_verdict(&task)))
+        let result = format!("branch {} undoes the change in Git", branch.name);
+        Ok(Some(
+            change.add_verdict(&result, &describe_merge(&plan.root)),
+        ))
     })
     .await
 }

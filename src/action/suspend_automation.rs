@@ -82,15 +82,19 @@ impl Action for SuspendAutomation {
         } else {
             "it would switch the release to Raft again. Once its source has file storage, resume it"
         };
-        let remind = |it: &Automation| {
-            let mut command = &*it.command;
-            if is_suspended_by_run(it) {
-                ctx.note(Level::Detail, format!("to resume {it} by hand: {command}"));
-                command = "`baoctl land --repo DIR`";
-            }
-            format!("{it} stays suspended: {why}: {command}")
-        };
-        let reminders = note_all(ctx, suspended_reconcilers(&all).map(remind));
+        let (own, others): (Vec<_>, Vec<_>) =
+            suspended_reconcilers(&all).partition(|it| is_suspended_by_run(it));
+        for it in &own {
+            ctx.note(
+                Level::Detail,
+                format!("to resume {it} by hand: {}", it.command),
+            );
+        }
+        let own = (!own.is_empty()).then(|| (join_names(own), "`baoctl land --repo DIR`"));
+        let others = others.into_iter().map(|it| (it.to_string(), &*it.command));
+        let remind =
+            |(names, command)| format!("automation stays suspended ({names}): {why}: {command}");
+        let reminders: Vec<String> = own.into_iter().chain(others).map(remind).collect();
         Ok(match reminders.join("\n") {
             reminders if reminders.is_empty() => resumed,
             reminders => format!("to do: {reminders}"),
@@ -179,28 +183,25 @@ impl Action for ResumeAutomation {
 /// That deletes two voters, and the quorum is lost.
 fn evidence(ctx: &Context, all: &[Automation]) -> Evidence {
     let suspended: Vec<&Automation> = suspended_reconcilers(all).collect();
-    let summary = if suspended.is_empty() {
-        "the Jobs of the release run again".to_owned()
+    if suspended.is_empty() {
+        let reminders = Vec::new();
+        return Evidence::new("the Jobs of the release run again")
+            .with(&SuspendedReconcilers { reminders });
+    }
+    let done = if ctx.origin() == DataOrigin::Cluster {
+        "the cluster is changed"
     } else {
-        let done = if ctx.origin() == DataOrigin::Cluster {
-            "the cluster is changed"
-        } else {
-            "migrated"
-        };
-        format!("{done}; still suspended: {}", join_names(suspended))
+        "migrated"
     };
-    let remind =
-        |it| format!("{it} stays suspended until Git has this release; `baoctl land` resumes it");
-    let reminders = note_all(ctx, suspended_reconcilers(all).map(remind));
-    Evidence::new(summary).with(&SuspendedReconcilers { reminders })
+    let names = join_names(suspended);
+    let reminders = vec![format!(
+        "automation stays suspended until Git has this release and `baoctl land` resumes it: {names}"
+    )];
+    Evidence::new(format!("{done}; still suspended: {names}"))
+        .with(&SuspendedReconcilers { reminders })
 }
 
 fn suspended_reconcilers(all: &[Automation]) -> impl Iterator<Item = &Automation> {
     let suspended = all.iter().filter(|it| it.suspended.is_some());
     suspended.filter(|it| it.reconciles)
-}
-
-/// Shows each reminder as a warning, and returns them all.
-fn note_all(ctx: &Context, reminders: impl Iterator<Item = String>) -> Vec<String> {
-    reminders.inspect(|it| ctx.note(Level::Warn, it)).collect()
 }

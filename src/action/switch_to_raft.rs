@@ -12,6 +12,7 @@ use super::support::release::{
     apply_switch, is_switched, keep_reconcilers_suspended, list_switches, note_manual_steps,
     raft_switch, tidy_up_release,
 };
+use crate::model::counted;
 use crate::platform::{PreviousRelease, ReleaseChange};
 
 /// Duration of a switch, in reads of one entry of the data directory.
@@ -143,10 +144,12 @@ impl Action for PreviewSwitch {
 impl Action for SwitchToRaft {
     fn title(&self, ctx: &Context) -> String {
         let replicas = self.replicas;
-        let plural = if replicas == 1 { "" } else { "s" };
         let version = raft_switch(ctx, replicas).version;
         let version = version.map_or_else(String::new, |it| format!(" of OpenBao {it}"));
-        format!("switch the release to Raft with {replicas} replica{plural}{version}")
+        format!(
+            "switch the release to Raft with {}{version}",
+            counted(replicas, "replica")
+        )
     }
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {

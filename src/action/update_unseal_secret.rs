@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use super::prelude::*;
 use super::support::key_files::write_checked;
 use super::support::rotation::find_new_shares;
+use crate::model::counted;
 
 /// See [`super::ActionSpec::UpdateUnsealSecret`].
 pub struct UpdateUnsealSecret;
@@ -88,7 +89,7 @@ async fn find_former(ctx: &Context) -> Result<FormerShares> {
 
 fn evidence(ctx: &Context, wanted: &Keys) -> Evidence {
     let count = wanted.shares.len();
-    let evidence = Evidence::new(format!("the unseal Secret has {count} share(s)"));
+    let evidence = Evidence::new(format!("the unseal Secret has {}", counted(count, "share")));
     let file = retired_file(ctx).filter(|it| it.is_file());
     evidence.with_optional(file.map(RetiredShares))
 }

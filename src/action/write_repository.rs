@@ -1,14 +1,18 @@
 //! Commits the release as it runs to the Git repository that it comes from.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use super::prelude::*;
+use super::support::release::describe_merge;
 use crate::check::{plan_repository, wanted_release};
 use crate::gitops::{self, Branch, Change};
 use crate::platform::SealStage;
 
 /// See [`super::ActionSpec::WriteRepository`].
 pub struct WriteRepository;
+
+/// The result if there is nothing to commit.
+pub(crate) const IN_REPOSITORY: &str = "the repository has it";
 
 /// Prepares the change; `None` if the repository has it. The branch may exist already.
 async fn prepare(ctx: &Context) -> Result<Option<(PathBuf, Change, Branch)>> {
@@ -20,8 +24,8 @@ async fn prepare(ctx: &Context) -> Result<Option<(PathBuf, Change, Branch)>> {
     Ok((!change.is_empty()).then_some((plan.root, change, branch)))
 }
 
-fn describe(branch: &Branch) -> String {
-    format!("branch {}; merge it, then run `baoctl land`", branch.name)
+fn describe(root: &Path, change: &Change, branch: &Branch) -> String {
+    change.add_verdict(&format!("branch {}", branch.name), &describe_merge(root))
 }
 
 #[async_trait]
@@ -52,18 +56,21 @@ impl Action for WriteRepository {
             let why = "no repository was named with --repo";
             return Ok(Observation::NotApplicable(why.to_owned()));
         }
-        let Some((path, _, branch)) = prepare(ctx).await? else {
-            return Ok(Observation::Done(Evidence::new("the repository has it")));
+        let Some((path, change, branch)) = prepare(ctx).await? else {
+            return Ok(Observation::Done(Evidence::new(IN_REPOSITORY)));
         };
         let is_done = gitops::has_branch(&path, &branch.name)?;
-        Ok(Observation::done_if(is_done, describe(&branch)))
+        Ok(Observation::done_if(
+            is_done,
+            describe(&path, &change, &branch),
+        ))
     }
 
     async fn apply(&self, ctx: &Context, _: Armed) -> Result<Outcome> {
         let Some((path, change, branch)) = prepare(ctx).await? else {
-            return Ok(Evidence::new("the repository has it").into());
+            return Ok(Evidence::new(IN_REPOSITORY).into());
         };
-        let summary = change.add_verdict(&describe(&branch));
+        let summary = describe(&path, &change, &branch);
         let started_on = ctx.repository.as_ref().and_then(|it| it.branch.clone());
         blocking(move || {
             // The checkout may have changed since the run began.

@@ -10,6 +10,7 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::bao::{self, Health, Node};
 use crate::context::{Context, TestedAddresses, UsedAddresses};
 use crate::event::Event;
+use crate::model::counted;
 use crate::model::{CheckStatus, Finding};
 use crate::platform::{AddressRole, ClientAddress, Endpoint};
 
@@ -182,7 +183,10 @@ async fn test_address(
     }
     if !failed.is_empty() {
         let (some, why) = (failed.len(), failed.join("; "));
-        let message = format!("{name} fails at {some} of {count} endpoint(s): {why}");
+        let message = format!(
+            "{name} fails at {some} of {}: {why}",
+            counted(count, "endpoint")
+        );
         return Finding::warn(
             ID,
             message,

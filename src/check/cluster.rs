@@ -16,6 +16,7 @@ use crate::context::{
 };
 use crate::files::remove_file;
 use crate::model::StorageKind;
+use crate::model::counted;
 use crate::platform::RaftSwitch;
 
 /// How to remove members, which no run does.
@@ -30,7 +31,10 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Opti
         return Ok(None);
     }
     let (now, wanted) = (release.replicas, ctx.replicas);
-    let found = format!("the release has {now} member(s), and {wanted} are wanted");
+    let found = format!(
+        "the release has {}, and the run wants {wanted}",
+        counted(now, "member")
+    );
     let hint = if now > wanted {
         SCALE_DOWN
     } else {
@@ -153,7 +157,10 @@ pub(super) async fn check_voters(
                     this run could end the majority";
         findings.fail(id, format!("not healthy: {}", down.join(", ")), hint);
     } else if voters != all || !(are_members || is_one_of_several) {
-        let found = format!("{all} Raft peers, {voters} of them voters, and {replicas} member(s)");
+        let found = format!(
+            "{all} Raft peers, {voters} of them voters, and {}",
+            counted(replicas, "member")
+        );
         let hint = "let new members vote first, and remove peers that no longer exist: \
                     `bao operator raft remove-peer NAME`";
         findings.fail(id, found, hint);
@@ -161,7 +168,7 @@ pub(super) async fn check_voters(
         let found = "2 voters: the restart of one ends the majority";
         findings.fail(id, found, "add a third one first");
     } else {
-        findings.pass(id, format!("{voters} voter(s), all healthy"));
+        findings.pass(id, format!("{}, all healthy", counted(voters, "voter")));
     }
     Ok(voters)
 }

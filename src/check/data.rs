@@ -10,6 +10,7 @@ use crate::bao::SealStatus;
 use crate::context::{
     ChildNamespaces, Context, Keys, Result, Source, migration_lock, read_namespaces,
 };
+use crate::model::counted;
 use crate::model::{StorageKind, parse_version};
 use crate::platform::PEBBLEDB_LOCK;
 use crate::storage::barrier::offline::split_namespace;
@@ -24,7 +25,7 @@ pub const NAMESPACE_RUNBOOK: &str = "migrate-raft-fast";
 pub const NOT_MOVED: &str = "this runbook does not move child namespaces, and OpenBao would panic at its second unseal: use the runbook \
                              migrate-raft-direct or migrate-raft-fast";
 /// The version on which moved child namespaces were whole after each voter had restarted.
-pub(super) const TESTED_VERSION: &str = "2.6.2";
+pub(crate) const TESTED_VERSION: &str = "2.6.2";
 
 /// Checks the source's entries. The returned [`Source`] has only their numbers and sizes.
 pub(super) async fn check(
@@ -190,8 +191,7 @@ impl EntryStatistics {
             findings.warn(
                 "data-entry-sizes",
                 format!(
-                    "{} value(s) over 1 MiB, for example {example}",
-                    self.oversized.len()
+                    "{} over 1 MiB, for example {example}", counted(self.oversized.len(), "value")
                 ),
                 format!("baoctl sets max_entry_size = {size} for Raft, so that they can be written again"),
             );
@@ -200,7 +200,7 @@ impl EntryStatistics {
         }
         if self.leases > 0 {
             let hint = "the server revokes those that have expired at the first unseal";
-            findings.warn("data-leases", format!("{} lease(s)", self.leases), hint);
+            findings.warn("data-leases", counted(self.leases, "lease"), hint);
         }
         Source {
             max_entry_size,
@@ -236,7 +236,7 @@ async fn check_namespaces(
         findings.pass(id, "no child namespaces");
         return Ok(());
     }
-    let found = format!("{} child namespace(s)", statistics.namespaces.len());
+    let found = counted(statistics.namespaces.len(), "child namespace");
     let obstacle = match server {
         Some(_) if statistics.sealed_namespaces > 0 => Some(
             "some have their own seal, and these keys cannot read their entries: move or remove them first"

@@ -14,6 +14,7 @@ use super::{Findings, RETIRED_KEY, other_cluster, plan_repository};
 use crate::bao::{SealStatus, read_shares};
 use crate::context::{Context, Result, blocking};
 use crate::event::Fanout;
+use crate::model::counted;
 use crate::model::{CheckStatus, Finding, StorageKind, parse_version};
 use crate::platform::SecretName;
 use crate::platform::host::check_timer;
@@ -137,15 +138,30 @@ impl HealthCheck<'_> {
         let secret = self.ctx.platform.secret(SecretName::Unseal).await;
         let in_secret = secret.ok().flatten().map(|it| read_shares(&it).len());
         match found.or_unknown(id, unsealer) {
-            Some(Some(name)) if !status.recovery_seal && in_secret.is_some_and(|it| it < status.t as usize) => {
-                let why = format!("the unseal Secret has fewer than the {} share(s) that {name} needs", status.t);
-                found.warn(id, why, "unless it has them from elsewhere, write today's shares into it");
+            Some(Some(name))
+                if !status.recovery_seal && in_secret.is_some_and(|it| it < status.t as usize) =>
+            {
+                let why = format!(
+                    "the unseal Secret has fewer than the {} that {name} needs",
+                    counted(status.t, "share")
+                );
+                found.warn(
+                    id,
+                    why,
+                    "unless it has them from elsewhere, write today's shares into it",
+                );
             }
             Some(Some(name)) => found.pass(id, format!("{name} unseals a member that restarts")),
             Some(None) => found.warn(
                 id,
-                format!("a member that restarts needs {} share(s), and baoctl knows of nothing that gives them", status.t),
-                format!("let it unseal itself: `{}`", (self.command)("migrate-seal --seal FILE")),
+                format!(
+                    "a member that restarts needs {}, and baoctl knows of nothing that unseals it",
+                    counted(status.t, "share")
+                ),
+                format!(
+                    "let it unseal itself: `{}`",
+                    (self.command)("migrate-seal --seal FILE")
+                ),
             ),
             None => {}
         }

@@ -11,6 +11,7 @@ use super::{Findings, release};
 use crate::bao::{self, HttpNode, Node, SealStatus, lookup};
 use crate::context::{ClusterAddress, Context, Error, JoiningServer, Keys, Result, token};
 use crate::model::StorageKind;
+use crate::model::counted;
 use crate::platform::{RaftSwitch, find_auto_seal};
 
 /// Time for a port to answer.
@@ -68,7 +69,7 @@ pub(super) async fn check(
     check_policy(findings, &node, &keys, &token::TO_REMOVE_MEMBERS).await?;
     let devices = node.audit_devices(&keys.token).await?;
     if ctx.platform.release().await?.audit == devices {
-        let message = format!("{} audit device(s), as {at} has them", devices.len());
+        let message = format!("{}, as at {at}", counted(devices.len(), "audit device"));
         findings.pass("cluster-audit", message);
     } else if !has_audit_stanzas(&status.version) && !devices.is_empty() {
         warn_of_api_devices("cluster-audit", &devices, findings);
@@ -175,7 +176,7 @@ async fn check_members(
         }
     }
     if closed.is_empty() {
-        let message = format!("{} member(s), reachable from here", members.len());
+        let message = format!("{}, reachable from here", counted(members.len(), "member"));
         findings.pass("cluster-members", message);
     } else {
         let why = format!("cannot connect to {}", closed.join(", "));

@@ -4,6 +4,7 @@ use super::Findings;
 use crate::bao::{self, Node, TokenDetails};
 use crate::context::token::{self, Needed};
 use crate::context::{Configuration, Context, Error, Keys, Result, read_tables};
+use crate::model::counted;
 
 pub(super) const SHARES: &str = "keys-shares";
 pub(super) const TOKEN: &str = "keys-token";
@@ -59,8 +60,8 @@ pub(super) fn check_threshold(
     needed: u32,
 ) -> bool {
     let found = match keys.count_distinct_shares() {
-        all if all == keys.shares.len() => format!("{all} {kind} share(s)"),
-        fewer => format!("{fewer} different {kind} share(s)"),
+        all if all == keys.shares.len() => counted(all, &format!("{kind} share")),
+        fewer => counted(fewer, &format!("different {kind} share")),
     };
     if let Some(why) = keys.find_bad_share(needed) {
         let hint = "the shares are numbered in the order of your input";

@@ -1,6 +1,7 @@
 //! The server that wrote the data, as its entries tell it: OpenBao or HashiCorp Vault.
 
 use super::Findings;
+use crate::model::counted;
 use crate::storage::PLUGIN_CATALOG;
 use crate::storage::barrier::ROOT_KEY;
 
@@ -83,7 +84,7 @@ impl Origin {
         if self.plugins > 0 && self.is_vault() {
             findings.warn(
                 "data-plugins",
-                format!("{} plugin(s) are registered in HashiCorp Vault", self.plugins),
+                format!("HashiCorp Vault has {}", counted(self.plugins, "registered plugin")),
                 "OpenBao cannot read these entries, so baoctl leaves them out: register the plugins again",
             );
         }

@@ -10,6 +10,7 @@ use super::snapshot::{check_namespaces, check_restored_audit, check_target};
 use super::{Findings, describe_source};
 use crate::bao::SealStatus;
 use crate::context::{Context, Keys, Result, Source, SourceServer, observe_source_server};
+use crate::model::counted;
 use crate::model::{StorageKind, parse_version};
 use crate::platform::{Automation, RaftSwitch};
 
@@ -107,7 +108,10 @@ async fn check_members(
     }
     let (id, leader) = ("server-unsealed", find_leader(source).await?);
     if away.is_empty() && leader.is_some() {
-        findings.pass(id, format!("{} member(s), all unsealed", members.len()));
+        findings.pass(
+            id,
+            format!("{}, all unsealed", counted(members.len(), "member")),
+        );
         return Ok(leader);
     }
     let found = if away.is_empty() {
@@ -129,7 +133,11 @@ async fn check_raft_data(
     let (node, token) = (source.node(leader)?, Keys::find_old(source).await?.token);
     let peers = node.raft_configuration(&token).await?.servers.len();
     let (id, members) = ("raft-voters", source.platform.members().len());
-    let found = format!("{peers} Raft peer(s), and the release has {members} member(s)");
+    let found = format!(
+        "{}, and the release has {}",
+        counted(peers, "Raft peer"),
+        counted(members, "member")
+    );
     let hint = "a peer outside the release would serve beside the new cluster: remove it with \
                 `vault operator raft remove-peer NAME`";
     findings.require(id, peers == members, found, hint);

@@ -4,7 +4,7 @@ use super::Findings;
 use crate::context::{ADD_MEMBERS, Context, JOIN_CLUSTER, Result};
 use crate::platform::standbys::{ConsistentReads, forwards_reads, predates_standby_reads};
 
-const PLANNED: &str = "release-reads";
+pub(super) const PLANNED: &str = "release-reads";
 const RUNNING: &str = "raft-reads";
 const STALE: &str = "right after a write, a standby may answer 404 or the old value";
 const FORWARDED: &str = "clients read their own writes: standbys forward reads to the leader";

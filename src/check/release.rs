@@ -3,6 +3,7 @@
 use super::Findings;
 use crate::context::{Context, OtherCluster, Result};
 use crate::model::StorageKind;
+use crate::model::counted;
 use crate::platform::{RaftSwitch, Release, SecretName};
 
 pub(super) async fn check(
@@ -23,9 +24,9 @@ pub(super) async fn check(
         findings.pass(
             "release-storage",
             format!(
-                "configured for {} storage, {} replica(s)",
+                "configured for {} storage, {}",
                 release.storage_name(),
-                release.replicas
+                counted(release.replicas, "replica")
             ),
         );
     }

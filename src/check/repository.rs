@@ -13,6 +13,9 @@ use crate::platform::{self, Automation, Platform, RaftSwitch, SealStage, SecretN
 
 const HINT: &str = "correct that, or leave out --repo and run `baoctl land` afterwards";
 
+/// The hint of a hazard: without a change by hand, the merge may harm servers, data or clients.
+pub(crate) const RESOLVE_HAZARD: &str = "a hazard: resolve it by hand before you merge the change";
+
 /// Returns the release as the repository should have it.
 pub fn wanted_release(ctx: &Context, source: Option<&Source>) -> Release {
     let target = ctx.platform.target();
@@ -98,7 +101,11 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<()> 
         Ok(change) => {
             findings.pass(id, change.titles.join("; "));
             for note in change.notes {
-                let hint = "look at it before you merge the change";
+                let hint = if change.hazards.contains(&note) {
+                    RESOLVE_HAZARD
+                } else {
+                    "look at it before you merge the change"
+                };
                 findings.warn(id, note, hint);
             }
         }

@@ -17,6 +17,7 @@ use crate::context::{
     UNSEAL_NAMESPACE, name_all,
 };
 use crate::files::is_volatile;
+use crate::model::counted;
 use crate::model::{StorageKind, parse_version};
 use crate::platform::config::SHAMIR;
 use crate::platform::{NewSeal, Release, SealStage};
@@ -187,7 +188,10 @@ async fn check_shares(
         findings.pass(id, "no recovery key is needed");
     } else if !leads && given > 0 {
         // A standby shows the numbers that it started with, also after a rotation.
-        let message = format!("{given} {kind} share(s), which the trial tests");
+        let message = format!(
+            "{}, which the trial tests",
+            counted(given, &format!("{kind} share"))
+        );
         findings.pass(id, message);
         return Ok(needed.min(u32::try_from(given).unwrap_or(needed)));
     } else if needed == 0 {

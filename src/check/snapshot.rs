@@ -22,6 +22,7 @@ use crate::context::{
     CONVERTED_DIRECTORY, Configuration, Context, Result, Snapshot, SnapshotSource, Source, blocking,
 };
 use crate::model::StorageKind;
+use crate::model::counted;
 use crate::platform::{Platform, RaftSwitch, Release, Volume, find_auto_seal};
 use crate::storage::AUDIT_TABLES;
 use crate::storage::barrier::{Barrier, BarrierError, UNSEAL_KEYS};
@@ -89,7 +90,7 @@ pub(super) async fn check(
 
 pub(super) fn check_namespaces(findings: &mut Findings, snapshot: &SnapshotFile) {
     let (id, count) = ("data-namespaces", snapshot.statistics.namespaces.len());
-    let found = format!("{count} child namespace(s)");
+    let found = counted(count, "child namespace");
     if snapshot.statistics.sealed_namespaces > 0 {
         let hint = "some have their own seal, and these keys cannot read their entries";
         findings.fail(id, found, hint);
@@ -346,7 +347,7 @@ pub(super) fn check_restored_audit(
     of_vault: bool,
 ) -> bool {
     let id = "snapshot-audit";
-    let found = format!("{} audit device(s)", devices.len());
+    let found = counted(devices.len(), "audit device");
     if *devices == release.audit && (!of_vault || devices.is_empty()) {
         findings.pass(id, format!("{found}, as configured"));
         return true;

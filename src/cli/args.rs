@@ -6,27 +6,20 @@ use std::time::Duration;
 use anyhow::Context as _;
 use clap::Args;
 
+use super::interview::{KeysNeed, ask_keys};
 use super::keys::KeysArgs;
 use super::reads::ReadsChoice;
 use crate::attach::{self, Host, Viewer};
 use crate::context::{RepositorySource, SnapshotSource, Source};
 use crate::engine::{StepRange, fact};
-use crate::event::Answer;
 use crate::gitops;
-use crate::operation::{choose_route, faster_runbook};
+use crate::operation::choose_route;
 use crate::runbook::Loaded;
 use crate::session::{
     CLUSTER_ID, CommandError, Exit, OpenTarget, OrExit, Result, RunKind, RunOptions, check_range,
     load_runbook,
 };
 use crate::ui::{self, Clock, Output};
-
-/// The routes of a migration, with their outage on Kubernetes as `docs/performance.md` has it.
-const ROUTES: [(&str, u32, &str); 3] = [
-    ("migrate-raft-direct", 7, "writes the store of one member"),
-    ("migrate-raft-fast", 10, "restores into one member"),
-    ("migrate-raft", 31, "the nine steps: restores into all"),
-];
 
 /// Prints a document that may be saved in a file: a cut-off one is an error.
 pub(super) fn print_document(text: &str) -> Result<Exit> {
@@ -62,7 +55,9 @@ impl OutputArgs {
     }
 
     fn open_with(&self, clock: Clock) -> Output {
+        let command = std::env::args_os().nth(1).unwrap_or_default();
         Output::detect(self.json, self.quiet, self.verbose, clock)
+            .with_command(&command.to_string_lossy())
     }
 
     /// Opens the output of a run of another process.
@@ -102,14 +97,18 @@ pub struct RunArgs {
 impl RunArgs {
     /// True if the operator may be offered a choice.
     pub(super) fn may_offer(&self) -> bool {
-        // Only a live run at a terminal has a process of its own.
-        !self.yes && !self.output.json && attach::is_run_process()
+        !self.yes && !self.output.json && attach::can_ask()
     }
 
     /// Reads the keys and adds these flags to the options of the command itself.
     ///
     /// A wrong name for the outage is refused before key holders type their shares.
-    pub(super) async fn options(&self, target: &OpenTarget, own: RunOptions) -> Result<RunOptions> {
+    pub(super) async fn options(
+        &self,
+        target: &OpenTarget,
+        own: RunOptions,
+        need: KeysNeed,
+    ) -> Result<RunOptions> {
         let name = target.platform.target().namespace;
         let what = if target.kubernetes.is_some() {
             "the namespace"
@@ -126,7 +125,15 @@ impl RunArgs {
             confirm_outage: self.confirm_outage.clone(),
             ..own
         };
-        self.keys.add_to(own, target).await
+        let mut asked = None;
+        if self.may_offer() && !self.keys.are_given() {
+            asked = ask_keys(target, need).await?;
+        }
+        asked
+            .as_ref()
+            .unwrap_or(&self.keys)
+            .add_to(own, target)
+            .await
     }
 }
 
@@ -178,38 +185,6 @@ impl RunbookArgs {
         }
         ui::print_note(&format!("{why}: using the runbook {name}"));
         Ok(chosen)
-    }
-
-    /// Lets the operator at a terminal choose the route, unless a flag or the source has done so.
-    pub(super) async fn ask_route(
-        &self,
-        default: Loaded,
-        range: &StepRange,
-        run: &RunArgs,
-    ) -> Result<Loaded> {
-        let is_open = self.runbook.is_none() && faster_runbook(&default.runbook.name).is_some();
-        if !is_open || !run.may_offer() {
-            return Ok(default);
-        }
-        let (mut routes, mut choices) = (Vec::new(), Vec::new());
-        for (name, seconds, how) in ROUTES {
-            let route = self.set_voters(load_runbook(name)?)?;
-            if check_range(&route, range, None).is_ok() {
-                routes.push(route);
-                choices.push(format!("{name:<21}about {seconds:>2} s  {how}"));
-            }
-        }
-        if routes.len() < 2 {
-            return Ok(default);
-        }
-        let title = "Which route? These outages are typical on Kubernetes; yours is estimated before it starts";
-        let exit = match ui::Prompt::new().select(title, &choices).await {
-            Ok(index) => return Ok(routes.swap_remove(index)),
-            Err(Answer::Interrupted) => Exit::Signal(2),
-            Err(_) => Exit::Declined,
-        };
-        let next = "the same command with --runbook migrate-raft-direct";
-        exit.refuse("you chose no route; nothing was changed", next)
     }
 
     /// Sets the number of voters of the loaded runbook, if there is one.

@@ -3,22 +3,26 @@
 use std::fmt::Write;
 use std::process::ExitCode;
 
-use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use super::args::OutputArgs;
+use super::help::shorten_help;
 use super::target::RELEASE;
 use super::{
-    attach, backup, check, cleanup, completions, docs, earlier, history, hosts, join, land, man,
-    migrate_raft, migrate_seal, migrate_vault, rehearse, repair, report, reseed, restore, resume,
-    rollback, rotate_keys, runbook, scale, snapshot, status, upgrade, watch,
+    attach, backup, check, cleanup, completions, docs, earlier, history, hosts, interview, join,
+    land, man, migrate_raft, migrate_seal, migrate_vault, rehearse, repair, report, reseed,
+    restore, resume, rollback, rotate_keys, runbook, scale, snapshot, status, upgrade, watch,
 };
 use crate::attach::{can_ask, is_run_process};
 use crate::session::{Exit, OrExit, Result, stop_on_signal};
 use crate::ui;
 
+const BEGIN: &str =
+    "To begin, type `baoctl migrate-raft`. `--help` has examples and the exit codes.";
 const AFTER_HELP: &str = "\
-Without --context or --namespace, commands act on the servers of a rehearsal. For the server that
-systemd or a container engine runs on this machine, add --platform host.
+At a terminal, a command asks for what it lacks: type `baoctl migrate-raft` to begin. A script names
+a release with --context and --namespace, or the server of this machine with --platform host.
+Without those, it acts on the servers of a rehearsal.
 
 Examples:
   # Migrate a server on Kubernetes, or the one of this machine; --dry-run shows each call first.
@@ -100,7 +104,8 @@ const TASKS: [(&str, &[&str]); 8] = [
 
 /// Move an OpenBao server from file storage to a Raft cluster, without losing data.
 #[derive(Debug, Parser)]
-#[command(name = "baoctl", version = crate::model::VERSION, after_help = AFTER_HELP, max_term_width = 100)]
+#[command(name = "baoctl", version = crate::model::VERSION, max_term_width = 100)]
+#[command(after_help = BEGIN, after_long_help = AFTER_HELP)]
 pub struct Cli {
     #[command(subcommand)]
     command: Command,
@@ -146,7 +151,7 @@ pub fn main() -> ExitCode {
         Ok(match matches.subcommand_matches("lock") {
             Some(lock) => wait_for(earlier::run(earlier::Lock::from_arg_matches(lock)?)),
             None if hosts::are_named(&matches) => block_on(hosts::run(matches, command_line())),
-            None => run(Cli::from_arg_matches(&matches)?.command),
+            None => launch(Cli::from_arg_matches(&matches)?.command, &matches),
         })
     });
     let exit = match exit {
@@ -179,7 +184,7 @@ fn command_line() -> clap::Command {
     }
     for name in TASKS.iter().flat_map(|(_, names)| *names) {
         command = command.mut_subcommand(name, |of| {
-            of.mut_args(|arg| {
+            shorten_help(of).mut_args(|arg| {
                 let is_hidden = arg.is_hide_set() || is_useless(name, arg.get_id().as_str());
                 arg.hide(is_hidden)
             })
@@ -199,6 +204,70 @@ fn command_line() -> clap::Command {
     command.help_template(template)
 }
 
+impl Command {
+    /// Returns the output of a command that acts on a run and may change something.
+    fn live_output(&self) -> Option<OutputArgs> {
+        match self {
+            Self::MigrateRaft(migrate_raft::Args { start, .. })
+            | Self::MigrateVault(migrate_vault::Args { start, .. })
+            | Self::Restore(restore::Args { start, .. })
+            | Self::Reseed(reseed::Args { start, .. })
+            | Self::Scale(scale::Args { start, .. })
+            | Self::MigrateSeal(migrate_seal::Args { start, .. })
+            | Self::RotateKeys(rotate_keys::Args { start, .. })
+            | Self::Upgrade(upgrade::Args { start, .. })
+            | Self::Repair(repair::Args { start, .. })
+            | Self::Join(join::Args { start, .. }) => start.live_output(),
+            Self::Rehearse(args) => Some(args.output.clone()),
+            Self::Resume(args) => args.run.live_output(false),
+            Self::Rollback(args) => args.run.live_output(args.dry_run),
+            Self::Cleanup(args) => args.run.live_output(args.dry_run),
+            _ => None,
+        }
+    }
+}
+
+/// Runs a command. At a terminal it first asks for a target that is missing.
+fn launch(command: Command, matches: &ArgMatches) -> Result<Exit> {
+    if !can_ask() {
+        return run(command);
+    }
+    // A run does not depend on the terminal that started it. Its own process asks the questions.
+    if let Some(output) = command.live_output().filter(|_| !is_run_process()) {
+        return block_on(attach::start(&output));
+    }
+    let root = command_line();
+    let named = matches.subcommand().and_then(|(name, given)| {
+        let named = root.find_subcommand(name)?;
+        Some((named, interview::lacks_target(named, given)?))
+    });
+    let Some((named, flags)) = named else {
+        return run(command);
+    };
+    let asked = wait_for(async {
+        Box::pin(interview::ask_target(
+            named.get_name(),
+            &flags,
+            root.clone(),
+        ))
+        .await?;
+        Ok(Exit::Done)
+    })?;
+    if asked != Exit::Done {
+        return Ok(asked);
+    }
+    let words = itertools::chain(["baoctl".into()], interview::list_arguments());
+    let completed = Cli::try_parse_from(words)
+        .or_exit(Exit::Usage, &[])?
+        .command;
+    // A command on a run has further questions.
+    let asks_more = interview::find_flag(named, "confirm_outage").is_some();
+    if !asks_more || matches!(completed, Command::Rehearse(_) | Command::Land(_)) {
+        interview::print_command();
+    }
+    run(completed)
+}
+
 fn run(command: Command) -> Result<Exit> {
     match command {
         Command::Completions(args) => completions::run(&args, &mut command_line()),
@@ -209,35 +278,26 @@ fn run(command: Command) -> Result<Exit> {
         Command::Report(args) => report::run(args),
         Command::History(args) => wait_for(history::run(args)),
         Command::Land(args) => wait_for(land::run(args)),
-        Command::MigrateRaft(args) => launch(args.start.live_output(), migrate_raft::run(args)),
-        Command::MigrateVault(args) => launch(args.start.live_output(), migrate_vault::run(args)),
-        Command::Restore(args) => launch(args.start.live_output(), restore::run(args)),
-        Command::Reseed(args) => launch(args.start.live_output(), reseed::run(args)),
-        Command::Scale(args) => launch(args.start.live_output(), scale::run(args)),
-        Command::MigrateSeal(args) => launch(args.start.live_output(), migrate_seal::run(args)),
-        Command::RotateKeys(args) => launch(args.start.live_output(), rotate_keys::run(args)),
-        Command::Upgrade(args) => launch(args.start.live_output(), upgrade::run(args)),
-        Command::Repair(args) => launch(args.start.live_output(), repair::run(args)),
-        Command::Join(args) => launch(args.start.live_output(), join::run(args)),
-        Command::Rehearse(args) => launch(Some(args.output.clone()), rehearse::run(args)),
-        Command::Resume(args) => launch(args.run.live_output(false), resume::run(args)),
-        Command::Rollback(args) => launch(args.run.live_output(args.dry_run), rollback::run(args)),
-        Command::Cleanup(args) => launch(args.run.live_output(args.dry_run), cleanup::run(args)),
+        Command::MigrateRaft(args) => wait_for(migrate_raft::run(args)),
+        Command::MigrateVault(args) => wait_for(migrate_vault::run(args)),
+        Command::Restore(args) => wait_for(restore::run(args)),
+        Command::Reseed(args) => wait_for(reseed::run(args)),
+        Command::Scale(args) => wait_for(scale::run(args)),
+        Command::MigrateSeal(args) => wait_for(migrate_seal::run(args)),
+        Command::RotateKeys(args) => wait_for(rotate_keys::run(args)),
+        Command::Upgrade(args) => wait_for(upgrade::run(args)),
+        Command::Repair(args) => wait_for(repair::run(args)),
+        Command::Join(args) => wait_for(join::run(args)),
+        Command::Rehearse(args) => wait_for(rehearse::run(args)),
+        Command::Resume(args) => wait_for(resume::run(args)),
+        Command::Rollback(args) => wait_for(rollback::run(args)),
+        Command::Cleanup(args) => wait_for(cleanup::run(args)),
         Command::Status(args) => wait_for(status::run(args)),
         // Ctrl-C there offers choices.
         Command::Attach(args) => block_on(attach::run(args)),
         Command::Backup(args) => wait_for(backup::run(args)),
         Command::Check(args) => wait_for(check::run(args)),
         Command::Watch(args) => wait_for(watch::run(args)),
-    }
-}
-
-/// Runs a command on a run. `output` is `None` if it changes nothing.
-fn launch(output: Option<OutputArgs>, command: impl Future<Output = Result<Exit>>) -> Result<Exit> {
-    match output {
-        // A run does not depend on the terminal that started it.
-        Some(output) if can_ask() && !is_run_process() => block_on(attach::start(&output)),
-        _ => wait_for(command),
     }
 }
 

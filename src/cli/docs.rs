@@ -12,8 +12,9 @@ macro_rules! topics {
 }
 
 /// The pages by the names that messages use.
-const TOPICS: [(&str, &str); 44] = topics![
+const TOPICS: [(&str, &str); 45] = topics![
     "whole-way" "guide/whole-way.md",
+    "terminal" "guide/at-a-terminal.md",
     "platforms" "platforms.md",
     "rehearse" "guide/rehearse.md",
     "kubernetes" "guide/migrate-on-kubernetes.md",

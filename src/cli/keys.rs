@@ -6,13 +6,14 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use clap::Args;
-use secrecy::SecretString;
+use secrecy::{ExposeSecret, SecretString};
 
 use super::args::absolute;
 use crate::bao::{CliToken, SealStatus};
 use crate::context::Keys;
+use crate::platform::Platform;
 use crate::session::{CommandError, Exit, OpenTarget, Result, RunOptions, find_request};
-use crate::ui::Prompt;
+use crate::ui::{self, Prompt};
 
 /// Sources of the unseal shares and a token. Without a flag they come from the release's Secret.
 #[derive(Debug, Clone, Default, Args)]
@@ -35,6 +36,22 @@ pub struct KeysArgs {
 }
 
 impl KeysArgs {
+    /// Returns what `--keys-file` gives.
+    pub(super) fn of_file(file: PathBuf) -> Self {
+        Self {
+            keys_file: Some(file),
+            ..Self::default()
+        }
+    }
+
+    /// Returns what `--ask-keys` gives.
+    pub(super) fn of_questions() -> Self {
+        Self {
+            ask_keys: true,
+            ..Self::default()
+        }
+    }
+
     /// True if a flag names keys.
     pub(super) fn are_given(&self) -> bool {
         self.keys_file.is_some() || self.flag_to_repeat().is_some()
@@ -67,7 +84,7 @@ impl KeysArgs {
         // Such a run may need recovery keys, or new shares: the server does not say how many.
         let recorded = || find_request(&target.state()?.header()?.inputs);
         let status = if self.are_given() && own.request.is_none() && recorded().is_none() {
-            observe_status(target).await
+            observe_status(target.source.as_ref().unwrap_or(&target.platform).as_ref()).await
         } else {
             None
         };
@@ -84,7 +101,9 @@ impl KeysArgs {
     /// Reads the keys. `status` is that of the server, if it is known.
     pub(super) async fn read(&self, status: Option<SealStatus>) -> Result<Option<Keys>> {
         if self.ask_keys {
-            return ask_holders(status).await.map(Some);
+            return ask_holders(status.filter(|it| it.initialized))
+                .await
+                .map(Some);
         }
         let needs_share = status.is_some_and(|it| !it.recovery_seal);
         // It may block, and signals must still stop the command.
@@ -139,7 +158,7 @@ fn unusable(flag: &str, why: impl std::fmt::Display) -> CommandError {
 }
 
 fn unanswered() -> CommandError {
-    CommandError::new(Exit::Declined, "no keys were typed")
+    CommandError::new(Exit::Declined, "no keys were typed; nothing was changed")
         .hint("the same command with --keys-file FILE or --keys-command COMMAND")
 }
 
@@ -166,10 +185,11 @@ fn read_command(command: &str, needs_share: bool) -> Result<Keys> {
     keys
 }
 
-async fn observe_status(target: &OpenTarget) -> Option<SealStatus> {
-    let members = target.platform.members();
-    target.platform.instance(members.first()?).await.ok()??;
-    let node = target.platform.node(members.first()?).ok()?;
+/// Asks the first member for its status.
+pub(super) async fn observe_status(platform: &dyn Platform) -> Option<SealStatus> {
+    let members = platform.members();
+    platform.instance(members.first()?).await.ok()??;
+    let node = platform.node(members.first()?).ok()?;
     let status = tokio::time::timeout(std::time::Duration::from_secs(5), node.seal_status());
     status.await.ok()?.ok()
 }
@@ -188,16 +208,32 @@ async fn ask_holders(status: Option<SealStatus>) -> Result<Keys> {
             Some(status) => format!("unseal share {number} of {} ({} exist)", status.t, status.n),
             None => format!("unseal share {number}, or Enter after the last one"),
         };
-        match prompt.secret(&label).await {
-            Some(share) => shares.push(share),
-            None if needed.is_none() && !shares.is_empty() => break,
-            None => return Err(unanswered()),
+        let share = prompt.read_secret(&label).await.ok_or_else(unanswered)?;
+        if share.expose_secret().is_empty() {
+            if needed.is_none() && !shares.is_empty() {
+                break;
+            }
+            return Err(unanswered());
+        }
+        shares.push(share);
+        // The other holders need not type theirs again.
+        let typed = Keys::of_shares(shares.clone());
+        let repeated = || {
+            (typed.count_distinct_shares() < number)
+                .then(|| "that share was typed before".to_owned())
+        };
+        let threshold = status.as_ref().map_or(0, count);
+        if let Some(why) = typed.find_bad_share(threshold).or_else(repeated) {
+            shares.pop();
+            ui::print_note(&format!("  {why}. Type it again; Escape cancels"));
         }
     }
     let other = CliToken::find().map(|it| format!("token, or Enter for that of {}", it.origin));
-    let token = match prompt.secret(other.as_deref().unwrap_or("token")).await {
-        None if needed.is_none_or(|it| it == 0) || other.is_some() => SecretString::from(""),
-        token => token.ok_or_else(unanswered)?,
-    };
+    let token = prompt
+        .read_secret(other.as_deref().unwrap_or("token"))
+        .await;
+    let may_be_empty = needed.is_none_or(|it| it == 0) || other.is_some();
+    let token = token.filter(|it| may_be_empty || !it.expose_secret().is_empty());
+    let token = token.ok_or_else(unanswered)?;
     Ok(Keys { shares, token })
 }

@@ -168,11 +168,11 @@ async fn land_in_git(args: &Args) -> Result<bool> {
         } else {
             change.describe_empty()
         };
-        print_change(args, &change, result)?;
+        print_change(args, &change, result, "")?;
         return Ok(is_harmless || args.run.target.context.is_none());
     }
     if args.dry_run {
-        print_change(args, &change, "dry run: nothing was changed")?;
+        print_change(args, &change, "dry run: nothing was changed", "")?;
         return Ok(true);
     }
     let branch = plan.name_branch(&change, run);
@@ -204,17 +204,20 @@ async fn prepare_return(args: &Args, plan: GitPlan, run: Uuid) -> Result<Option<
 /// Commits that undo unless the rollback has, and publishes it as the flags say.
 fn publish_return(args: &Args, change: &Change, mut branch: Branch) -> Result<()> {
     if args.dry_run {
-        return print_change(args, change, "dry run: nothing was changed");
+        return print_change(args, change, "dry run: nothing was changed", "");
     }
     (branch.push, branch.pull_request) = (args.push, args.pull_request);
     let commit = || gitops::commit(&args.repo, change, &branch).or_exit(Exit::Failed, &[]);
     if args.push || args.pull_request {
-        return print_change(args, change, &(commit()? + MERGE_IT));
+        return print_change(args, change, &commit()?, MERGE_IT);
     }
     if !gitops::has_branch(&args.repo, &branch.name).or_exit(Exit::Usage, &[])? {
         commit()?;
     }
-    let why = change.add_verdict(&format!("{STILL_IN_GIT}. Branch {} undoes it", branch.name));
+    let why = change.add_verdict(
+        &format!("{STILL_IN_GIT}. Branch {} undoes it", branch.name),
+        "",
+    );
     let next = [
         "merge that branch, or `git revert` the change, and push; then the same command",
         "the same command with --pull-request    # publishes the branch",
@@ -237,11 +240,9 @@ async fn publish(args: &Args, change: &Change, mut branch: Branch) -> Result<()>
             gitops::compare_maker(&args.repo, change, &maker).or_exit(Exit::Preflight, &[])?;
         }
     }
-    let mut result = gitops::commit(&args.repo, change, &branch).or_exit(Exit::Failed, &[])?;
-    if !args.network_only {
-        result += MERGE_IT;
-    }
-    print_change(args, change, &result)
+    let result = gitops::commit(&args.repo, change, &branch).or_exit(Exit::Failed, &[])?;
+    let next = if args.network_only { "" } else { MERGE_IT };
+    print_change(args, change, &result, next)
 }
 
 /// Refuses to commit the change of a run that has not ended.
@@ -283,8 +284,8 @@ async fn find_version(args: &Args, downgrade: Option<String>) -> Result<Option<S
 }
 
 /// Prints the difference, what the operator has to look at, and the result.
-fn print_change(args: &Args, change: &Change, result: &str) -> Result<()> {
-    let (output, result) = (args.run.output(), &change.add_verdict(result));
+fn print_change(args: &Args, change: &Change, result: &str, next: &str) -> Result<()> {
+    let (output, result) = (args.run.output(), &change.add_verdict(result, next));
     if output.json {
         let repository = json!({
             "diff": change.diff,

@@ -11,8 +11,8 @@ use crate::session::{Exit, Result, RunKind, RunOptions};
 /// namespace, and the outage starts. You can stop it at any time: `baoctl resume` continues, `baoctl rollback` returns to
 /// the old storage.
 ///
-/// At a terminal it first asks for the route, unless --runbook names one. With --yes, with --json or without a terminal it
-/// follows the nine steps of the runbook migrate-raft.
+/// At a terminal it asks for what the flags do not say: the server, its keys, the route and the reads. With --yes, with
+/// --json or without a terminal it asks for none of these, and follows the nine steps of the runbook migrate-raft.
 ///
 /// A server with auto-unseal keeps its seal, and needs no recovery keys: see `baoctl docs auto-unseal`.
 ///
@@ -21,6 +21,9 @@ use crate::session::{Exit, Result, RunKind, RunOptions};
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
+  # Choose the server, and answer the questions
+  baoctl migrate-raft
+
   # The server of this machine, in systemd or a container
   sudo baoctl migrate-raft --platform host --keys-file keys.json
 

@@ -1,9 +1,10 @@
 //! `--consistent-reads`: the offer at a terminal, and the changes that a new run records.
 
-use crate::event::Answer;
+use super::interview::{add_answer, select};
 use crate::platform::standbys::{CONSISTENT_READS, ConsistentReads, forwards_reads};
 use crate::session::{Chain, ChainRun, Exit, OpenTarget, OrExit, Result};
-use crate::ui;
+
+const FLAG: &str = "--consistent-reads";
 
 /// The answer of the command line.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -21,22 +22,23 @@ pub(super) fn find_reads(run: &ChainRun) -> Option<ConsistentReads> {
 
 /// Returns true if the operator chooses consistent reads.
 pub(super) async fn offer_reads() -> Result<bool> {
-    let title = "Should clients read their own writes, as on a single server?";
+    let title = "Should clients read their own writes?";
     let choices = [
-        "yes (recommended; --consistent-reads): the leader bears all reads, so they pause during \
-         an election, and only it gives snapshots",
-        "no: standbys share the reads, and right after a write may answer 404 or the old value",
+        (
+            true,
+            "yes (recommended): the leader bears all reads, and only it gives snapshots",
+        ),
+        (
+            false,
+            "no: standbys share the reads, and right after a write may answer 404 or the old value",
+        ),
     ];
-    let exit = match ui::Prompt::new()
-        .select(title, &choices.map(str::to_owned))
-        .await
-    {
-        Ok(index) => return Ok(index == 0),
-        Err(Answer::Interrupted) => Exit::Signal(2),
-        Err(_) => Exit::Declined,
-    };
-    let next = "the same command with --consistent-reads";
-    exit.refuse("you gave no answer; nothing was changed", next)
+    let choices = choices.map(|(is_wanted, text)| (is_wanted, text.to_owned()));
+    let is_wanted = select(title, choices.into(), FLAG).await?;
+    if is_wanted {
+        add_answer([FLAG]);
+    }
+    Ok(is_wanted)
 }
 
 /// Decides the changes of a new run with so many members, and adds them to its inputs.

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use super::args::{RepositoryArgs, absolute, check_readable};
 use super::run::StartArgs;
 use crate::context::{KeyRequest, Request};
+use crate::model::counted;
 use crate::session::{Exit, Result, RunKind};
 
 /// Replace the unseal or recovery keys of a cluster on Raft by new shares
@@ -43,12 +44,17 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
     let (shares, threshold, holders) = (args.shares, args.threshold, args.encrypt_to.len());
     if !(shares.min(2)..=shares).contains(&threshold) {
         let why = format!(
-            "--threshold {threshold} does not fit {shares} share(s): it is at most their number, and at least 2 of several"
+            "--threshold {threshold} does not fit {}: it is at most their number, and at least 2 of several",
+            counted(shares, "share")
         );
         return Exit::Usage.refuse(why, "the same command with --shares 5 --threshold 3");
     }
     if holders > 0 && holders != shares as usize {
-        let why = format!("--encrypt-to names {holders} public key(s) for {shares} shares");
+        let why = format!(
+            "--encrypt-to names {} for {}",
+            counted(holders, "public key"),
+            counted(shares, "share")
+        );
         return Exit::Usage.refuse(why, "the same command with one public key for each share");
     }
     let check = |it: &PathBuf| check_readable("--encrypt-to", it);

@@ -4,6 +4,7 @@ use super::args::{
     OutputArgs, RepositoryArgs, RunArgs, RunbookArgs, StepArgs, add_cluster_id, parse_voters,
 };
 use super::command::ON_RAFT;
+use super::interview::{KeysNeed, ask_route, print_command};
 use super::reads::choose_reads;
 use super::target::{PlatformKind, TargetArgs};
 use crate::attach::Host;
@@ -123,17 +124,28 @@ impl StartArgs {
         let (mut target, chain) = opened.await?;
         target.inputs.remove(IMAGE);
         target.inputs.extend(self.input);
-        let runbook = self.runbook.choose_route(runbook, &target, &range).await?;
-        let runbook = self.runbook.ask_route(runbook, &range, &self.run).await?;
-        if !ON_RAFT.contains(&command.name) {
-            let choice = self.runbook.reads(self.run.may_offer());
-            choose_reads(&mut target, &chain, choice, members).await?;
-        }
+        let mut runbook = self.runbook.choose_route(runbook, &target, &range).await?;
         let mut own = own(&target)?;
         own.range = range;
         own.max_outage = self.steps.max_outage;
         own.snapshot = add_cluster_id(own.snapshot, &target);
-        let options = self.run.options(&target, own).await?;
+        // The run refuses to start beside an unfinished one, whatever the answers are.
+        let is_free = chain.find_unfinished().is_none();
+        let need = if is_free {
+            KeysNeed::OfServer
+        } else {
+            KeysNeed::None
+        };
+        let options = self.run.options(&target, own, need).await?;
+        let may_offer = is_free && self.run.may_offer();
+        if may_offer {
+            let asked = ask_route(runbook, (&self.runbook, &target), &options.range, &options);
+            runbook = Box::pin(asked).await?;
+        }
+        if !ON_RAFT.contains(&command.name) {
+            choose_reads(&mut target, &chain, self.runbook.reads(may_offer), members).await?;
+        }
+        print_command();
         let mode = if self.dry_run {
             Mode::DryRun
         } else {
@@ -185,7 +197,16 @@ impl ReopenArgs {
         let (is_resumed, is_dry_run) = (command == RunCommand::Resume, command.is_dry_run());
         let continues = |state: &State| !is_resumed || state.ended_at().is_none();
         let found = self.target.open_run(is_dry_run, continues).await?;
-        let options = self.run.options(&found.0, own).await?;
+        let has_ended = found.0.state().is_some_and(|it| it.ended_at().is_some());
+        let need = match command {
+            RunCommand::Land(_) => KeysNeed::None,
+            RunCommand::Resume if has_ended => KeysNeed::None,
+            _ => KeysNeed::OfRun,
+        };
+        let options = self.run.options(&found.0, own, need).await?;
+        if !matches!(command, RunCommand::Land(_)) {
+            print_command();
+        }
         let open = async |found, from_cluster| -> Result<RunSession> {
             let opened =
                 RunSession::open_selected(found, command.clone(), options.clone(), from_cluster);

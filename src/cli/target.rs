@@ -125,9 +125,9 @@ impl ValueEnum for DriverKind {
     }
 }
 
-const DEFAULT_RELEASE: &str = "openbao";
+pub(super) const DEFAULT_RELEASE: &str = "openbao";
 const DEFAULT_UNSEAL_SECRET: &str = "openbao-unseal";
-const DEFAULT_LOCAL: &str = "baoctl-local";
+pub(super) const DEFAULT_LOCAL: &str = "baoctl-local";
 /// The members of a release that no run has moved.
 pub(super) const DEFAULT_VOTERS: u32 = 3;
 /// The runbook for the server of one machine.
@@ -430,15 +430,20 @@ impl TargetArgs {
             return Ok(std::path::absolute(directory).unwrap_or_else(|_| directory.clone()));
         }
         let (context, namespace) = self.context_and_namespace()?;
-        let state = std::env::var_os("XDG_STATE_HOME")
-            .map(PathBuf::from)
-            .filter(|path| path.is_absolute())
-            .or_else(|| crate::bao::lookup::find_home().map(|home| home.join(".local/state")));
-        let state = state.ok_or("there is no home directory for the run's files");
+        let state = find_state_directory().ok_or("there is no home directory for the run's files");
         let state = state.or_exit(Exit::Usage, &["the same command with --work-dir DIR"])?;
-        let parts = ["baoctl", context, namespace, self.release_name()].map(path_part);
+        let parts = [context, namespace, self.release_name()].map(path_part);
         Ok(state.join(PathBuf::from_iter(parts)))
     }
+}
+
+/// Returns the directory with the runs on Kubernetes, by context, namespace and release.
+pub(super) fn find_state_directory() -> Option<PathBuf> {
+    let state = std::env::var_os("XDG_STATE_HOME")
+        .map(PathBuf::from)
+        .filter(|path| path.is_absolute())
+        .or_else(|| crate::bao::lookup::find_home().map(|home| home.join(".local/state")));
+    state.map(|it| it.join("baoctl"))
 }
 
 /// Returns the owner of a path that this user may not read.
@@ -452,7 +457,7 @@ fn find_other_owner(error: &platform::Error) -> Option<u32> {
 }
 
 /// Adds the exit code and the next commands to an error of the cluster.
-fn cluster_error(error: &platform::Error, next: Vec<String>) -> CommandError {
+pub(super) fn cluster_error(error: &platform::Error, next: Vec<String>) -> CommandError {
     let exit = match error {
         platform::Error::Cluster { status, .. } => Exit::of_status(*status),
         _ => Exit::Usage,

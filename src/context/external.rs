@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Context, Keys, Result, Source, ensure, fact};
 use crate::journal::State;
+use crate::model::counted;
 use crate::model::quote;
 use crate::storage::SourceState;
 
@@ -95,7 +96,8 @@ impl Context {
         let all: Vec<&str> = nodes.filter_map(|it| it["api_address"].as_str()).collect();
         ensure!(
             (1..=own).contains(&all.len()),
-            "baoctl would stop {own} server(s), and sys/ha-status lists {all:?}. Stop the others, and wait 20 s"
+            "baoctl would stop {}, and sys/ha-status lists {all:?}. Stop the others, and wait 20 s",
+            counted(own, "server")
         );
         Ok(())
     }

@@ -1,5 +1,6 @@
 //! The questions to the operator, before a step and within an action.
 
+use super::consent::{list_all_warnings, list_fitting_warnings};
 use super::error::{ANSWER_LIMIT, HOPELESS_LIMIT};
 use super::execution_plan::{Step, StepAction};
 use super::interrupt::CTRL_C;
@@ -10,7 +11,7 @@ use crate::action::credentials::warn_of_outage;
 use crate::context::{Checks, Context, Source};
 use crate::event::{Answer, ApprovedBy, Confirmation, Question};
 use crate::journal::{self, Record, State};
-use crate::model::{CheckStatus, Impact};
+use crate::model::Impact;
 
 /// Input that says what a run does to the rollbacks of earlier ones.
 pub(crate) const EARLIER_ROLLBACKS: &str = "earlier-rollbacks";
@@ -68,7 +69,7 @@ impl Engine {
             .iter()
             .flat_map(|it| it.inner.describe_consequences(&self.context(it)));
         let mut consequences: Vec<String> = own.collect();
-        let has_outage = consequences.is_empty();
+        let (has_outage, is_attended) = (consequences.is_empty(), self.operator.can_wait());
         consequences
             .extend(has_outage.then(|| self.describe_service(&state, impact, needs_consent)));
         if asks_consent && !state.is_in_outage() {
@@ -76,13 +77,12 @@ impl Engine {
                 let seconds = time_to_serve.map(|it| it.seconds);
                 consequences.extend(warn_of_outage(&self.context(&step.actions[0]), seconds).await);
             }
-            let checks = fact::<Checks>(&state).map(|it| it.0).unwrap_or_default();
-            let warnings = checks.iter().filter(|it| it.status == CheckStatus::Warn);
-            let faster = crate::operation::faster_runbook(&self.plan.name).filter(|_| !is_down);
+            // The plan at a terminal has said that.
+            let faster = crate::operation::faster_runbook(&self.plan.name)
+                .filter(|_| !is_down && !is_attended);
             consequences.extend(
                 faster.map(|it| format!("a run with `--runbook {it}` has a shorter outage")),
             );
-            consequences.extend(warnings.map(|it| format!("warning of {}: {}", it.id, it.message)));
         }
         let downgrade = fact::<Source>(&state).and_then(|it| it.downgrade);
         if let Some(version) = downgrade.filter(|_| asks_consent) {
@@ -95,9 +95,9 @@ impl Engine {
             .and_then(|id| self.plan.find_step(id).ok())
             .unwrap_or(steps.len() - 1);
         let later = steps[..=until].iter().skip(index + 1);
-        let platform = self.ctx.platform.target().platform;
-        let manual = later.clone().flat_map(|step| &step.manual);
-        let manual = manual.filter_map(|it| it.instruction(&platform));
+        // The summary at a terminal lists them.
+        let manual = later.clone().filter(|_| !is_attended);
+        let manual = manual.flat_map(|step| self.list_manual_steps(step));
         let later: Vec<&str> = later.map(|step| step.id.as_str()).collect();
         let mut rollback = &step.rollback;
         if asks_consent && !later.is_empty() {
@@ -112,9 +112,18 @@ impl Engine {
         consequences.push(format!("rollback: {rollback}"));
         let header = state.header().filter(|_| asks_consent);
         consequences.extend(header.and_then(|it| it.inputs.get(EARLIER_ROLLBACKS).cloned()));
+        if asks_consent && !state.is_in_outage() {
+            let checks = fact::<Checks>(&state).map(|it| it.0).unwrap_or_default();
+            let were_shown = !state.was_done_earlier("preflight");
+            consequences.extend(if is_attended {
+                list_fitting_warnings(&checks, &consequences, were_shown)
+            } else {
+                list_all_warnings(&checks)
+            });
+        }
         self.ask(Question {
             step: step.id.clone(),
-            impact,
+            impact: impact.min(self.label_step(step)),
             text,
             consequences,
             confirmation,
@@ -222,7 +231,7 @@ impl Engine {
         }
         self.ask(Question {
             step: step.id.clone(),
-            impact: step.impact(),
+            impact: self.label_step(step),
             text: format!("paused before step {}: continue?", step.id),
             consequences: vec![self.describe_wait().to_owned()],
             confirmation: Confirmation::InPerson,

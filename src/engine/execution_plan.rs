@@ -73,6 +73,12 @@ impl ExecutionPlan {
         };
         let mut steps: Vec<Step> = runbook.steps.iter().map(step).collect();
         steps.retain(|step| !step.actions.is_empty());
+        // Once a member serves, another switch only adds members.
+        let actions = steps.iter_mut().flat_map(|step| &mut step.actions);
+        let later = actions.skip_while(|it| !it.inner.serves_clients());
+        for action in later.filter(|it| it.kind == "switch-to-raft") {
+            action.impact = Impact::Change;
+        }
         Self {
             name: runbook.name.clone(),
             steps,

@@ -5,6 +5,7 @@ mod apply;
 mod check_rollback;
 mod cleanup;
 mod confirm;
+mod consent;
 mod describe_plan;
 mod election;
 mod error;

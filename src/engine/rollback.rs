@@ -314,8 +314,9 @@ impl Engine {
             text.push_str(", and lose what clients wrote since");
         }
         Question {
-            step: actions[0].0.step.clone(),
-            impact,
+            step: "rollback".to_owned(),
+            // An undo may be repeated.
+            impact: impact.min(Impact::Outage),
             text,
             consequences,
             confirmation: if impact > Impact::Change || loss.is_some() {

@@ -5,14 +5,15 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::time::Instant;
 
-use super::execution_plan::{ExecutionPlan, StepAction, StepRange};
+use super::execution_plan::{ExecutionPlan, Step, StepAction, StepRange};
 use super::meter::ActionMeter;
 use super::replicate::JournalReplicator;
 use super::{Error, Interrupt, Result, RollbackOptions};
 use crate::context::Context;
 use crate::event::{Event, Level, Observer, Operator};
 use crate::journal::{Journal, Record, State};
-use crate::model::StepStatus;
+use crate::model::{Impact, StepStatus};
+use crate::runbook::ManualStep;
 
 /// A journal that the engine shares with the marks of its actions.
 pub type SharedJournal = Arc<Mutex<Journal>>;
@@ -143,15 +144,14 @@ impl Engine {
         self.observer.observe(&Event::StepStarted {
             step: step.id.clone(),
             title: step.title.clone(),
-            impact: step.impact(),
+            impact: self.label_step(step),
             index: index + 1,
             of: self.plan.steps.len(),
         });
-        let platform = self.ctx.platform.target().platform;
-        for manual in &step.manual {
-            if let Some(what) = manual.instruction(&platform) {
-                self.note(Level::Info, format!("manual step: {what}"));
-            }
+        // The summary at a terminal lists those after the outage.
+        let is_in_summary = self.operator.can_wait() && self.state().outage_ended_at().is_some();
+        for what in self.list_manual_steps(step).filter(|_| !is_in_summary) {
+            self.note(Level::Info, format!("manual step: {what}"));
         }
         self.run_until_limit(async {
             self.pause_if_requested(step).await?;
@@ -184,6 +184,31 @@ impl Engine {
             seconds: started.elapsed().as_secs_f64(),
         });
         Ok(StepOutcome::Continue)
+    }
+
+    /// Returns the impact of a step, as far as the run knows by now.
+    pub(super) fn label_step(&self, step: &Step) -> Impact {
+        let label = |action: &StepAction| {
+            if action.inner.keeps_clients_served(&self.context(action)) {
+                return action.impact.min(Impact::Change);
+            }
+            action.impact
+        };
+        step.actions.iter().map(label).max().unwrap_or(Impact::Read)
+    }
+
+    /// Lists what the operator has to do in a step.
+    pub(super) fn list_manual_steps(&self, step: &Step) -> impl Iterator<Item = &'static str> {
+        let (platform, has_git) = (
+            self.ctx.platform.target().platform,
+            self.ctx.repository.is_some(),
+        );
+        let commits = has_git && self.plan.has("write-repository");
+        let open = step
+            .manual
+            .iter()
+            .filter(move |it| !commits || **it != ManualStep::UpdateGit);
+        open.filter_map(move |it| it.instruction(&platform))
     }
 
     /// Creates the context of an action, with the current state of the run.

@@ -10,6 +10,13 @@ use crate::model::{
     ActionStatus, Failure, Finding, Impact, Mode, ParityCounts, StepStatus, Target, Unit,
 };
 
+/// Begins a leftover that is a task. Its first command in backquotes does it.
+pub(crate) const TASK: &str = "to do: ";
+/// Begins a leftover that names files or objects which `cleanup` removes.
+pub(crate) const KEPT: &str = "kept: ";
+/// Begins a leftover with commands that may follow, each ended by `; `.
+pub(crate) const ADVICE: &str = "next, with no cleanup before: ";
+
 /// One event.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "kebab-case")]

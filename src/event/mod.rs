@@ -3,6 +3,7 @@
 mod events;
 mod observer;
 
+pub(crate) use events::{ADVICE, KEPT, TASK};
 pub use events::{
     Banner, Event, Level, OutageEstimate, Plan, PlannedAction, PlannedStep, RolledBack,
     StepSummary, Summary, TimedEvent,

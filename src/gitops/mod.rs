@@ -167,13 +167,13 @@ impl Change {
         self.when_empty
     }
 
-    /// Ends a result with the number of open hazards, if there are any.
-    pub(crate) fn add_verdict(&self, result: &str) -> String {
-        let count = self.hazards.len();
-        if count == 0 || self.is_empty() {
-            return result.to_owned();
+    /// Ends a result with the `next` step, or else with the number of open hazards.
+    pub(crate) fn add_verdict(&self, result: &str, next: &str) -> String {
+        if self.hazards.is_empty() || self.is_empty() {
+            return format!("{result}{next}");
         }
-        format!("{result}. Do not merge yet: {count} open hazard(s) to resolve by hand")
+        let hazards = crate::model::counted(self.hazards.len(), "open hazard");
+        format!("{result}. Do not merge yet: {hazards} to resolve by hand")
     }
 
     /// True if there is nothing to change.

@@ -37,7 +37,11 @@ pub(crate) fn prepare_update(root: &Path, release: &Release, update: &Update) ->
         Err(Error::Refused(_)) if update.servers == ServerChange::default() => Change::default(),
         change => change?,
     };
-    change.when_empty = "Git needs no change for this run";
+    change.when_empty = if update.servers == ServerChange::default() && update.key.is_none() {
+        "Git needs no change for this run"
+    } else {
+        "Git has the change of this run"
+    };
     if let Some(key) = &update.key
         && let Some(copy) = EncryptedField::find(&checkout, release, (&key.secret, &key.field))?
         && !copy.has(&key.value)?

@@ -1,16 +1,19 @@
 //! Plain data that several layers share. This layer imports nothing of this crate.
 
 mod cluster_address;
+mod counted;
 mod meter;
 mod run;
 mod shell;
 mod target;
 
 pub use cluster_address::ClusterAddress;
+pub(crate) use counted::counted;
 pub use meter::{Meter, SharedMeter, SilentMeter, Unit};
 pub use run::{
     ActionStatus, CheckStatus, Failure, Finding, Impact, Mode, ParityCounts, StepStatus,
 };
+pub(crate) use shell::sudo;
 pub use shell::{kubectl, quote};
 pub use target::{StorageKind, Target, parse_version};
 pub(crate) use target::{is_same_series, read_version, without_build};

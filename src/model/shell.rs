@@ -7,6 +7,11 @@ pub fn quote(value: &str) -> String {
     shlex::try_quote(value).map_or_else(|_| value.to_owned(), Cow::into_owned)
 }
 
+/// Returns `sudo ` if this process was started with it: the files of its runs belong to root.
+pub(crate) fn sudo() -> &'static str {
+    std::env::var_os("SUDO_USER").map_or("", |_| "sudo ")
+}
+
 /// Returns the start of a `kubectl` command on a namespace.
 pub fn kubectl(context: &str, namespace: &str) -> String {
     format!("kubectl --context {} -n {namespace}", quote(context))

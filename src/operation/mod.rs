@@ -22,7 +22,7 @@ pub(crate) use migrate::faster_runbook;
 pub(crate) use progress::{Progress, Started};
 pub(crate) use repair::REPAIR;
 pub(crate) use reseed::is_cluster_of_run;
-pub(crate) use route::choose_route;
+pub(crate) use route::{choose_route, list_routes};
 pub use {join::has_joined, source::had_no_clients, source::has_other_cluster};
 
 use crate::action::ActionSpec;

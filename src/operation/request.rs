@@ -5,6 +5,7 @@ use crate::context::{
     AutoSeal, CheckedCluster, Checks, FormerShares, Request, RestartFindings, Source,
     SuspendedReconcilers, fact,
 };
+use crate::event::ADVICE;
 use crate::journal::State;
 use crate::model::parse_version;
 
@@ -59,7 +60,7 @@ pub(super) fn suggest_next(state: &State) -> Option<String> {
     let source: Source = fact(state)?;
     let mut next = Vec::new();
     if fact::<AutoSeal>(state).is_none() {
-        next.push("each member needs the shares after a restart, until `baoctl migrate-seal` lets it unseal itself");
+        next.push("`baoctl migrate-seal` lets each member unseal itself, with no shares");
     }
     if source.shares == 1 {
         next.push("`baoctl rotate-keys` replaces the single key by several shares");
@@ -67,5 +68,5 @@ pub(super) fn suggest_next(state: &State) -> Option<String> {
     if parse_version(source.downgrade.as_ref().unwrap_or(&source.version)) < vec![2, 7] {
         next.push("`baoctl upgrade` leads to OpenBao 2.7");
     }
-    (!next.is_empty()).then(|| format!("next, with no cleanup before: {}", next.join("; ")))
+    (!next.is_empty()).then(|| format!("{ADVICE}{}", next.join("; ")))
 }

@@ -4,12 +4,14 @@ use std::path::Path;
 
 use itertools::Itertools;
 
-use crate::action::{OUTPUT_DIRECTORY, RETURN_POINT, cleanup::COPIES, last_writes::last_export};
+use crate::action::{
+    IN_REPOSITORY, OUTPUT_DIRECTORY, RETURN_POINT, cleanup::COPIES, last_writes::last_export,
+};
 use crate::context::{
     BackupJobs, KeptSnapshot, LostData, Source, StoppedCluster, SuspendedReconcilers,
     SyncedClients, TestedAddresses, UnkeptRevision, VerifiedBackups, VerifiedKeys, fact,
 };
-use crate::event::RolledBack;
+use crate::event::{KEPT, RolledBack, TASK};
 use crate::journal::State;
 use crate::model::{ActionStatus, Mode};
 use crate::operation;
@@ -97,7 +99,7 @@ pub(super) fn list_leftovers(state: &State, journal: &Path) -> Vec<String> {
     if !copies.is_empty() {
         let directory = directory.display();
         leftovers.push(format!(
-            "encrypted copies of the data in {directory}: {copies}"
+            "{KEPT}encrypted copies of the data in {directory}: {copies}"
         ));
     }
     let output = directory.join(OUTPUT_DIRECTORY);
@@ -109,7 +111,7 @@ pub(super) fn list_leftovers(state: &State, journal: &Path) -> Vec<String> {
     }
     if header.target.platform == "kubernetes" && !state.is_cleaning_up() {
         let lock = "Lease and journal copy in the namespace, until `baoctl cleanup` removes them";
-        leftovers.push(lock.to_owned());
+        leftovers.push(format!("{KEPT}{lock}"));
         let values = "values that you saved after the run are outdated: do not deploy them";
         leftovers.extend(state.lost_writes().map(|_| values.to_owned()));
     }
@@ -137,7 +139,8 @@ fn list_migration_leftovers(state: &State, platform: &str) -> Vec<String> {
         .filter_map(|step| step.instruction(platform))
         .map(|instruction| format!("to do: {instruction}"))
         .collect();
-    leftovers.extend(committed.map(|it| format!("the change in Git: {}", it.summary)));
+    let branch = committed.filter(|it| it.summary != IN_REPOSITORY);
+    leftovers.extend(branch.map(|it| format!("{TASK}the change in Git: {}", it.summary)));
     let previous = fact(state).filter(|_| platform == "host");
     leftovers.extend(previous.as_ref().and_then(find_changed_file).map(|file| {
         format!("to do: put the changed {file} into its source (Git, Ansible, a template): with the old file the server does not find its data")

@@ -54,7 +54,7 @@ pub fn summarize(
     }
     let addresses: TestedAddresses = fact(state).unwrap_or_default();
     for (name, has_passed) in [
-        ("addresses that answer", true),
+        (crate::ui::blocks::ANSWERING, true),
         ("addresses to check", false),
     ] {
         if let Some(names) = addresses.join_names(has_passed) {
@@ -65,7 +65,7 @@ pub fn summarize(
         add(crate::ui::blocks::RESULT, text);
     }
     if let Some(VerifiedKeys { summary, .. }) = fact(state) {
-        add("it opens", summary);
+        add(crate::ui::blocks::OPENING, summary);
     }
     if let Some(ExactCopy { entries }) = fact(state) {
         let found = format!("{entries} entries identical to the source, byte for byte");

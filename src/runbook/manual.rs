@@ -39,7 +39,8 @@ impl ManualStep {
                 "take a snapshot of the source's volume with your own tool, in addition to the archive of this run"
             }
             Self::CheckClients => {
-                "check the clients outside the cluster, and those that have the server's address from a Secret"
+                "check the clients outside the cluster, and those that have the server's address from a Secret. \
+                 This lists what baoctl has tested: `baoctl report`"
             }
             Self::UpdateGit => {
                 "save the new values, or the next deployment brings the old storage back: `baoctl land` writes them to \

@@ -143,11 +143,24 @@ impl RunSession {
         let state = self.state();
         let state = state.as_deref();
         let estimate = state.and_then(|state| engine::estimate_outage(&engine.plan, state));
-        let notes = if self.is_resumed {
+        let mut notes = if self.is_resumed {
             state.and_then(describe_max_outage).into_iter().collect()
         } else {
             notes(&self.runbook)
         };
+        let trial = engine.plan.actions().find(|it| it.kind == "trial-restore");
+        let will_estimate = estimate.is_none() && engine.plan.has("seal-source");
+        if let Some(trial) =
+            trial.filter(|it| will_estimate && !state.is_some_and(|state| it.is_done(state)))
+        {
+            notes.insert(
+                0,
+                format!(
+                    "step {} estimates the outage, before you are asked for it",
+                    trial.step
+                ),
+            );
+        }
         let seconds = estimate.map(|estimate| estimate.seconds);
         let plan = engine::describe_plan(&engine.plan, &engine.ctx, state, seconds, notes);
         engine.observer.observe(&Event::Plan(plan));

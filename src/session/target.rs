@@ -5,10 +5,12 @@ use std::fmt::Display;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::{ChainRun, CommandError, Exit, keys_flag, last_keys};
+use super::{ChainRun, CommandError, Exit, RunOptions, keys_flag, last_keys};
+use crate::context::Context;
+use crate::event::Fanout;
 use crate::files::EARLIER_RUNS;
 use crate::journal::{self, State};
-use crate::model::quote;
+use crate::model::{quote, sudo};
 use crate::platform::kubernetes::{Copied, KubernetesPlatform};
 use crate::platform::local::LocalPlatform;
 use crate::platform::{self, Platform};
@@ -39,9 +41,7 @@ impl TargetFlags {
         // A quoted value may have the same characters.
         let comment = comment.filter(|at| shlex::split(&command[..*at]).is_some());
         let (command, comment) = command.split_at(comment.unwrap_or(command.len()));
-        // The files of a run that was started with `sudo` belong to root.
-        let sudo = std::env::var_os("SUDO_USER").map_or("", |_| "sudo ");
-        format!("{sudo}baoctl {command}{}{comment}", self.0)
+        format!("{}baoctl {command}{}{comment}", sudo(), self.0)
     }
 }
 
@@ -102,16 +102,39 @@ impl OpenTarget {
         let (verb, flags) = split_verb(command);
         let mut keys = String::new();
         if ["resume", "rollback", "cleanup"].contains(&verb) {
-            let run = journal::read(journal)
-                .ok()
-                .or_else(|| copied_state(&self.journal_copy));
-            let inputs = run.and_then(|run| {
-                last_keys::find(journal, &run).or_else(|| Some(run.header()?.inputs.clone()))
-            });
-            keys = keys_flag(&inputs.unwrap_or_default());
+            keys = self.find_keys_flag(journal);
         }
         self.flags
             .command(&name_run(journal, &format!("{verb}{keys}{flags}")))
+    }
+
+    /// Returns a space and the flag that gave keys to the last process of a run, unless they are stored.
+    fn find_keys_flag(&self, journal: &Path) -> String {
+        let run = journal::read(journal)
+            .ok()
+            .or_else(|| copied_state(&self.journal_copy));
+        let inputs = run.and_then(|run| {
+            last_keys::find(journal, &run).or_else(|| Some(run.header()?.inputs.clone()))
+        });
+        keys_flag(&inputs.unwrap_or_default())
+    }
+
+    /// True if the keys of its run were typed, or came from a command or a pipe.
+    pub(crate) fn needs_keys_again(&self) -> bool {
+        !self.find_keys_flag(&self.journal).is_empty()
+    }
+
+    /// Creates a context that observes the source with these keys, before there is a run.
+    pub(crate) fn observe(&self, options: &RunOptions) -> Context {
+        let (platform, silent) = (self.platform.clone(), Arc::new(Fanout::default()));
+        let ctx = Context {
+            keys_file: options.keys_file.clone(),
+            keys_given: options.keys.clone(),
+            cli_token: options.cli_token.clone(),
+            source: self.source.clone(),
+            ..Context::new(platform, silent, uuid::Uuid::nil(), 1)
+        };
+        ctx.of_source()
     }
 
     /// Creates a refusal with the commands to type next on another run of this target.

@@ -2,6 +2,7 @@
 
 use super::line::{Line, Text};
 use super::output::Verbosity;
+use super::summary::{Page, format_leftovers};
 use super::text::{self, format_count, format_seconds};
 use super::theme::{Role, Theme, describe_impact, describe_mode, describe_step};
 use crate::event::{Banner, Plan, PlannedAction, PlannedStep, RolledBack, Summary};
@@ -11,7 +12,7 @@ use crate::model::{Failure, Impact, ParityCounts, StepStatus};
 const PLAN_COLUMNS: usize = 15;
 
 /// Makes a line for each row. A terminal shows the label of several rows once.
-fn format_rows<'a>(rows: impl IntoIterator<Item = (&'a str, Text)>) -> Vec<Line> {
+pub(super) fn format_rows<'a>(rows: impl IntoIterator<Item = (&'a str, Text)>) -> Vec<Line> {
     let mut last = "";
     let line = |(label, text)| {
         let shown = if label == last { "" } else { label };
@@ -21,8 +22,8 @@ fn format_rows<'a>(rows: impl IntoIterator<Item = (&'a str, Text)>) -> Vec<Line>
     rows.into_iter().map(line).collect()
 }
 
-/// Names the runbook and its target.
-pub(super) fn format_banner(banner: &Banner) -> Vec<Line> {
+/// Names the runbook and its target. `command` is the one that this process was started with.
+pub(super) fn format_banner(banner: &Banner, command: &str, is_brief: bool) -> Vec<Line> {
     let target = &banner.target;
     let label = match target.platform.as_str() {
         "local" => "directory",
@@ -31,11 +32,32 @@ pub(super) fn format_banner(banner: &Banner) -> Vec<Line> {
     };
     let journal = banner.journal.as_deref();
     let (mode, role) = describe_mode(banner.mode);
-    let resumed = if banner.resumed { " (resumed)" } else { "" };
-    let title = Text::new(Role::Strong, &banner.runbook)
-        .and(Role::None, format!("{resumed}, "))
+    let name = match command {
+        "rollback" => format!("rollback of {}", banner.runbook),
+        "land" | "cleanup" => banner.runbook.clone(),
+        _ if banner.resumed => format!("{} (resumed)", banner.runbook),
+        _ => banner.runbook.clone(),
+    };
+    let title = Text::new(Role::Strong, name)
+        .and(Role::None, ", ")
         .and(role, mode);
     let mut lines = vec![Line::new("runbook", "", title)];
+    if is_brief {
+        let mut name = Text::new(Role::Strong, &target.release);
+        if target.platform == "kubernetes" {
+            name = name
+                .and(Role::None, " in namespace ")
+                .and(Role::Strong, &target.namespace);
+        }
+        let name = name
+            .and(Role::None, format!(", {label} "))
+            .and(Role::Strong, &target.context);
+        lines.extend(format_rows([
+            ("target", name),
+            ("keys", banner.keys.as_str().into()),
+        ]));
+        return lines;
+    }
     let mut rows = vec![(label, Text::new(Role::Strong, &target.context))];
     match target.platform.as_str() {
         "host" => rows.push(("service", Text::new(Role::Strong, &target.release))),
@@ -56,7 +78,9 @@ pub(super) fn format_banner(banner: &Banner) -> Vec<Line> {
 }
 
 /// Lists the steps that are not done, with their impact and their rollback.
-pub(super) fn format_plan(plan: &Plan, theme: Theme) -> Vec<Line> {
+///
+/// A brief plan has the rollback of the last step alone.
+pub(super) fn format_plan(plan: &Plan, theme: Theme, is_brief: bool) -> Vec<Line> {
     let of = plan.steps.len();
     let steps = (1..).zip(&plan.steps);
     let steps = steps.filter(|(_, step)| step.status != StepStatus::Done);
@@ -78,23 +102,32 @@ pub(super) fn format_plan(plan: &Plan, theme: Theme) -> Vec<Line> {
         if !step.rollback.is_empty() && step.rollback != last_rollback {
             last_rollback = &step.rollback;
             let text = Text::new(Role::Dim, format!("rollback: {}", step.rollback));
-            lines.push(Line::new(topic, " ".repeat(PLAN_COLUMNS + ids), text));
+            let line = Line::new(topic, " ".repeat(PLAN_COLUMNS + ids), text);
+            lines.extend((!is_brief).then_some(line));
         }
         lines.extend(step.actions.iter().map(|it| format_action(step, it)));
     }
     lines.push(Line::new("plan", "  ", explain_impacts(&impacts, theme)).after_gap());
-    if impacts.iter().any(|impact| *impact >= Impact::Outage) {
-        let estimate = plan.outage_seconds.map_or_else(
-            || "not known yet, `baoctl` says more before it asks you".to_owned(),
-            |seconds| format!("about {}", format_seconds(seconds)),
-        );
-        let mut text = Text::from("Estimated outage: ").and(Role::Strong, estimate);
-        if let Some(seconds) = plan.outage_so_far {
-            let so_far = format!("; it has lasted {} so far", format_seconds(seconds));
-            text = text.and(Role::Alarm, so_far);
-        }
-        lines.push(Line::new("plan", "  ", text));
+    if is_brief && !last_rollback.is_empty() {
+        lines.push(Line::new("plan", "  Rollback: ", last_rollback));
     }
+    let has_outage = impacts.iter().any(|impact| *impact >= Impact::Outage);
+    let estimate = plan
+        .outage_seconds
+        .filter(|_| has_outage || plan.outage_so_far.is_some());
+    let estimate = estimate.map(|seconds| format!("about {}", format_seconds(seconds)));
+    let estimate = estimate.map(|it| Text::from("Estimated outage: ").and(Role::Strong, it));
+    let text = match (estimate, plan.outage_so_far.map(format_seconds)) {
+        (Some(text), Some(time)) => {
+            Some(text.and(Role::Alarm, format!("; it has lasted {time} so far")))
+        }
+        (None, Some(time)) => Some(Text::new(
+            Role::Alarm,
+            format!("The outage has lasted {time} so far"),
+        )),
+        (text, None) => text,
+    };
+    lines.extend(text.map(|it| Line::new("plan", "  ", it)));
     let lead = Text::new(Role::Accent, theme.symbol("  › ", "  > "));
     let note = |note: &String| Line::new("plan", lead.clone(), note.as_str());
     lines.extend(plan.notes.iter().map(note));
@@ -205,8 +238,20 @@ pub(crate) fn describe_uncompared(summary: &Summary) -> &'static str {
     }
 }
 
-/// Says how a finished run ended, the most important part first. Its report has the details too.
-pub(super) fn format_summary(summary: &Summary, theme: Theme, is_detailed: bool) -> Vec<Line> {
+/// The facts that say only what went well.
+pub(crate) const ANSWERING: &str = "addresses that answer";
+pub(crate) const OPENING: &str = "it opens";
+
+/// A row of a summary.
+pub(super) struct SummaryRow {
+    pub(super) label: &'static str,
+    pub(super) text: Text,
+    /// True if it holds nothing to act on.
+    pub(super) is_routine: bool,
+}
+
+/// Says in one line how a finished run ended.
+pub(super) fn format_result(summary: &Summary, theme: Theme) -> Line {
     let parity = &summary.parity;
     let (mark, role) = if parity.missing == 0 && parity.unexplained == 0 {
         (theme.tick(), Role::Good)
@@ -232,12 +277,34 @@ pub(super) fn format_summary(summary: &Summary, theme: Theme, is_detailed: bool)
         Some(result) => Text::new(Role::Strong, result),
         None => end.and(Role::Strong, format!(", {outage}")),
     };
-    let end = Line::new("done", lead, end);
-    let mut lines = vec![end.after_gap().at_verbosity(Verbosity::Quiet)];
+    Line::new("done", lead, end)
+        .after_gap()
+        .at_verbosity(Verbosity::Quiet)
+}
 
+/// Says how a finished run ended, the most important part first. Its report has the details too.
+pub(super) fn format_summary(summary: &Summary, theme: Theme, is_detailed: bool) -> Vec<Line> {
+    let rows = list_summary_rows(summary, theme, is_detailed).into_iter();
+    let leftovers = summary.leftovers.iter().map(|it| ("remaining", it.into()));
+    let mut lines = vec![format_result(summary, theme)];
+    lines.extend(format_rows(
+        rows.map(|it| (it.label, it.text)).chain(leftovers),
+    ));
+    let files = [("report", &summary.report), ("journal", &summary.journal)];
+    let files = files.map(|(label, path)| (label, path.as_str().into()));
+    lines.extend(format_rows(files).into_iter().map(Line::unwrapped));
+    lines
+}
+
+/// Lists what a run has found. The details are its counts and its times.
+pub(super) fn list_summary_rows(
+    summary: &Summary,
+    theme: Theme,
+    is_detailed: bool,
+) -> Vec<SummaryRow> {
     let mut rows = Vec::new();
     if was_compared(summary) {
-        rows.push(("entries", format_parity(parity, theme).into()));
+        rows.push(("entries", format_parity(&summary.parity, theme).into()));
         let members = match summary.compared.join(", ").as_str() {
             "" => Text::new(Role::Warn, "none compared"),
             names => format!("{names}, each compared by its own snapshot").into(),
@@ -246,7 +313,7 @@ pub(super) fn format_summary(summary: &Summary, theme: Theme, is_detailed: bool)
     }
     rows.extend(format_outage_parts(&summary.outage_parts));
     if let (Some(estimate), Some(seconds)) = (summary.expected, summary.outage_seconds) {
-        let estimate = text::format_estimate(estimate, seconds, least);
+        let estimate = text::format_estimate(estimate, seconds, summary.outage_at_least);
         rows.push(("estimate", estimate.into()));
     }
     let steps = summary.steps.iter().map(|step| match step.status {
@@ -258,18 +325,23 @@ pub(super) fn format_summary(summary: &Summary, theme: Theme, is_detailed: bool)
         rows.push(("steps", steps.into()));
     }
     rows.retain(|it| is_detailed || it.0 == "members");
+    let rows = rows
+        .into_iter()
+        .map(|(label, text)| (label, text, label != "members"));
     let facts = summary.facts.iter().filter(|(name, _)| *name != RESULT);
-    rows.extend(facts.map(|(name, value)| ("result", format!("{name}: {value}").into())));
-    rows.extend(summary.leftovers.iter().map(|it| ("remaining", it.into())));
-    lines.extend(format_rows(rows));
-    let files = [("report", &summary.report), ("journal", &summary.journal)];
-    let files = files.map(|(label, path)| (label, path.as_str().into()));
-    lines.extend(format_rows(files).into_iter().map(Line::unwrapped));
-    lines
+    let facts = facts.map(|(name, value)| {
+        let is_routine = [EXACT_COPY, ANSWERING, OPENING].contains(&name.as_str());
+        ("result", format!("{name}: {value}").into(), is_routine)
+    });
+    let row = |(label, text, is_routine)| SummaryRow {
+        label,
+        text,
+        is_routine,
+    };
+    rows.chain(facts).map(row).collect()
 }
 
-/// Lists the classes of entries that are not empty. The first line has the missing and unexplained
-/// ones.
+/// Lists the classes of entries that are not empty, after their sum: it has the cluster's own too.
 fn format_parity(parity: &ParityCounts, theme: Theme) -> String {
     let classes = [
         (parity.identical, "identical"),
@@ -280,9 +352,14 @@ fn format_parity(parity: &ParityCounts, theme: Theme) -> String {
         (parity.deleted, "deleted"),
         (parity.expired, "expired"),
     ];
+    let sum = classes.iter().map(|it| it.0).sum::<u64>();
     let classes = classes.into_iter().filter(|(number, _)| *number > 0);
     let classes = classes.map(|(number, class)| format!("{} {class}", format_count(number)));
-    classes.collect::<Vec<_>>().join(theme.separator())
+    let classes = classes.collect::<Vec<_>>().join(theme.separator());
+    format!(
+        "{} in the source or the cluster: {classes}",
+        format_count(sum)
+    )
 }
 
 /// Lists the parts of the outage with their time and share.
@@ -297,8 +374,8 @@ fn format_outage_parts(parts: &[(String, f64)]) -> impl Iterator<Item = (&'stati
     })
 }
 
-/// Says that a run was rolled back, with the reason and the leftovers.
-pub(super) fn format_rollback(end: &RolledBack, theme: Theme) -> Vec<Line> {
+/// Says that a run was rolled back, with the reason and the leftovers. A `page` numbers its tasks.
+pub(super) fn format_rollback(end: &RolledBack, theme: Theme, page: Option<Page<'_>>) -> Vec<Line> {
     let lead = Text::new(Role::Good, format!("{} ", theme.tick()));
     let lead = lead.and(Role::Strong, "rolled back: ");
     let line = Line::new("rolled back", lead, end.now.as_str());
@@ -306,7 +383,12 @@ pub(super) fn format_rollback(end: &RolledBack, theme: Theme) -> Vec<Line> {
     let mut rows = Vec::from_iter((!end.why.is_empty()).then(|| ("why", end.why.as_str().into())));
     let outage = |seconds| text::format_outage(seconds, end.outage_at_least).into();
     rows.extend(end.outage_seconds.map(|it| ("outage", outage(it))));
-    rows.extend(end.leftovers.iter().map(|it| ("remaining", it.into())));
+    let leftovers = end.leftovers.iter().filter(|_| page.is_none());
+    rows.extend(leftovers.map(|it| ("remaining", it.into())));
     lines.extend(format_rows(rows));
+    lines.extend(
+        page.into_iter()
+            .flat_map(|it| format_leftovers(&end.leftovers, it)),
+    );
     lines
 }

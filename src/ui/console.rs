@@ -68,6 +68,10 @@ impl Console {
         }
     }
 
+    pub(super) fn name_command(&self, command: &str) {
+        command.clone_into(&mut lock(&self.inner.renderer).command);
+    }
+
     /// Removes the running actions of a run that continues without this output.
     pub(super) fn leave_run(&self) {
         lock(&self.inner.renderer).leave_run();

@@ -21,12 +21,7 @@ impl Keys {
     /// Waits for a key. Returns `None` when the terminal is gone or the question is withdrawn.
     pub(super) fn next(&self) -> Option<Key> {
         let stdin = std::io::stdin();
-        // Without this, a key could be noticed only after Enter.
-        if let Ok(mut settings) = tcgetattr(&stdin) {
-            let cooked = LocalModes::ICANON | LocalModes::ECHO | LocalModes::ISIG;
-            settings.local_modes.remove(cooked);
-            let _ = tcsetattr(&stdin, OptionalActions::Now, &settings);
-        }
+        read_single_keys();
         loop {
             let mut stdin = [PollFd::new(&stdin, PollFlags::IN)];
             let ready = poll(&mut stdin, Some(&PAUSE));
@@ -69,6 +64,16 @@ impl Keys {
         };
         out.write_line("");
         end
+    }
+}
+
+/// Lets the terminal pass each key on at once, and not show it. The caller restores its settings.
+pub(super) fn read_single_keys() {
+    let stdin = std::io::stdin();
+    if let Ok(mut settings) = tcgetattr(&stdin) {
+        let cooked = LocalModes::ICANON | LocalModes::ECHO | LocalModes::ISIG;
+        settings.local_modes.remove(cooked);
+        let _ = tcsetattr(&stdin, OptionalActions::Now, &settings);
     }
 }
 

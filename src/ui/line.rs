@@ -106,6 +106,11 @@ impl Line {
         self
     }
 
+    /// True if a terminal shows it without `-v`.
+    pub(super) fn is_usual_at_terminal(&self) -> bool {
+        self.lead.is_some() && self.verbosity < Verbosity::Verbose
+    }
+
     /// Formats it for a log, without the time.
     pub(super) fn format_for_log(&self, theme: Theme) -> Option<String> {
         let topic = self.topic.as_ref()?.paint(theme, text::clean_line);

@@ -64,20 +64,20 @@ pub(super) struct RunningAction {
 }
 
 impl RunningAction {
-    /// `started` is `None` for now.
+    /// `screen` comes with the heading of the step, if it has one. `started` is `None` for now.
     pub(super) fn new(
         id: String,
         title: &str,
         theme: Theme,
-        screen: Option<&Screen>,
+        screen: Option<(&Screen, Option<&LiveLine>)>,
         started: Option<Instant>,
     ) -> Self {
         let now = Instant::now();
         let started = started.unwrap_or(now);
         let title = text::clean_line(title);
-        let line = screen.map(|screen| {
+        let line = screen.map(|(screen, heading)| {
             let bar = ProgressBar::no_length().with_elapsed(started.elapsed());
-            let line = screen.add_first(bar);
+            let line = screen.add_below(heading, bar);
             let style = template("  {spinner:.cyan} {clock}  {wide_msg}");
             line.bar.set_style(with_clock(style, theme));
             line.bar.set_message(title.clone());
@@ -165,6 +165,15 @@ impl RunningAction {
         let details: String = details.map(|it| separator.to_owned() + &it).collect();
         format!("{}{}", self.title, self.theme.paint(Role::Dim, &details))
     }
+}
+
+/// Shows the running step above its actions.
+pub(super) fn show_heading(screen: &Screen, theme: Theme, text: &str) -> LiveLine {
+    let line = screen.add_below(None, ProgressBar::no_length());
+    line.bar.set_style(template("{wide_msg}"));
+    line.bar.set_message(theme.paint(Role::Strong, text));
+    line.bar.tick();
+    line
 }
 
 /// Shows the clock of an outage that has lasted for `elapsed`.

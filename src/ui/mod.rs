@@ -9,19 +9,22 @@
 //!
 //! | stdout | flags | form |
 //! |---|---|---|
-//! | a terminal | | [`Console`] with colours, progress bars and an outage clock |
-//! | a pipe, a file, or `TERM=dumb` | | [`Console`] as a log: the same lines, each with its time and topic |
+//! | a terminal | | [`Console`] with colours, progress bars and an outage clock. Without `-v`, steps fold to one line |
+//! | a pipe, a file, or `TERM=dumb` | | [`Console`] as a log: all lines, each with its time and topic |
 //! | anything | `--json` | [`Json`]: one object per line |
 //!
 //! `NO_COLOR` beats `CLICOLOR_FORCE`, which beats `CLICOLOR=0` and `TERM=dumb`. Symbols are ASCII
 //! where the locale is not UTF-8.
 
 pub(crate) mod blocks;
+mod changes;
 mod console;
+mod fold;
 mod json;
 mod keys;
 mod line;
 mod live;
+mod menu;
 mod output;
 mod print;
 mod progress;
@@ -30,6 +33,7 @@ mod render;
 mod screen;
 pub(crate) mod sink;
 mod stall;
+mod summary;
 pub(crate) mod text;
 pub(crate) mod theme;
 

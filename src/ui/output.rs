@@ -67,6 +67,12 @@ impl Output {
         }
     }
 
+    /// Names the command that this process was started with, for the head of a run.
+    pub(crate) fn with_command(self, command: &str) -> Self {
+        self.console.iter().for_each(|it| it.name_command(command));
+        self
+    }
+
     /// Returns the observer that a run reports to.
     #[must_use]
     pub fn observer(&self) -> Arc<dyn Observer> {

@@ -19,7 +19,8 @@ impl Progress {
         let term = Term::stderr();
         Self(term.is_term().then(|| {
             let (theme, screen) = (Theme::detect(true), Screen::new(term));
-            let action = RunningAction::new(String::new(), title, theme, Some(&screen), None);
+            let action =
+                RunningAction::new(String::new(), title, theme, Some((&screen, None)), None);
             Mutex::new(action)
         }))
     }

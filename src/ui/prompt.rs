@@ -3,8 +3,10 @@
 use std::io::IsTerminal;
 
 use console::Key;
-use rustix::termios::{self, LocalModes, OptionalActions, QueueSelector, Termios};
-use secrecy::SecretString;
+use rustix::termios::{
+    self, LocalModes, OptionalActions, QueueSelector, SpecialCodeIndex, Termios,
+};
+use secrecy::{ExposeSecret, SecretString};
 use tokio_util::sync::CancellationToken;
 use zeroize::Zeroizing;
 
@@ -19,6 +21,7 @@ use crate::event::{Answer, ApprovedBy, Confirmation, Question};
 
 /// Wrong answers after which a question is declined.
 const MAX_ATTEMPTS: usize = 3;
+const ESCAPE: u8 = 0x1b;
 
 /// Asks at the terminal, on stderr.
 ///
@@ -29,7 +32,7 @@ pub struct Prompt {
     /// Its moving lines are hidden while a question stands.
     pub(super) screen: Option<Screen>,
     out: Sink,
-    theme: Theme,
+    pub(super) theme: Theme,
 }
 
 impl Default for Prompt {
@@ -57,6 +60,12 @@ impl Prompt {
 
     /// Asks for a secret without showing it. Returns `None` without a terminal or without input.
     pub async fn secret(&self, label: &str) -> Option<SecretString> {
+        let typed = self.read_secret(label).await;
+        typed.filter(|it| !it.expose_secret().is_empty())
+    }
+
+    /// Asks for a secret, which may be empty. Returns `None` after Escape or Ctrl-D.
+    pub(crate) async fn read_secret(&self, label: &str) -> Option<SecretString> {
         let label = text::clean_line(label);
         if !std::io::stdin().is_terminal() {
             let line = format!("{label} is needed, and there is no terminal to type it");
@@ -70,6 +79,8 @@ impl Prompt {
                 .filter(|_| terminal.is_term())?;
             // Before the label appears: a program that types at once must not be shown or discarded.
             settings.local_modes.remove(LocalModes::ECHO);
+            // Escape then ends the line too.
+            settings.special_codes[SpecialCodeIndex::VEOL] = ESCAPE;
             termios::tcsetattr(&stdin, OptionalActions::Flush, &settings).ok()?;
             terminal.write_str(&format!("{label}: ")).ok()?;
             // A terminal gives one line for each read, of at most this size.
@@ -79,8 +90,8 @@ impl Prompt {
             let _ = termios::tcflush(&stdin, QueueSelector::IFlush);
             let _ = terminal.clear_line();
             let typed = str::from_utf8(&line[..length.ok()?]).ok()?;
-            let typed = typed.trim_end_matches(['\r', '\n']);
-            (!typed.is_empty()).then(|| SecretString::from(typed))
+            let typed = typed.strip_suffix('\n')?.trim_end_matches('\r');
+            Some(SecretString::from(typed))
         })
         .await
         .flatten()
@@ -108,6 +119,7 @@ impl Prompt {
 
     /// Shows an answer that was not typed here. Its question is repeated if it was not shown.
     pub fn show_answer(&self, question: Option<&str>, answer: &str) {
+        let _paused = self.screen.as_ref().map(Screen::pause);
         let line = match question {
             Some(question) => {
                 Line::for_terminal_only(format!("  {question}: "), answer).unwrapped()
@@ -136,7 +148,7 @@ impl Prompt {
     /// Offers choices by a key each. Ctrl-C is the first one, any other key is none.
     pub async fn choose(&self, title: &str, choices: &[(char, String)]) -> Option<char> {
         let _paused = self.screen.as_ref().map(Screen::pause);
-        self.show_choices(title, choices.iter().map(|(key, text)| (*key, text)));
+        self.show_choices(title, choices);
         let known: Vec<char> = choices.iter().map(|(key, _)| *key).collect();
         let pressed = self.at_terminal(move |_, keys| match keys.next() {
             Some(Key::CtrlC) => known.first().copied(),
@@ -146,28 +158,10 @@ impl Prompt {
         pressed.await.flatten()
     }
 
-    /// Offers numbered choices, and returns the index of one. Enter alone is the first.
-    pub(crate) async fn select(&self, title: &str, choices: &[String]) -> Result<usize, Answer> {
-        self.show_choices(title, ('1'..).zip(choices));
-        let count = choices.len();
-        let ask = move |prompt: &Self, keys: &Keys| {
-            for _ in 0..MAX_ATTEMPTS {
-                let line = keys.read_line(&format!("  Type 1 to {count} [1]: "), &prompt.out)?;
-                match line.trim().parse::<usize>() {
-                    _ if line.trim().is_empty() => return Ok(0),
-                    Ok(number @ 1..) if number <= count => return Ok(number - 1),
-                    _ => {}
-                }
-            }
-            Err(Answer::Declined)
-        };
-        self.at_terminal(ask).await.unwrap_or(Err(Answer::Declined))
-    }
-
-    fn show_choices<'a>(&self, title: &str, choices: impl Iterator<Item = (char, &'a String)>) {
+    fn show_choices(&self, title: &str, choices: &[(char, String)]) {
         let lead = Text::new(Role::Accent, "? ");
         let mut lines = vec![Line::for_terminal_only(lead, title).after_gap()];
-        lines.extend(choices.map(|(key, text)| {
+        lines.extend(choices.iter().map(|(key, text)| {
             let lead = Text::new(Role::Strong, format!("    {key}  "));
             Line::for_terminal_only(lead, text.as_str())
         }));
@@ -184,7 +178,7 @@ impl Prompt {
     }
 
     /// Runs `ask` on its own thread: a runtime that shuts down does not wait for it.
-    async fn at_terminal<T: Send + 'static>(
+    pub(super) async fn at_terminal<T: Send + 'static>(
         &self,
         ask: impl FnOnce(&Self, &Keys) -> T + Send + 'static,
     ) -> Option<T> {

@@ -5,14 +5,18 @@ use std::time::{Duration, Instant};
 use jiff::Timestamp;
 
 use super::blocks;
+use super::changes::PlannedChanges;
+use super::fold::Fold;
 use super::line::{Line, Text};
 use super::live::{LEAD, RunningAction, show_outage, show_served};
 use super::output::Verbosity;
 use super::screen::{LiveLine, Screen};
 use super::sink::{Clock, format_time};
+use super::summary::{Page, format_brief_summary};
 use super::text;
 use super::theme::{self, Role, Theme};
-use crate::event::{Event, Level};
+use crate::event::{Event, Level, Plan, Summary};
+use crate::model::counted;
 use crate::model::{ActionStatus, CheckStatus, Finding, Mode, StepStatus};
 
 /// Time after which a log says that an action has started. Most have ended by then.
@@ -39,6 +43,12 @@ pub(super) struct Renderer {
     passed: Vec<(String, usize)>,
     running: Vec<RunningAction>,
     service: Option<LiveLine>,
+    /// The command that this process was started with.
+    pub(super) command: String,
+    /// The flags that name the target.
+    flags: String,
+    fold: Option<Fold>,
+    changes: Option<PlannedChanges>,
 }
 
 impl Renderer {
@@ -61,6 +71,10 @@ impl Renderer {
             check_group: None,
             running: Vec::new(),
             service: None,
+            command: String::new(),
+            flags: String::new(),
+            fold: None,
+            changes: None,
         }
     }
 
@@ -70,8 +84,57 @@ impl Renderer {
             Event::Check(_) | Event::Progress { .. } | Event::Waiting { .. } => Vec::new(),
             _ => self.end_checks(),
         };
-        lines.extend(self.render_event(event));
+        match event {
+            Event::Failed(_) => self.changes = None,
+            _ => self.changes.iter_mut().for_each(|it| it.observe(event)),
+        }
+        let own = self.render_event(event);
+        match &mut self.fold {
+            Some(fold) if !matches!(event, Event::Plan(_)) => lines.extend(fold.filter(event, own)),
+            _ => lines.extend(own),
+        }
         lines
+    }
+
+    /// Returns the terminal, if it shows the run in brief.
+    fn page(&self) -> Option<Page<'_>> {
+        let screen = self.screen.as_ref();
+        let screen = screen.filter(|_| self.has_live_lines && !self.is_verbose)?;
+        Some(Page {
+            theme: self.theme,
+            width: screen.width(),
+            flags: &self.flags,
+        })
+    }
+
+    fn render_plan(&mut self, plan: &Plan) -> Vec<Line> {
+        self.estimate = plan.outage_seconds;
+        match plan.outage_so_far {
+            Some(seconds) => self.begin_outage(Duration::from_secs_f64(seconds.max(0.0))),
+            None => self.end_outage(),
+        }
+        let is_brief = self.page().is_some();
+        if self.mode == Some(Mode::DryRun) {
+            self.changes = is_brief.then(|| PlannedChanges::new(plan));
+        } else {
+            let screen = self.screen.clone().filter(|_| is_brief);
+            self.fold = screen.map(|it| Fold::new(plan, it, self.theme));
+        }
+        blocks::format_plan(plan, self.theme, is_brief)
+    }
+
+    fn render_summary(&mut self, summary: &Summary) -> Vec<Line> {
+        // The timings are what a rehearsal is for.
+        let is_detailed = self.is_verbose || self.mode == Some(Mode::Rehearsal);
+        let result = blocks::format_result(summary, self.theme);
+        let lines = match self.page() {
+            Some(page) => format_brief_summary(&result, summary, page, is_detailed),
+            None => blocks::format_summary(summary, self.theme, is_detailed),
+        };
+        self.remove_moving_lines()
+            .into_iter()
+            .chain(lines)
+            .collect()
     }
 
     /// Returns a line for each group of checks that passed.
@@ -81,11 +144,15 @@ impl Renderer {
         let line = |(group, count): (String, usize)| {
             let lead =
                 Text::new(Role::Good, format!("  {tick} ")).and(Role::Strong, format!("{group}: "));
-            let checks = if count == 1 { "check" } else { "checks" };
-            let text = format!("{count} {checks} passed");
+            let text = format!("{} passed", counted(count, "check"));
             Line::new(format!("checks of {group}"), lead, text)
         };
-        self.passed.drain(..).map(line).collect()
+        let lines = self.passed.drain(..).map(line).collect();
+        match &mut self.fold {
+            Some(fold) => fold.hide(lines),
+            None => return lines,
+        }
+        Vec::new()
     }
 
     fn render_event(&mut self, event: &Event) -> Vec<Line> {
@@ -93,26 +160,18 @@ impl Renderer {
         let line = match event {
             Event::Banner(banner) => {
                 self.mode = Some(banner.mode);
-                return blocks::format_banner(banner);
+                self.flags.clone_from(&banner.flags);
+                return blocks::format_banner(banner, &self.command, self.page().is_some());
             }
-            Event::Plan(plan) => {
-                self.estimate = plan.outage_seconds;
-                match plan.outage_so_far {
-                    Some(seconds) => self.begin_outage(Duration::from_secs_f64(seconds.max(0.0))),
-                    None => self.end_outage(),
-                }
-                return blocks::format_plan(plan, theme);
-            }
+            Event::Plan(plan) => return self.render_plan(plan),
             Event::Check(finding) => return self.render_check(finding),
             Event::Failed(failure) => {
                 return self.end_with([blocks::format_failure_for_log(failure)]);
             }
-            Event::RolledBack(end) => return self.end_with(blocks::format_rollback(end, theme)),
-            Event::Summary(summary) => {
-                // The timings are what a rehearsal is for.
-                let is_detailed = self.is_verbose || self.mode == Some(Mode::Rehearsal);
-                return self.end_with(blocks::format_summary(summary, theme, is_detailed));
+            Event::RolledBack(end) => {
+                return self.end_with(blocks::format_rollback(end, theme, self.page()));
             }
+            Event::Summary(summary) => return self.render_summary(summary),
             Event::StepStarted {
                 step,
                 title,
@@ -198,6 +257,7 @@ impl Renderer {
             } => {
                 let id = format!("{step}/{action}");
                 let screen = self.screen.as_ref().filter(|_| self.has_live_lines);
+                let screen = screen.map(|it| (it, self.fold.as_ref().and_then(Fold::heading)));
                 let started = Instant::now().checked_sub(self.age());
                 let mut action = RunningAction::new(id, title, theme, screen, started);
                 let line = self.is_verbose.then(|| announce(&mut action));
@@ -325,16 +385,30 @@ impl Renderer {
         let slow = self.running.iter_mut().filter(is_slow);
         let mut lines: Vec<Line> = slow.filter_map(announce).collect();
         lines.extend(self.running.iter_mut().filter_map(hint));
-        lines
+        match &mut self.fold {
+            Some(fold) => fold.show_below_step(lines),
+            None => lines,
+        }
     }
 
     /// Removes the running actions without a trace: they have not failed.
     pub(super) fn leave_run(&mut self) {
         self.running.clear();
+        self.fold = None;
+    }
+
+    /// Removes the moving lines, and shows what was held back for the end.
+    pub(super) fn end_run(&mut self) -> Vec<Line> {
+        let running = self.remove_moving_lines();
+        let mut lines = self.fold.take().map_or_else(Vec::new, |mut it| it.unfold());
+        lines.extend(running);
+        let changes = self.changes.take().zip(self.page());
+        lines.extend(changes.into_iter().flat_map(|(it, page)| it.format(page)));
+        lines
     }
 
     /// Removes the moving lines. An action that still runs leaves a line that says so.
-    pub(super) fn end_run(&mut self) -> Vec<Line> {
+    fn remove_moving_lines(&mut self) -> Vec<Line> {
         let theme = self.theme;
         self.service = None;
         if let Some(screen) = &self.screen {

@@ -90,9 +90,13 @@ impl Screen {
         LiveLine { screen, bar }
     }
 
-    /// Adds a moving line above the others.
-    pub(super) fn add_first(&self, bar: ProgressBar) -> LiveLine {
-        let (screen, bar) = (self.clone(), self.bars.insert(0, bar));
+    /// Adds a moving line below a heading, or above all others.
+    pub(super) fn add_below(&self, heading: Option<&LiveLine>, bar: ProgressBar) -> LiveLine {
+        let bar = match heading {
+            Some(heading) => self.bars.insert_after(&heading.bar, bar),
+            None => self.bars.insert(0, bar),
+        };
+        let screen = self.clone();
         LiveLine { screen, bar }
     }
 }

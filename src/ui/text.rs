@@ -4,6 +4,7 @@ use std::fmt::Write;
 
 use indicatif::HumanCount;
 
+use super::Theme;
 use crate::event::OutageEstimate;
 use crate::model::Unit;
 
@@ -146,6 +147,11 @@ pub(crate) fn clean_line(text: &str) -> String {
     }
     let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
     lines.collect::<Vec<_>>().join(" | ")
+}
+
+/// Cuts a line to so many columns, and marks the cut.
+pub(super) fn shorten(line: &str, width: usize, theme: Theme) -> String {
+    console::truncate_str(line, width, theme.symbol("…", "...")).into_owned()
 }
 
 fn is_bidi_control(c: char) -> bool {

@@ -39,6 +39,8 @@ mod other_storages;
 mod other_systems;
 mod own_volume;
 mod platform;
+#[path = "../terminal/mod.rs"]
+mod pty;
 mod reading_client;
 mod release;
 mod released;
@@ -53,6 +55,7 @@ mod routes;
 mod rules;
 mod scale;
 mod shapes;
+mod terminal;
 mod token_client;
 mod trial;
 mod vault;

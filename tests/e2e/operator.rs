@@ -12,6 +12,11 @@ use crate::release::Release;
 /// Longest time of a command; a longer one hangs.
 const LIMIT: Duration = Duration::from_mins(10);
 
+/// Returns the program under test: the one of this build, unless `BAOCTL_BINARY` names another.
+pub fn program() -> std::ffi::OsString {
+    std::env::var_os("BAOCTL_BINARY").unwrap_or(env!("CARGO_BIN_EXE_baoctl").into())
+}
+
 /// Output of a command.
 pub struct CommandOutput {
     pub code: i32,
@@ -77,8 +82,7 @@ impl Release {
 
     pub fn command(&self, args: &[&str], work: &Path) -> Command {
         let secret = format!("{}:{}", self.kind.unseal_secret, self.kind.unseal_field);
-        let program = std::env::var_os("BAOCTL_BINARY");
-        let mut command = Command::new(program.unwrap_or(env!("CARGO_BIN_EXE_baoctl").into()));
+        let mut command = Command::new(program());
         command
             .args(args)
             .args(["--context", &self.context(), "--namespace", &self.namespace])

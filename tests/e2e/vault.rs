@@ -48,7 +48,7 @@ fn move_vault(case: &str, members: u32) -> Figures {
         "community edition of HashiCorp Vault",
         "secrets engine aws/ (aws: openbao-plugin-secrets-aws)",
         "auth method github/ (github: openbao-plugin-auth-github)",
-        "1 audit device(s), but the release declares none",
+        "1 audit device, but the release declares none",
     ] {
         assert!(output.text.contains(words), "{}", output.text);
     }

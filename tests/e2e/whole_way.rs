@@ -134,8 +134,8 @@ pub fn file_storage_becomes_three_voters_on_2_7_whose_snapshot_restores() -> Fig
         &release,
         &[
             "1 may fail",
-            "on 3 node(s)",
-            "would still get clients of the Service(s) openbao",
+            "on 3 nodes",
+            "would still get clients of these Services: openbao",
             "the seal unseals",
             "openbao-raft-backup last succeeded",
         ],

@@ -27,7 +27,7 @@ fn hook_that_initialises_is_named_with_its_keys_and_in_the_pull_request() {
     let hook = "argocd/openbao.yaml:18: server.postStart initialises";
     assert_hazards(&repository, &[hook, "do not unseal the others"]);
     let said = String::from_utf8(repository.land(&["--dry-run"]).stderr).unwrap();
-    assert!(said.lines().last().unwrap().contains("2 open hazard(s)"));
+    assert!(said.lines().last().unwrap().contains("2 open hazards"));
     let release = baoctl::gitops::Release {
         name: "openbao".to_owned(),
         namespace: "vault".to_owned(),

@@ -18,10 +18,13 @@ mod machine;
 mod next_start;
 mod package;
 mod postgresql;
+#[path = "../terminal/mod.rs"]
+mod pty;
 mod released;
 mod repair;
 mod rolling;
 mod starts;
+mod terminal;
 mod unit;
 mod unit_faults;
 

@@ -135,7 +135,7 @@ fn full_survivor_continues_alone_only_if_the_others_are_named_as_gone() {
     assert_ends(
         &alone(&["repair", "--gone=bao-2,bao-3"]),
         0,
-        &["1 of 1 peer(s)"],
+        &["healthy voters: 1 of 1 peer"],
     );
 
     // Their data is that of the lost cluster, and stays until the operator gives it up.
@@ -156,7 +156,7 @@ fn full_machines_that_are_installed_again_join_the_survivor() {
     machines.baoctl(&["migrate-raft"]);
     lose_quorum(&machines, LOSE_DISK);
     let repair = on_first(&machines, &["repair", "--gone=bao-2,bao-3"]);
-    assert_ends(&repair, 0, &["1 of 1 peer(s)"]);
+    assert_ends(&repair, 0, &["healthy voters: 1 of 1 peer"]);
     for machine in others {
         machine.shell(
             "rm -r /var/lib/baoctl; cp -a /root/installed.hcl /etc/openbao/openbao.hcl

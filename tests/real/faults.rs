@@ -365,13 +365,13 @@ fn keys_are_read_from_a_command_or_a_file_descriptor() {
     let output = target.run(&["check", "--keys-command", wrong]);
     output
         .expect_code(5)
-        .expect_words(&["0 unseal share(s), but 2"]);
+        .expect_words(&["0 unseal shares, but 2"]);
     let twice =
         serde_json::json!({"unseal_keys_b64": [shares[0], shares[0]], "root_token": "canary"});
     let output = target.run(&["check", "--keys-command", &format!("echo '{twice}'")]);
     output
         .expect_code(5)
-        .expect_words(&["1 different unseal share(s), but 2"]);
+        .expect_words(&["1 different unseal share, but 2"]);
     // The hook must not keep another key than the tested one.
     let token = keys.token.expose_secret();
     let other = serde_json::json!({"unseal_keys_b64": ["7".repeat(64)], "root_token": token});

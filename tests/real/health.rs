@@ -31,7 +31,7 @@ fn check_tells_a_healthy_cluster_from_wrong_keys_a_lost_member_and_a_lost_quorum
     let run_files = || files(target.journal().parent().unwrap());
     let before = run_files();
     let healthy = [
-        "pass raft-voters: 3 of 3 voter(s) are healthy, and 1 may fail",
+        "pass raft-voters: 3 of 3 voters healthy, and 1 may fail",
         "pass keys-snapshot: today's shares open the snapshot of openbao-2",
         "leads to an unsealed member at each endpoint: openbao-2",
         "warn server-restart",
@@ -73,7 +73,7 @@ fn check_tells_a_healthy_cluster_from_wrong_keys_a_lost_member_and_a_lost_quorum
         &check(&target, &[], 5),
         &[
             &format!("fail server-reachable: {first} "),
-            &format!("fails at 1 of 1 endpoint(s): {first} does not answer"),
+            &format!("fails at 1 of 1 endpoint: {first} does not answer"),
             "pass keys-snapshot",
         ],
     );

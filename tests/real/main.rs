@@ -17,6 +17,7 @@ mod exact;
 mod faults;
 mod health;
 mod inputs;
+mod interview;
 mod isolation;
 #[path = "../journal/common.rs"]
 mod journal;
@@ -34,6 +35,8 @@ mod operator_migrate;
 mod own_runbook;
 mod pebbledb;
 mod postgres;
+#[path = "../terminal/mod.rs"]
+mod pty;
 mod released;
 mod rescue;
 mod reseed;

@@ -207,7 +207,7 @@ fn default_runbook_refuses_child_namespaces_and_the_fast_one_moves_them() {
     let target = TestTarget::with_source(&["--entries", "100", "--namespaces"]);
     target.run(&MIGRATE).expect_code(5).expect_words(&[
         "data-namespaces: fail",
-        "4 child namespace(s)",
+        "4 child namespaces",
         "migrate-raft-fast",
     ]);
     let mut fast = MIGRATE.to_vec();

@@ -1,102 +1,24 @@
 //! Questions of `baoctl` at a terminal, on real servers.
 
-use std::io::{Read, Write};
-use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use crate::pty::{CTRL_C, ESCAPE, Session, open_terminal};
 use crate::target::{MIGRATE, TestTarget, WORD, signal, soon, wait};
 use baoctl::bao::{Health, Node};
-use portable_pty::{Child, CommandBuilder, PtyPair, PtySize, native_pty_system};
+use portable_pty::CommandBuilder;
 
-/// A command in a terminal of 100 columns.
-struct Session {
-    child: Box<dyn Child + Send + Sync>,
-    writer: Box<dyn Write + Send>,
-    text: Arc<Mutex<Vec<u8>>>,
-    master: Box<dyn portable_pty::MasterPty + Send>,
+fn build_command(target: &TestTarget, args: &[&str]) -> CommandBuilder {
+    let mut command = CommandBuilder::new(env!("CARGO_BIN_EXE_baoctl"));
+    command.args(args);
+    command.args(["--work-dir", target.work().to_str().unwrap()]);
+    command.cwd(env!("CARGO_MANIFEST_DIR"));
+    command
 }
 
 impl Session {
     fn start(target: &TestTarget, args: &[&str]) -> Self {
-        let pair = open_terminal();
-        let reader = pair.master.try_clone_reader().unwrap();
-        let session = Self::unread(target, args, pair);
-        session.read(reader);
-        session
+        Self::spawn(build_command(target, args))
     }
-
-    /// Starts a command at a terminal that is not read.
-    fn unread(target: &TestTarget, args: &[&str], pair: PtyPair) -> Self {
-        let mut command = CommandBuilder::new(env!("CARGO_BIN_EXE_baoctl"));
-        command.args(args);
-        command.args(["--work-dir", target.work().to_str().unwrap()]);
-        command.env("TERM", "xterm-256color");
-        command.env("NO_COLOR", "1");
-        command.cwd(env!("CARGO_MANIFEST_DIR"));
-        let child = pair.slave.spawn_command(command).unwrap();
-        drop(pair.slave);
-        Self {
-            child,
-            writer: pair.master.take_writer().unwrap(),
-            text: Arc::default(),
-            master: pair.master,
-        }
-    }
-
-    fn read(&self, mut reader: Box<dyn Read + Send>) {
-        let into = Arc::clone(&self.text);
-        std::thread::spawn(move || {
-            let mut buffer = [0; 4096];
-            while let Ok(read @ 1..) = reader.read(&mut buffer) {
-                into.lock().unwrap().extend_from_slice(&buffer[..read]);
-            }
-        });
-    }
-
-    fn output(&self) -> String {
-        String::from_utf8_lossy(&self.text.lock().unwrap()).into_owned()
-    }
-
-    /// Waits for text after the first `from` bytes, and returns its end.
-    #[track_caller]
-    fn expect(&self, from: usize, words: &str) -> usize {
-        let start = Instant::now();
-        loop {
-            let output = self.output();
-            if let Some(offset) = output.get(from..).and_then(|rest| rest.find(words)) {
-                return from + offset + words.len();
-            }
-            assert!(
-                start.elapsed() < Duration::from_mins(10),
-                "no `{words}` in:\n{output}"
-            );
-            std::thread::sleep(Duration::from_millis(20));
-        }
-    }
-
-    fn answer(&mut self, line: &str) {
-        write!(self.writer, "{line}\r").unwrap();
-        self.writer.flush().unwrap();
-    }
-
-    fn press(&mut self, key: &str) {
-        self.writer.write_all(key.as_bytes()).unwrap();
-        self.writer.flush().unwrap();
-    }
-
-    fn end(&mut self) -> u32 {
-        self.child.wait().unwrap().exit_code()
-    }
-}
-
-fn open_terminal() -> PtyPair {
-    let size = PtySize {
-        rows: 60,
-        cols: 100,
-        pixel_width: 0,
-        pixel_height: 0,
-    };
-    native_pty_system().openpty(size).unwrap()
 }
 
 /// Waits until the run has ended, and expects all data on three voters.
@@ -116,40 +38,36 @@ fn assert_finished(target: &TestTarget) {
 /// Migrates fast and answers every question.
 const FAST: [&str; 2] = ["--runbook", "migrate-raft-fast"];
 
-/// The end of the question for the route.
-const ROUTE: &str = "Type 1 to 3 [1]:";
-/// The end of the offer of consistent reads.
-const READS: &str = "Type 1 to 2 [1]:";
+const ROUTE: &str = "Which route?";
+const READS: &str = "Should clients read their own writes?";
 
 #[test]
 fn first_question_offers_the_routes_unless_a_flag_answers() {
     let target = TestTarget::with_source(&["--entries", "20"]);
     let args = ["migrate-raft", "--platform=local", "--until=backup"];
     let mut session = Session::start(&target, &args);
-    let mut at = session.expect(0, "about 31 s");
-    for wrong in ["0", "4", "y"] {
-        at = session.expect(at, ROUTE);
-        session.answer(wrong);
-    }
-    session.expect(at, "you chose no route");
+    let at = session.expect(0, "the nine steps");
+    session.press(ESCAPE);
+    session.expect(at, "you gave no answer");
     assert_eq!(session.end(), 3);
-    for (flags, answer, runbook) in [
-        (&[][..], Some(""), "migrate-raft-direct"),
-        (&[], Some("2"), "migrate-raft-fast"),
+    for (flags, reads, runbook) in [
+        (&[][..], Some("yes"), "migrate-raft-direct"),
+        (&[], Some("no"), "migrate-raft-fast"),
         (&["--yes"], None, "migrate-raft"),
     ] {
         let mut session = Session::start(&target, &[&args, flags].concat());
-        if let Some(answer) = answer {
-            session.expect(0, ROUTE);
-            session.answer(answer);
-            session.expect(0, READS);
-            session.answer(answer);
+        if let Some(reads) = reads {
+            let at = session.choose(0, ROUTE, runbook);
+            session.choose(at, READS, reads);
         }
         session.expect(0, "stopped after step `backup`");
         assert_eq!(session.end(), 0);
         let state = baoctl::journal::read(&target.journal()).unwrap();
         let inputs = &state.header().unwrap().inputs;
-        assert_eq!(inputs.contains_key("consistent-reads"), answer == Some(""));
+        assert_eq!(
+            inputs.contains_key("consistent-reads"),
+            reads == Some("yes")
+        );
         target
             .run(&["status"])
             .expect_words(&[&format!("of {runbook}:")]);
@@ -177,7 +95,7 @@ fn signal_at_a_question_restores_the_terminal_settings() {
             std::thread::sleep(Duration::from_millis(10));
         }
         if number == 2 {
-            session.writer.write_all(b"\x03").unwrap();
+            session.press(CTRL_C);
         } else {
             let pid = session.child.process_id().unwrap();
             signal(i32::try_from(pid).unwrap(), number);
@@ -191,21 +109,19 @@ fn signal_at_a_question_restores_the_terminal_settings() {
 fn declined_outage_leaves_the_source_serving() {
     let target = TestTarget::with_source(&["--entries", "50"]);
     let mut session = Session::start(&target, &["migrate-raft", "--platform", "local"]);
-    session.expect(0, ROUTE);
-    session.answer("3");
-    session.expect(0, READS);
-    session.answer("2");
+    let at = session.choose(0, ROUTE, "migrate-raft ");
+    session.choose(at, READS, "no");
     let at = session.expect(0, "Plan");
-    let at = session.expect(at, "once: never repeated without");
+    let at = session.expect(at, "once: never");
     // Backups need no confirmation; the trial restore changes a scratch node.
     let at = session.expect(at, "test-keys");
     let at = session.expect(at, "[y/N]");
     session.answer("y");
-    let at = session.expect(at, "decrypted");
+    let at = session.expect(at, "✓ 2/9 test-keys");
     // The outage needs the typed name, and a wrong one does not confirm it.
     let at = session.expect(at, "clients are not served for about");
-    let at = session.expect(at, "warning of data-leases");
     let at = session.expect(at, "warning of release-reads");
+    let at = session.expect(at, "of the checks: see above");
     let at = session.expect(at, "Type local to confirm");
     session.answer("openbao");
     let at = session.expect(at, "that is not local");
@@ -300,7 +216,7 @@ fn run_continues_when_its_terminal_is_not_read() {
     let args = [&MIGRATE[..], &FAST, &["--verbose"]].concat();
     let pair = open_terminal();
     let reader = pair.master.try_clone_reader().unwrap();
-    let mut session = Session::unread(&target, &args, pair);
+    let mut session = Session::unread(build_command(&target, &args), pair);
     assert_finished(&target);
     // When it is read again, it shows everything.
     session.read(reader);

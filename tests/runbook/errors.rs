@@ -46,7 +46,7 @@ fn ill_typed_runbooks_are_refused_with_their_position() {
         ("version: 1", "version: one"),
         ("replicas: 3", "replicas: many"),
         ("replicas: 3\n", ""),
-        ("title: Resume", "titel: Resume"),
+        ("title: Land", "titel: Land"),
         ("- trial-restore: {}", "- trial-restor: {}"),
         ("- trial-restore: {}", "- trial-restor"),
         ("- trial-restore: {}", "- trial-restore: {deep: true}"),
@@ -65,7 +65,7 @@ fn ill_typed_runbooks_are_refused_with_their_position() {
         ("name: migrate-raft", "name: [migrate-raft"),
         ("name: migrate-raft\n", "name: migrate-raft\nname: again\n"),
         ("name: migrate-raft", "name: Migrate_Raft"),
-        ("title: Resume the suspended Jobs", "title: ''"),
+        ("title: Land the change in Git with --repo", "title: ''"),
         ("      - resume-automation: {}\n", ""),
         (
             "    actions:\n      - resume-automation: {}\n",
@@ -92,7 +92,7 @@ fn all_type_errors_are_reported_at_once() {
             ("include-raft-tls: true", "include-raft-tsl: true"),
             ("    rollback: ", "    rolback: "),
             (
-                "title: Resume the suspended Jobs",
+                "title: Land the change in Git with --repo",
                 "titel: Resume the suspended Jobs\n    notes: none",
             ),
             ("key: old", "key: oldest"),

@@ -261,7 +261,7 @@ fn log_has_a_time_and_a_topic_in_each_line() {
     12:00:00 outage: 7.5 s
     12:00:00 remaining: raft files that were moved aside
     12:00:00 done: 12,345 entries, 0 missing, 0 unexplained, outage 43.2 s
-    12:00:00 entries: 12,300 identical - 30 rewritten - 12 new - 9 volatile - 4 written - 1 deleted - 6 expired
+    12:00:00 entries: 12,362 in the source or the cluster: 12,300 identical - 30 rewritten - 12 new - 9 volatile - 4 written - 1 deleted - 6 expired
     12:00:00 members: openbao-0, openbao-1, openbao-2, each compared by its own snapshot
     12:00:00 outage: seal              0.4 s   1 %
     12:00:00 outage: copy             12.1 s  28 %

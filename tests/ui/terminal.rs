@@ -172,7 +172,8 @@ fn assert_no_bars(screen: &str) {
 fn terminal_shows_a_run_from_banner_to_summary() {
     let mut session = Session::start("run", 100, &[]);
     let screen = session.expect("Type openbao-prod to confirm:");
-    assert!(screen.contains("2026-03-01-1f0c"), "{screen}");
+    let target = "openbao in namespace openbao-prod, context prod-eu-central";
+    assert!(screen.contains(target), "{screen}");
     assert!(screen.contains("once: never repeated without"), "{screen}");
     assert!(
         screen.contains("Estimated outage: about 1 min 35 s"),
@@ -198,13 +199,16 @@ fn terminal_shows_a_run_from_banner_to_summary() {
         "not needed",
         "rewritten",
         "start raft  ",
+        // The steps are folded.
+        "already done",
+        "1 check passed",
     ] {
         assert!(!screen.contains(text), "{screen}");
     }
     for text in [
         "outage ended after",
-        "already done",
-        "The source: 1 check passed",
+        "an audit device writes to a file",
+        "openbao-2 was restarted by its probe",
         "0 missing, 0 unexplained",
         "openbao-2, each compared by its own snapshot",
     ] {

@@ -15,6 +15,7 @@ use crate::action::support::trial::{TrialData, test_seal};
 use crate::action::support::voters::read_raft_id;
 use crate::bao::{self, Node};
 use crate::files::remove_file;
+use crate::model::counted;
 use crate::platform::SuspendedBy;
 
 /// Time for a member to start and be unsealed.
@@ -199,7 +200,10 @@ pub(super) async fn examine_members(ctx: &Context, armed: &Armed) -> Result<Outc
         check_peers(ctx, leader.as_ref()).await?;
         examine_followers(ctx, leader.as_ref(), &mut found).await?;
         let broken = found.broken.len();
-        format!("there is a leader, and {broken} broken member(s)")
+        format!(
+            "there is a leader, and {}",
+            counted(broken, "broken member")
+        )
     } else {
         found.stores = read_stores(ctx).await?;
         let is_peer = |name: &String| found.stores.iter().any(|it| it.peers.contains(name));

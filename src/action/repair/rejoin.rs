@@ -9,6 +9,7 @@ use crate::action::support::cluster::{
 use crate::action::support::peers::remove_follower;
 use crate::action::support::restart::{SECOND_UNSEAL, restart_twice_unsealed};
 use crate::action::support::voters::{find_remaining_members, read_raft_id};
+use crate::model::counted;
 
 /// Time for `retry_join` to find the leader, if the configuration has it.
 const RETRY_JOIN: Duration = Duration::from_secs(15);
@@ -110,7 +111,11 @@ pub(super) async fn rejoin_members(ctx: &Context, armed: &Armed) -> Result<Outco
         let mut voters = leader.raft_configuration(&keys.token).await?.servers;
         let all = voters.len();
         voters.retain(|it| it.voter && health.get(&it.node_id).is_some_and(|it| it.healthy));
-        let seen = format!("{} of {all} peer(s) are healthy voters", voters.len());
+        let seen = format!(
+            "healthy voters: {} of {}",
+            voters.len(),
+            counted(all, "peer")
+        );
         let is_voter = |id: &String| voters.iter().any(|it| it.node_id == *id);
         let holds = ids.iter().all(is_voter);
         Ok(Readiness::ready_if(holds, (leader, seen.clone()), seen))

@@ -3,6 +3,7 @@
 use crate::action::prelude::*;
 use crate::action::support::opening::read_file;
 use crate::action::support::run_files::MEMBER_STORES;
+use crate::model::counted;
 use crate::platform::Error::Storage;
 use crate::storage::StorageError;
 
@@ -59,5 +60,5 @@ pub(super) async fn read_stores(ctx: &Context) -> Result<Vec<MemberStore>> {
 pub(super) fn describe_stores(stores: &[MemberStore]) -> String {
     let describe = |it: &MemberStore| format!(", {} at Raft index {}", it.member, it.index);
     let each: String = stores.iter().map(describe).collect();
-    format!("{} store(s) saved{each}", stores.len())
+    format!("{} saved{each}", counted(stores.len(), "store"))
 }

@@ -105,6 +105,12 @@ pub fn describe_routes(services: &[ClientService], member: Option<String>) -> St
     format!("these Services send clients {to}: {names}")
 }
 
+/// Says what follows the commit to a branch, after the name of that.
+pub(crate) fn describe_merge(root: &std::path::Path) -> String {
+    let root = crate::model::quote(&root.to_string_lossy());
+    format!("; merge it and pull, then run `baoctl land --repo {root}`")
+}
+
 /// Joins the names of automation for a message.
 pub fn join_names<'a>(automation: impl IntoIterator<Item = &'a Automation>) -> String {
     automation.into_iter().join(", ")

@@ -4,11 +4,11 @@ use super::cluster::{active_member, voter_processes};
 use super::keys::current_keys;
 use crate::action::prelude::*;
 use crate::bao::Node;
+use crate::model::counted;
 
 /// Names a number of voters.
 pub fn count_voters(voters: u32) -> String {
-    let plural = if voters == 1 { "" } else { "s" };
-    format!("{voters} voter{plural}")
+    counted(voters, "voter")
 }
 
 /// Observes the voters: ready if there are at least this many, all healthy, and no other peers.

@@ -12,6 +12,7 @@ use crate::context::{
     FALSE_LEADER, Keys, RaftLog, Result, UNSEALED_TWICE, has_quorum, is_false_leader,
     observe_member_health,
 };
+use crate::model::counted;
 use crate::model::{Finding, parse_version, quote};
 use crate::platform::describe_unseal;
 
@@ -149,7 +150,10 @@ fn judge_voters(peers: &BTreeMap<String, VoterState>, add: &str) -> Finding {
     let (id, all) = ("raft-voters", voters.len());
     let up = voters.iter().filter(|it| it.healthy).count();
     let tolerance = up.saturating_sub(all / 2 + 1);
-    let found = format!("{up} of {all} voter(s) are healthy, and {tolerance} may fail");
+    let found = format!(
+        "{up} of {} healthy, and {tolerance} may fail",
+        counted(all, "voter")
+    );
     let down: Vec<_> = peers.values().filter(|it| !it.healthy).collect();
     if !down.is_empty() {
         let down = down.iter().map(|it| &it.id).join(", ");

@@ -10,6 +10,7 @@ use crate::check::{Findings, KEYS_SNAPSHOT, RETIRED_KEY, SealedSums, SnapshotFil
 use crate::context::{Error, Keys, Result, blocking};
 use crate::event::Fanout;
 use crate::files::file_error;
+use crate::model::counted;
 use crate::model::{Finding, SilentMeter};
 use crate::platform::SecretName;
 
@@ -136,7 +137,10 @@ fn judge_snapshot(member: &str, file: &SnapshotFile, keys: &Keys, diagnosis: &st
     let needed = seal.map_or(1, |it| it.secret_threshold);
     if keys.count_distinct_shares() < needed as usize {
         let hint = "give them with --keys-file, --keys-command or --ask-keys";
-        let why = format!("not checked: it takes {needed} share(s) to open {name}");
+        let why = format!(
+            "not checked: it takes {} to open {name}",
+            counted(needed, "share")
+        );
         return Finding::warn(id, why, hint);
     }
     match file.open(keys).map(|it| (it.has_retired_key, it.sums)) {

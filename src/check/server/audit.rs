@@ -11,6 +11,7 @@ use crate::bao::{AuditDevice, SealStatus};
 use crate::check::Findings;
 use crate::context::sealed_data::SealedData;
 use crate::context::{Context, Keys, Result};
+use crate::model::counted;
 use crate::model::{StorageKind, parse_version};
 
 const ID: &str = "server-audit";
@@ -61,7 +62,7 @@ pub(in crate::check) async fn check_audit(
     } else if of_api.is_empty() {
         findings.pass(
             ID,
-            format!("{} audit device(s), as configured", declared.len()),
+            format!("{}, as configured", counted(declared.len(), "audit device")),
         );
     } else {
         warn_of_api_devices(ID, &of_api, findings);

@@ -4,12 +4,11 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::TargetArgs;
-use crate::attach::is_run_process;
+use crate::cli::interview::{format_arguments, format_program};
 use crate::cli::reads::find_reads;
 use crate::context::{Request, Source};
 use crate::engine::fact;
 use crate::journal::Phase;
-use crate::model::quote;
 use crate::platform::{Error, NewSeal, host::HostPlatform};
 use crate::session::{
     Chain, ChainRun, CommandError, Exit, OpenTarget, Result, TargetFlags, join_flags,
@@ -35,15 +34,11 @@ impl TargetArgs {
     ) -> Result<(OpenTarget, Chain)> {
         if !rustix::process::geteuid().is_root() {
             let why = "only root may stop the server of this machine and read its data";
-            // The process of a run has a name of its own.
-            let program = std::env::args_os().next().filter(|_| !is_run_process());
-            let program = program.unwrap_or_else(|| "baoctl".into());
-            let program = quote(&program.to_string_lossy());
-            let next = format!("sudo {program} {}", typed_arguments());
+            let next = format!("sudo {} {}", format_program(), format_arguments());
             return Exit::Usage.refuse(why, next);
         }
         let mut platform = self.find_host().map_err(|error| {
-            CommandError::new(Exit::Usage, &error).hints(next_commands(&error, &typed_arguments()))
+            CommandError::new(Exit::Usage, &error).hints(next_commands(&error, &format_arguments()))
         })?;
         let path = |path: &Option<PathBuf>| path.as_ref().map(|path| path.display().to_string());
         let more = [
@@ -96,13 +91,6 @@ fn find_seal(chain: &Chain) -> Option<NewSeal> {
     let is_changing = chain.find_unfinished().and_then(seal_of).is_some();
     let newest = chain.list_in_force().rev().find_map(seal_of);
     newest.filter(|_| !is_changing)
-}
-
-/// Returns the arguments of this process as they were typed.
-fn typed_arguments() -> String {
-    let words = std::env::args_os().skip(1);
-    let words: Vec<String> = words.map(|word| quote(&word.to_string_lossy())).collect();
-    words.join(" ")
 }
 
 /// Returns the commands that name the server, or that show the servers of this machine.

@@ -118,7 +118,7 @@ pub fn end_exemption(checkout: &Checkout, release: &Release) -> Result<Part> {
             part.notes.extend(notes);
             let effect = format!("would refuse a single replica in namespace {namespace}");
             part.for_others.push((document.file.clone(), effect));
-        } else if is_about {
+        } else if is_about && names_in_rules(&document.value, namespace) {
             let place = document.place(0);
             part.notes.push(format!(
                 "{place} may exempt {namespace} from the least number of replicas: end that"
@@ -128,6 +128,13 @@ pub fn end_exemption(checkout: &Checkout, release: &Release) -> Result<Part> {
         part.edits.extend(outer.map(|it| document.edit(it.clone())));
     }
     Ok(part)
+}
+
+/// True if a policy has this name elsewhere than in its comments and messages.
+fn names_in_rules(policy: &Value, name: &str) -> bool {
+    let mut spec = policy["spec"].clone();
+    remove_texts(&mut spec);
+    spec.to_string().contains(name)
 }
 
 /// True for a removal within the lines of another one.

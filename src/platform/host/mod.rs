@@ -26,5 +26,6 @@ mod unit;
 mod writable;
 
 pub use platform::HostPlatform;
+pub(crate) use platform::WORK;
 pub(crate) use release::find_changed_file;
 pub(crate) use timer::check_timer;

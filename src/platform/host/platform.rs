@@ -25,7 +25,7 @@ use crate::platform::standbys::ConsistentReads;
 use crate::platform::{Backups, Clients, Jobs, Platform, Result, ScratchServer};
 
 /// The directory for the runs' files, below which each server has its own.
-const WORK: &str = "/var/lib/baoctl";
+pub(crate) const WORK: &str = "/var/lib/baoctl";
 
 /// A server that this machine runs as a systemd unit or a container.
 #[derive(Debug)]

@@ -488,7 +488,10 @@ impl Platform for KubernetesPlatform {
 
 /// Finds the server's configuration: the file that the command names, or else the only `.hcl` or
 /// `.json`.
-async fn find_config(cluster: &Cluster, layout: &ServerLayout) -> Result<(ConfigKey, String)> {
+pub(super) async fn find_config(
+    cluster: &Cluster,
+    layout: &ServerLayout,
+) -> Result<(ConfigKey, String)> {
     let mut found = Vec::new();
     for (map, mount) in &layout.config_maps {
         let Some(read) = cluster.find::<ConfigMap>(map).await? else {

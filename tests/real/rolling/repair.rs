@@ -16,7 +16,7 @@ fn damage(target: &TestTarget, member: &str) {
 
 fn assert_healthy(target: &TestTarget) {
     let health = target.run(&["check"]);
-    health.expect_code(0).expect_words(&["3 of 3 voter(s)"]);
+    health.expect_code(0).expect_words(&["3 of 3 voters"]);
     assert_each(target, |_| true);
 }
 
@@ -115,7 +115,7 @@ fn full_member_that_missed_new_keys_joins_again() {
     target
         .run(&["repair", "--yes"])
         .expect_code(0)
-        .expect_words(&["0 broken member(s)"]);
+        .expect_words(&["0 broken members"]);
     let out = format!("--out={}", target.path("new.json").display());
     run(
         &target,

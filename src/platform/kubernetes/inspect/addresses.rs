@@ -19,7 +19,7 @@ pub(super) async fn check_addresses(platform: &KubernetesPlatform) -> Result<Vec
     let blind = own.filter(|it| keeps_sealed_members(it, fails_while_sealed(&set)));
     let names = blind.map(ResourceExt::name_any).join(", ");
     if !names.is_empty() && platform.members().len() > 1 {
-        let message = format!("a sealed member would still get clients of the Service(s) {names}");
+        let message = format!("a sealed member would still get clients of these Services: {names}");
         let hint = "give clients the leader's Service, or see `baoctl docs health`";
         findings.push(warn(message, hint));
     }

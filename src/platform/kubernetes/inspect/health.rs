@@ -9,6 +9,7 @@ use k8s_openapi::jiff::Timestamp;
 use super::template::has_unseal_script;
 use super::{Findings, pass, warn};
 use crate::model::Finding;
+use crate::model::counted;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::prelude::*;
 use crate::platform::schedule::judge_age;
@@ -85,7 +86,11 @@ fn judge_spread(nodes: &[String]) -> Finding {
         *counts.entry(node).or_default() += 1;
     }
     match counts.iter().find(|it| *it.1 > 1 && 2 * it.1 >= all) {
-        None => pass(format!("{all} member(s) on {} node(s)", counts.len())),
+        None => pass(format!(
+            "{} on {}",
+            counted(all, "member"),
+            counted(counts.len(), "node")
+        )),
         Some((node, count)) => warn(
             format!("{count} of {all} members run on {node}: its loss ends the quorum"),
             "give the release a `podAntiAffinity` (the default of `server.affinity`), and move a member",

@@ -111,7 +111,7 @@ pub(crate) fn passes(path: &str, name: &str) -> bool {
 }
 
 /// Returns the version in an image's tag.
-fn version_of_image(image: &str) -> Option<String> {
+pub(crate) fn version_of_image(image: &str) -> Option<String> {
     let name = image.split('@').next()?;
     let tag = name.rsplit('/').next()?.split_once(':')?.1;
     let tag = tag.strip_prefix('v').unwrap_or(tag);

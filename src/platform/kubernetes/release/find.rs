@@ -84,7 +84,7 @@ fn choose_stateful_set(
     })
 }
 
-fn is_server_set(set: &StatefulSet, release: &str) -> bool {
+pub(super) fn is_server_set(set: &StatefulSet, release: &str) -> bool {
     let spec = set.spec.as_ref();
     let labels = spec
         .and_then(|spec| spec.selector.match_labels.as_ref())

@@ -14,6 +14,7 @@ pub mod isolation;
 pub mod kept_revisions;
 pub mod kept_services;
 pub mod layout;
+pub mod listing;
 pub mod manifests;
 pub mod manual;
 pub mod monitoring;

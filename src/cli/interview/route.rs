@@ -1,0 +1,42 @@
+//! Asks for the route of a migration, among those that fit the server.
+
+use super::{add_answer, select};
+use crate::cli::args::RunbookArgs;
+use crate::engine::StepRange;
+use crate::operation::{faster_runbook, list_routes};
+use crate::runbook::Loaded;
+use crate::session::{OpenTarget, Result, RunOptions, check_range, load_runbook};
+use crate::ui;
+
+/// Lets the operator choose the route, unless a flag or the source has done so.
+pub(in crate::cli) async fn ask_route(
+    default: Loaded,
+    (flags, target): (&RunbookArgs, &OpenTarget),
+    range: &StepRange,
+    options: &RunOptions,
+) -> Result<Loaded> {
+    if flags.runbook.is_some() || faster_runbook(&default.runbook.name).is_none() {
+        return Ok(default);
+    }
+    let mut choices = Vec::new();
+    for (name, about) in list_routes(&target.observe(options)).await {
+        let route = flags.set_voters(load_runbook(name)?)?;
+        if check_range(&route, range, None).is_ok() {
+            choices.push((route, format!("{name:<21}{about}")));
+        }
+    }
+    let route = if choices.len() > 1 {
+        select("Which route?", choices, "--runbook NAME").await?
+    } else {
+        match choices.pop() {
+            Some((only, _)) if only.runbook.name != default.runbook.name => {
+                let name = &only.runbook.name;
+                ui::print_note(&format!("only the runbook {name} fits this server"));
+                only
+            }
+            _ => return Ok(default),
+        }
+    };
+    add_answer(["--runbook", &route.runbook.name]);
+    Ok(route)
+}

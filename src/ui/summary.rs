@@ -1,0 +1,165 @@
+//! The last screen of a run at a terminal: the result, the tasks, and what else fits.
+
+use super::blocks::{format_rows, list_summary_rows};
+use super::line::{Line, Text};
+use super::theme::{Role, Theme};
+use crate::event::{ADVICE, KEPT, Summary, TASK};
+use crate::model::sudo;
+
+/// Lines of a screen, without that of the shell's prompt.
+pub(super) const SCREEN: usize = 23;
+/// The parts of an outage that are named.
+const LONG_PARTS: usize = 4;
+/// The programs whose commands a task may name.
+const PROGRAMS: [&str; 6] = ["baoctl", "kubectl", "helm", "flux", "systemctl", "sudo"];
+
+/// The terminal that a last screen is made for.
+#[derive(Clone, Copy)]
+pub(super) struct Page<'a> {
+    pub(super) theme: Theme,
+    pub(super) width: usize,
+    /// The flags that name the target.
+    pub(super) flags: &'a str,
+}
+
+impl Page<'_> {
+    /// Counts the lines that these take.
+    pub(super) fn count(self, lines: &[Line]) -> usize {
+        let formatted = lines
+            .iter()
+            .filter_map(|it| it.format_for_terminal(self.theme, self.width));
+        let height = |line: &str| {
+            console::measure_text_width(line)
+                .div_ceil(self.width)
+                .max(1)
+        };
+        formatted
+            .map(|it| it.split('\n').map(height).sum::<usize>())
+            .sum()
+    }
+}
+
+/// Follows the line with the result. Only what went well, advice and files give way to the screen's size.
+pub(super) fn format_brief_summary(
+    result: &Line,
+    summary: &Summary,
+    page: Page<'_>,
+    has_timings: bool,
+) -> Vec<Line> {
+    // The folded steps have their times, and short parts of the outage are of no interest.
+    let mut brief = summary.clone();
+    brief.steps.clear();
+    brief.outage_parts = merge_short_parts(&summary.outage_parts);
+    let mut rows = list_summary_rows(&brief, page.theme, has_timings);
+    let (mut advice, report) = (list_advice(&summary.leftovers), summary.report.as_str());
+    loop {
+        let mut lines = vec![result.clone()];
+        lines.extend(format_rows(
+            rows.iter().map(|it| (it.label, it.text.clone())),
+        ));
+        lines.extend(format_leftovers(&summary.leftovers, page));
+        let mut last = format_rows(advice.iter().map(|it| ("later", Text::from(*it))));
+        last.extend(
+            format_rows([("report", report.into())])
+                .into_iter()
+                .map(Line::unwrapped),
+        );
+        last[0] = last[0].clone().after_gap();
+        lines.extend(last);
+        if page.count(&lines) <= SCREEN {
+            return lines;
+        }
+        match rows.iter().rposition(|it| it.is_routine) {
+            Some(index) => drop(rows.remove(index)),
+            None if advice.pop().is_some() => {}
+            None => return lines,
+        }
+    }
+}
+
+/// Returns the longest parts of an outage, and the sum of the others.
+fn merge_short_parts(parts: &[(String, f64)]) -> Vec<(String, f64)> {
+    let mut parts = parts.to_vec();
+    parts.sort_by(|one, other| other.1.total_cmp(&one.1));
+    if parts.len() > LONG_PARTS + 1 {
+        let others = parts.split_off(LONG_PARTS);
+        parts.push(("the others".to_owned(), others.iter().map(|it| it.1).sum()));
+    }
+    parts
+}
+
+fn list_advice(leftovers: &[String]) -> Vec<&str> {
+    let advice = leftovers.iter().filter_map(|it| it.strip_prefix(ADVICE));
+    advice.flat_map(|it| it.split("; ")).collect()
+}
+
+/// Lists the remarks, then the numbered tasks. The files of the run are for the report.
+pub(super) fn format_leftovers(leftovers: &[String], page: Page<'_>) -> Vec<Line> {
+    let is_remark = |it: &&String| ![TASK, KEPT, ADVICE].iter().any(|mark| it.starts_with(mark));
+    let remarks = leftovers.iter().filter(is_remark);
+    let mut lines = format_rows(remarks.map(|it| ("note", it.into())));
+    let tasks = leftovers.iter().filter_map(|it| it.strip_prefix(TASK));
+    for (number, task) in (1..).zip(tasks) {
+        if number == 1 {
+            lines.push(Line::for_terminal_only("", Text::new(Role::Strong, "To do:")).after_gap());
+        }
+        let (text, command) = split_command(task, page.flags);
+        lines.push(Line::for_terminal_only(
+            Text::new(Role::Strong, format!("{number:>3}. ")),
+            text,
+        ));
+        let command = command.map(|it| Text::new(Role::Accent, it));
+        lines.extend(command.map(|it| Line::for_terminal_only("       ", it).unwrapped()));
+    }
+    lines
+}
+
+/// Returns the text of a task, and its first command with the flags of the target.
+fn split_command<'a>(task: &'a str, flags: &str) -> (&'a str, Option<String>) {
+    let is_command = |it: &&str| {
+        it.split_once(' ')
+            .is_some_and(|it| PROGRAMS.contains(&it.0))
+    };
+    let Some(command) = task.split('`').skip(1).step_by(2).find(is_command) else {
+        return (task, None);
+    };
+    let text = task.strip_suffix(&format!(" `{command}`")).unwrap_or(task);
+    let needs_target = command.starts_with("baoctl ") && !command.starts_with("baoctl docs");
+    let whole = if needs_target && !command.contains(flags) {
+        format!("{}{command}{flags}", sudo())
+    } else {
+        command.to_owned()
+    };
+    (text, Some(whole))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn command_of_a_task_gets_the_target_once() {
+        let own = |command: &str| Some(format!("{}{command}", sudo()));
+        for (task, text, command) in [
+            ("save: `baoctl backup`", "save:", own("baoctl backup -n v")),
+            (
+                "`a.hcl`: `baoctl land` it",
+                "`a.hcl`: `baoctl land` it",
+                own("baoctl land -n v"),
+            ),
+            (
+                "run `baoctl repair -n v`",
+                "run",
+                Some("baoctl repair -n v".to_owned()),
+            ),
+            (
+                "read `baoctl docs keys`",
+                "read",
+                Some("baoctl docs keys".to_owned()),
+            ),
+            ("hand out `keys.json`", "hand out `keys.json`", None),
+        ] {
+            assert_eq!(split_command(task, " -n v"), (text, command));
+        }
+    }
+}
