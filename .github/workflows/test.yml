@@ -25,7 +25,18 @@ jobs:
           python-version: "3.11"
       # The tests of a full disk mount one in a user namespace.
       - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
-      - run: make lint test
+      - run: make lint test test-more
+
+  # A tag publishes nothing unless its package builds here too. This job has not run yet.
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - run: make rehearse
+      - run: make dist PROFILE=dev
 
   api:
     runs-on: ubuntu-24.04

@@ -1,6 +1,5 @@
 //! A disk that fills up under a journal.
 
-use std::io::Write;
 use std::path::Path;
 use std::process::Command;
 
@@ -29,14 +28,10 @@ impl Drop for Small<'_> {
 }
 
 #[test]
+#[ignore = "needs root, to mount a tmpfs: `make test-root` runs it"]
 fn disk_that_is_full_stops_run_and_free_space_resumes_it() {
     let directory = tempfile::tempdir().unwrap();
-    let Some(small) = Small::mount(directory.path()) else {
-        // Written past the capture of the test's output, which shows only failures.
-        let skipped = "skipped: the test of a full disk needs the right to mount a tmpfs\n";
-        std::io::stderr().write_all(skipped.as_bytes()).unwrap();
-        return;
-    };
+    let small = Small::mount(directory.path()).expect("the right to mount a tmpfs");
     let path = small.0.join("run.jsonl");
     let mut journal = Journal::create(&path, header()).unwrap();
     // Not a divisor of a page, so that the last write is cut within a line.
