@@ -121,6 +121,26 @@ impl<'a> Story<'a> {
         }
     }
 
+    /// Without Flux it uses `--reuse-values`, which makes the values for Raft the chart's defaults.
+    fn raise_memory_once_more(&self, limit: u32) {
+        if self.flux.is_some() {
+            return self.raise_memory(limit..=limit);
+        }
+        self.reuse_values(&format!("--set=server.resources.limits.memory={limit}Mi"));
+    }
+
+    fn reuse_values(&self, flag: &str) -> String {
+        let (namespace, chart) = (&self.release.namespace, cluster().chart.to_str().unwrap());
+        let upgrade = [
+            "upgrade",
+            "openbao",
+            chart,
+            "--reuse-values",
+            "--history-max=5",
+        ];
+        cluster().helm(&[&upgrade[..], &["-n", namespace, flag]].concat())
+    }
+
     fn describe_rollback(&self) -> String {
         let history = self.release.run(&["history", "--json"]).expect(0);
         let runs = history.events[0]["runs"].as_array().unwrap();
@@ -152,7 +172,8 @@ impl<'a> Story<'a> {
         for script in LATER_VALUES {
             self.change_values(script);
         }
-        self.raise_memory(901..=904);
+        self.raise_memory(901..=903);
+        self.raise_memory_once_more(904);
         self.expect_true_history();
 
         let said = self.run(&["rollback", "--keep-writes"]).text;
@@ -165,6 +186,11 @@ impl<'a> Story<'a> {
         expect_rolled_back(release);
         expect_later_values(release, "904Mi");
         release.expect_objects_of_helm();
+        let next = self.reuse_values("--dry-run=client");
+        assert!(
+            next.contains("904Mi") && !next.contains(r#"storage "raft""#),
+            "{next}"
+        );
         self.land();
 
         self.run(&[

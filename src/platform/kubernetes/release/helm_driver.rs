@@ -115,14 +115,14 @@ impl KubernetesPlatform {
     }
 
     /// Returns the named chart, or the installed one from helm's record.
-    async fn find_chart(&self, installed: &Chart) -> Result<ChartSource> {
+    async fn find_chart(&self, installed: &Chart, defaults: Option<Value>) -> Result<ChartSource> {
         if let Some(chart) = &self.options.chart {
             return Ok(ChartSource::Named(chart.clone()));
         }
         let record = self.read_record(self.deployed_revision().await?).await?;
         let chart = record.map_or(
             Err("helm keeps its record of the release elsewhere than in a Secret"),
-            |it| record::pack_chart(&it),
+            |it| record::pack_chart(&it, defaults),
         );
         chart.map(ChartSource::Installed).map_err(|why| {
             refused!("{why}. Name the chart with --chart: a directory, REPO/NAME or oci://…, in the installed version, {} {}",
@@ -146,6 +146,16 @@ impl KubernetesPlatform {
         values: Values,
         spec: Option<&Value>,
     ) -> Result<UpgradePlan> {
+        self.plan_with_defaults(values, None, spec).await
+    }
+
+    /// Like [`Self::plan_upgrade`]. `defaults` replace those of the chart in helm's record.
+    pub(super) async fn plan_with_defaults(
+        &self,
+        values: Values,
+        defaults: Option<Value>,
+        spec: Option<&Value>,
+    ) -> Result<UpgradePlan> {
         let installed = self.helm.chart().await?;
         let spec = match spec {
             Some(spec) => Some(spec.clone()),
@@ -153,7 +163,7 @@ impl KubernetesPlatform {
         };
         let labels = self.stateful_set().await?.labels().clone();
         let upgrade = Upgrade {
-            chart: self.find_chart(&installed).await?,
+            chart: self.find_chart(&installed, defaults).await?,
             version: self.published(&installed).version,
             values,
             patches: spec.map_or_else(Vec::new, |it| find_patches(&it, &labels)),

@@ -11,7 +11,7 @@ use super::chart_object::{ChartObject, is_same_object};
 use super::dry_run::check_answers;
 use super::helm::Values;
 use super::record::secret_name;
-use super::return_plan::LaterEdits;
+use super::return_plan::{LaterEdits, ReturnedValues};
 use super::spec::ReleaseSpec;
 use crate::journal::Armed;
 use crate::model::StorageKind;
@@ -105,7 +105,15 @@ impl KubernetesPlatform {
         }
         let values = self.plan_return(number, later).await?.values;
         let upgraded = match values {
-            Some(values) => Some(Box::pin(self.upgrade_back(values, armed)).await),
+            Some(values) => {
+                let later = values.later.clone();
+                let result = Box::pin(self.upgrade_back(values, armed)).await;
+                Some(result.map_err(|it| {
+                    refused!(
+                        "{it}. That command also undoes later values, so apply these again: {later}"
+                    )
+                }))
+            }
             None => None,
         };
         // The manual step after a failure needs it too.
@@ -113,16 +121,14 @@ impl KubernetesPlatform {
             self.put_back_revision(number, armed).await?;
         }
         match upgraded {
-            Some(result) => result.map_err(|it| {
-                refused!("{it}. That command also undoes later values: apply them again")
-            }),
+            Some(result) => result,
             None if self.helm.history().await?.has_content_of(number) => Ok(()),
             None => self.roll_back_revision(number, armed).await,
         }
     }
 
     /// Upgrades to today's values without the run's change.
-    async fn upgrade_back(&self, values: Value, armed: &Armed) -> Result<()> {
+    async fn upgrade_back(&self, values: ReturnedValues, armed: &Armed) -> Result<()> {
         let history = self.await_revisions().await?;
         if let Some(killed) = history.pending() {
             // `helm` allows only a rollback now, which would bring the run's change back.
@@ -131,11 +137,13 @@ impl KubernetesPlatform {
                 .delete::<Secret>(&name, &DeleteParams::default(), armed)
                 .await?;
         } else if history.is_settled()
-            && self.read_values(self.deployed_in(&history)?).await?.own == values
+            && self.read_values(self.deployed_in(&history)?).await?.own == values.own
         {
             return Ok(());
         }
-        let plan = self.plan_upgrade(Values::Whole(values), None).await?;
+        let plan = self
+            .plan_with_defaults(Values::Whole(values.own), values.defaults, None)
+            .await?;
         let rendered = self.release_in(&plan.rendered.objects)?.spec();
         let changes = self.release_spec().await?.list_changes(&rendered)?;
         ensure!(

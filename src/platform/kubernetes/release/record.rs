@@ -79,6 +79,10 @@ pub(super) struct RevisionValues {
     pub(super) own: Value,
     /// Those with the chart's defaults.
     pub(super) all: Value,
+    /// The chart's defaults; null if they are not known.
+    ///
+    /// `helm upgrade --reuse-values` replaces them by all values of the revision before.
+    pub(super) defaults: Value,
     /// The version of its chart, without a build; empty if that is not known.
     pub(super) chart: String,
 }
@@ -87,19 +91,28 @@ pub(super) struct RevisionValues {
 pub(super) fn read_values(record: &[u8]) -> Option<RevisionValues> {
     let Record { chart, config, .. } = Record::decode(record)?;
     let own = if config.is_null() { json!({}) } else { config };
-    let mut all = chart.values;
+    let (mut all, defaults) = (chart.values.clone(), chart.values);
     merge(&mut all, &own);
     let chart = chart.metadata["version"]
         .as_str()?
         .split('+')
         .next()?
         .to_owned();
-    Some(RevisionValues { own, all, chart })
+    Some(RevisionValues {
+        own,
+        all,
+        defaults,
+        chart,
+    })
 }
 
 /// Packs the chart in a record like `helm package`, or returns why it cannot.
-pub(crate) fn pack_chart(record: &[u8]) -> Result<Vec<u8>, &'static str> {
-    let record = Record::decode(record).ok_or("baoctl cannot read helm's record of the release")?;
+///
+/// `defaults` replace those of the record.
+pub(crate) fn pack_chart(record: &[u8], defaults: Option<Value>) -> Result<Vec<u8>, &'static str> {
+    let mut record =
+        Record::decode(record).ok_or("baoctl cannot read helm's record of the release")?;
+    record.chart.values = defaults.unwrap_or(record.chart.values);
     if record.has_subcharts() {
         return Err("the chart has subcharts, which helm's record of the release lacks");
     }
@@ -158,7 +171,7 @@ mod tests {
 
     #[test]
     fn chart_is_packed_from_the_record_of_a_release() {
-        let packed = pack_chart(&encode(&record())).unwrap();
+        let packed = pack_chart(&encode(&record()), None).unwrap();
         let mut archive = tar::Archive::new(GzDecoder::new(&*packed));
         let entries = archive.entries().unwrap().map(|entry| {
             let mut entry = entry.unwrap();
@@ -187,7 +200,7 @@ mod tests {
         let refused = |pointer: &str, value: Value| {
             let mut record = record();
             *record.pointer_mut(pointer).unwrap() = value;
-            pack_chart(&encode(&record)).unwrap_err()
+            pack_chart(&encode(&record), None).unwrap_err()
         };
         let source = "# Source: openbao/charts/csi/templates/set.yaml\n";
         for found in [
@@ -208,7 +221,11 @@ mod tests {
     #[test]
     fn unreadable_record_is_refused() {
         for record in [&b"no base64!"[..], b"e30=", &encode(&json!({"chart": "x"}))] {
-            assert!(pack_chart(record).unwrap_err().contains("cannot read"));
+            assert!(
+                pack_chart(record, None)
+                    .unwrap_err()
+                    .contains("cannot read")
+            );
         }
     }
 }

@@ -20,9 +20,18 @@ pub(super) struct ReturnPlan {
     /// The objects that it had before the run too.
     pub(super) objects: Vec<Value>,
     /// Its values; `None` if it is the old revision.
-    pub(super) values: Option<Value>,
+    pub(super) values: Option<ReturnedValues>,
     /// What becomes of later changes, for people.
     pub(super) remark: Option<String>,
+}
+
+/// Today's values without the change of a run. They may hold secrets.
+pub(super) struct ReturnedValues {
+    pub(super) own: Value,
+    /// Those of the chart; `None` if they are not known.
+    pub(super) defaults: Option<Value>,
+    /// The later changes among them, for people.
+    pub(super) later: String,
 }
 
 /// What a rollback does to the changes of a release since the run.
@@ -107,13 +116,15 @@ impl KubernetesPlatform {
         if names.is_empty() && pod(self.set_in(&objects)?) != pod(set) {
             names.push("patches of the pods".to_owned());
         }
+        let later = name_some(&names);
         Ok((!names.is_empty()).then(|| ReturnPlan {
             objects,
-            values: Some(values),
-            remark: Some(format!(
-                "later changes of the release stay: {}",
-                name_some(&names)
-            )),
+            remark: Some(format!("later changes of the release stay: {later}")),
+            values: Some(ReturnedValues {
+                own: values,
+                defaults: merge_defaults(all.each_ref().map(|it| &it.values)),
+                later,
+            }),
         }))
     }
 }
@@ -138,6 +149,12 @@ fn merge_values([before, after, now]: [&RevisionValues; 3], leaves_raft: bool) -
     Ok(values)
 }
 
+/// Returns today's defaults without the values of the run, which `--reuse-values` copies there.
+fn merge_defaults([before, after, now]: [&RevisionValues; 3]) -> Option<Value> {
+    let are_known = before.defaults.is_object() && now.defaults.is_object();
+    are_known.then(|| undo_change(&before.defaults, &after.all, &now.defaults))
+}
+
 fn name_changes(from: &RevisionValues, values: &Value, chart: &str) -> Vec<String> {
     let mut names = list_differences(&from.own, values);
     names.extend((from.chart != chart).then(|| format!("chart {chart}")));
@@ -158,6 +175,7 @@ mod tests {
         let revision = |own: &Value, all: &Value, chart: &str| RevisionValues {
             own: own.clone(),
             all: all.clone(),
+            defaults: Value::Null,
             chart: chart.to_owned(),
         };
         let before = revision(&json!({}), &file, "0.29.2");
@@ -167,5 +185,31 @@ mod tests {
             json!({})
         );
         assert_eq!(merge_values([&before, &after, &now], true).unwrap(), file);
+    }
+
+    #[test]
+    fn values_of_the_run_leave_the_defaults_and_those_of_a_later_chart_stay() {
+        let chart = json!({"ha": {"enabled": false, "replicas": 3}, "tag": "1", "env": []});
+        let raft = json!({"ha": {"enabled": true, "replicas": 3, "id": true}, "tag": "1",
+            "env": [{"name": "ID"}]});
+        let revision = |defaults: &Value| RevisionValues {
+            own: json!({}),
+            all: raft.clone(),
+            defaults: defaults.clone(),
+            chart: String::new(),
+        };
+        let merge = |now| merge_defaults([&revision(&chart), &revision(&chart), &revision(now)]);
+        let (mut newer, mut reused_twice) = (chart.clone(), raft.clone());
+        newer["tag"] = "2".into();
+        reused_twice["tag"] = "2".into();
+        for (now, back) in [
+            (&raft, &chart),
+            (&chart, &chart),
+            (&newer, &newer),
+            (&reused_twice, &newer),
+        ] {
+            assert_eq!(merge(now).as_ref(), Some(back));
+        }
+        assert_eq!(merge(&Value::Null), None);
     }
 }

@@ -119,8 +119,12 @@ impl KubernetesPlatform {
             return Ok(values);
         }
         let (own, all) = self.helm.values_at(&revision.to_string()).await?;
-        let chart = String::new();
-        Ok(RevisionValues { own, all, chart })
+        Ok(RevisionValues {
+            own,
+            all,
+            defaults: Value::Null,
+            chart: String::new(),
+        })
     }
 
     /// Reads the objects of a revision. They may hold secrets.

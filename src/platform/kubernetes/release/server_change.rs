@@ -283,6 +283,7 @@ mod tests {
     #[test]
     fn rollback_undoes_each_value_of_a_change_and_keeps_later_ones() {
         let revision = |own: &Value| RevisionValues {
+            defaults: Value::Null,
             own: own.clone(),
             all: own.clone(),
             chart: String::new(),
