@@ -2,7 +2,9 @@
 
 use super::Findings;
 use crate::context::{ADD_MEMBERS, Context, JOIN_CLUSTER, Result};
-use crate::platform::standbys::{ConsistentReads, forwards_reads, predates_standby_reads};
+use crate::platform::standbys::{
+    ConsistentReads, drops_setting, forwards_reads, predates_standby_reads,
+};
 
 pub(super) const PLANNED: &str = "release-reads";
 const RUNNING: &str = "raft-reads";
@@ -10,6 +12,9 @@ const STALE: &str = "right after a write, a standby may answer 404 or the old va
 const FORWARDED: &str = "clients read their own writes: standbys forward reads to the leader";
 const OLD_VERSION: &str =
     "standbys forward reads to the leader, but by default only up to OpenBao 2.4";
+const DROPPED: &str =
+    "ignores `disable_standby_reads`, because it starts with a directory or with several files";
+const ONE_FILE: &str = "start each server with one `-config=FILE`, or upgrade the cluster to 2.7";
 const GUIDE: &str = "see `baoctl docs consistent-reads`";
 
 /// Says what clients will see of the members that the run makes.
@@ -18,9 +23,9 @@ pub(super) async fn check_switch(ctx: &Context, findings: &mut Findings) {
     if platform.standbys().is_none() || ctx.replicas == 1 && !ctx.has_action(JOIN_CLUSTER) {
         return;
     }
+    let version = platform.release().await.map(|it| it.version).ok();
     let Some(reads) = ConsistentReads::of(platform) else {
-        let release = platform.release().await;
-        if release.is_ok_and(|it| predates_standby_reads(&it.version)) {
+        if version.is_some_and(|it| predates_standby_reads(&it)) {
             return findings.pass(PLANNED, OLD_VERSION);
         }
         let why = format!(
@@ -28,7 +33,10 @@ pub(super) async fn check_switch(ctx: &Context, findings: &mut Findings) {
         );
         return findings.warn(PLANNED, why, format!("add that flag; {GUIDE}"));
     };
-    if ctx.has_action(ADD_MEMBERS) && !reads.was_set {
+    if let Some(version) = version.filter(|it| drops_setting(platform, it)) {
+        let why = format!("OpenBao {version} {DROPPED}: {STALE}");
+        findings.warn(PLANNED, why, format!("{ONE_FILE}; {GUIDE}"));
+    } else if ctx.has_action(ADD_MEMBERS) && !reads.was_set {
         let why = "today's members restart for --consistent-reads: clients wait for one election";
         findings.warn(PLANNED, why, GUIDE);
     } else {
@@ -56,10 +64,14 @@ pub(super) async fn check_upgrade(
     [old, new]: [&str; 2],
     findings: &mut Findings,
 ) -> Result<()> {
-    if predates_standby_reads(old)
-        && !predates_standby_reads(new)
-        && !forwards_reads(ctx.platform.as_ref()).await?
-    {
+    let platform = ctx.platform.as_ref();
+    if !predates_standby_reads(old) || predates_standby_reads(new) {
+        return Ok(());
+    }
+    if drops_setting(platform, new) {
+        let why = format!("OpenBao {new} {DROPPED}: {STALE}");
+        findings.warn(PLANNED, why, GUIDE);
+    } else if !forwards_reads(platform).await? {
         let hint = format!("set `disable_standby_reads` first; {GUIDE}");
         findings.warn(PLANNED, format!("with OpenBao {new}, {STALE}"), hint);
     }
@@ -84,7 +96,10 @@ pub(super) async fn check_cluster(
 ) -> Result<()> {
     let is_set = forwards_reads(ctx.platform.as_ref()).await?;
     let set = format!("set `disable_standby_reads`, or give clients only the leader; {GUIDE}");
-    if !seen.answering.is_empty() {
+    if is_set && seen.forwarding == 0 && drops_setting(ctx.platform.as_ref(), version) {
+        let why = format!("OpenBao {version} {DROPPED}: {STALE}");
+        findings.warn(RUNNING, why, format!("{ONE_FILE}; {GUIDE}"));
+    } else if !seen.answering.is_empty() {
         let restart = "restart each, one at a time: the configuration has `disable_standby_reads`";
         let why = format!("{STALE}: {}", seen.answering.join(", "));
         findings.warn(RUNNING, why, if is_set { restart } else { &set });

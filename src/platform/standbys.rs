@@ -67,6 +67,10 @@ pub trait Standbys: Send + Sync {
     fn wanted_reads(&self) -> &OnceLock<ConsistentReads>;
     /// True if servers that start now have `disable_standby_reads`.
     async fn forwards_reads(&self) -> Result<bool>;
+    /// True if servers start with a directory as their configuration, or with several files.
+    fn merges_configurations(&self) -> bool {
+        false
+    }
     /// Saves the store of a running member as a snapshot without sealed checksums.
     ///
     /// Fails if the member writes during each copy: such a copy may mix several states.
@@ -79,6 +83,14 @@ pub(crate) async fn forwards_reads(platform: &dyn Platform) -> Result<bool> {
         Some(standbys) => standbys.forwards_reads().await,
         None => Ok(false),
     }
+}
+
+/// True if servers of this version drop `disable_standby_reads` at their start (openbao/openbao#3432).
+pub(crate) fn drops_setting(platform: &dyn Platform, version: &str) -> bool {
+    matches!(parse_version(version)[..], [2, 5 | 6, ..])
+        && platform
+            .standbys()
+            .is_some_and(Standbys::merges_configurations)
 }
 
 /// True for a version whose standbys forward every read. It only warns of the unknown setting.

@@ -7,7 +7,7 @@ use crate::platform::Result;
 
 pub(crate) const DISABLE_STANDBY_READS: &str = "disable_standby_reads";
 
-/// True if the setting is on. Of several files, one is enough for the server.
+/// True if one of the files has the setting on.
 pub(super) fn is_set(body: &Object) -> bool {
     body.texts()
         .any(|(name, value)| name.eq_ignore_ascii_case(DISABLE_STANDBY_READS) && is_true(value))

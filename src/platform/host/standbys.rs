@@ -43,6 +43,12 @@ impl Standbys for HostPlatform {
         Ok(self.configuration()?.parsed.forwards_reads)
     }
 
+    fn merges_configurations(&self) -> bool {
+        let installation = &self.installation;
+        let is_file = |path: &Path| installation.locate(path).is_ok_and(|it| it.is_file());
+        !matches!(&installation.setup.process.config()[..], [only] if is_file(only))
+    }
+
     async fn save_running_store(&self, member: &str, to: &Path, _: &dyn Meter) -> Result<()> {
         save_running_store(&self.files(member)?, to).await
     }

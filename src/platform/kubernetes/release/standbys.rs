@@ -24,6 +24,8 @@ const PROBE_SECONDS: i32 = 2;
 /// The period of a probe that names none.
 const DEFAULT_PERIOD: i32 = 10;
 const SEALED_CODE: &str = "sealedcode=";
+/// A path with one of these counts as a file. For a variable that is a guess: `check` asks the standbys.
+const FILE_MARKS: [&str; 3] = [".hcl", ".json", "$"];
 
 #[async_trait]
 impl Standbys for KubernetesPlatform {
@@ -35,9 +37,30 @@ impl Standbys for KubernetesPlatform {
         Ok(self.server_config().await?.forwards_reads)
     }
 
+    fn merges_configurations(&self) -> bool {
+        names_merged_configurations(&self.layout.command)
+    }
+
     async fn save_running_store(&self, member: &str, to: &Path, meter: &dyn Meter) -> Result<()> {
         self.copy_running_store(member, to, meter).await
     }
+}
+
+/// True if a container's command gives the server a directory, or several files.
+fn names_merged_configurations(command: &str) -> bool {
+    let words = command.split(|it: char| it.is_whitespace() || "=;\"'".contains(it));
+    let words = itertools::chain(["entrypoint.sh"], words.filter(|it| !it.is_empty()));
+    let mut files = 0;
+    for (word, next) in words.tuple_windows() {
+        match word {
+            // The image's script adds its own directory.
+            _ if word.ends_with("entrypoint.sh") && next == "server" => return true,
+            "-config" | "--config" if FILE_MARKS.iter().any(|it| next.contains(it)) => files += 1,
+            "-config" | "--config" => return true,
+            _ => {}
+        }
+    }
+    files > 1
 }
 
 impl KubernetesPlatform {
@@ -177,6 +200,22 @@ mod tests {
         ] {
             let set = set("Parallel", &json!({"exec": {"command": [address]}}));
             assert_eq!(names_own_service(&set), expected, "{address}");
+        }
+    }
+
+    #[test]
+    fn directory_and_second_file_are_merged() {
+        let chart = "/bin/sh -ec cp /a.hcl /tmp/s.hcl;\n/bin/docker-entrypoint.sh bao server -config=/tmp/s.hcl";
+        for (command, is_merged) in [
+            (chart, false),
+            (&format!("{chart} -config=/seal/more.hcl"), true),
+            ("bao server -config \"/etc/bao.json\"", false),
+            ("bao server --config=/etc/openbao.d", true),
+            ("server -config=/etc/bao.hcl", true),
+            ("/docker-entrypoint.sh server", true),
+            ("/start.sh", false),
+        ] {
+            assert_eq!(names_merged_configurations(command), is_merged, "{command}");
         }
     }
 }
