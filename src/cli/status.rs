@@ -244,9 +244,11 @@ fn print_text(target: &OpenTarget, status: &Status) {
         }
     }
     ui::print_line("");
+    let names = status.members.iter().map(|it| it.member.chars().count());
+    let width = names.fold(12, usize::max);
     let print_row = |[member, storage, sealed, role, cluster]: [&str; 5]| {
         ui::print_line(&format!(
-            "{member:<12} {storage:<9} {sealed:<8} {role:<14} {cluster}"
+            "{member:<width$} {storage:<9} {sealed:<8} {role:<14} {cluster}"
         ));
     };
     print_row(["MEMBER", "STORAGE", "SEALED", "ROLE", "CLUSTER"]);

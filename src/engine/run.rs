@@ -139,7 +139,6 @@ impl Engine {
         if step.is_done(&self.state()) {
             return Ok(StepOutcome::Continue);
         }
-        let started = Instant::now();
         self.stop_if_interrupted()?;
         self.observer.observe(&Event::StepStarted {
             step: step.id.clone(),
@@ -158,6 +157,8 @@ impl Engine {
             self.confirm_step(step, index).await
         })
         .await?;
+        // The wait for the operator is no time of the step.
+        let started = Instant::now();
         for action in &step.actions {
             if action.is_done(&self.state()) {
                 continue;

@@ -1,5 +1,7 @@
 //! The last screen of a run at a terminal: the result, the tasks, and what else fits.
 
+use itertools::Itertools;
+
 use super::blocks::{format_rows, list_summary_rows};
 use super::line::{Line, Text};
 use super::theme::{Role, Theme};
@@ -12,6 +14,8 @@ pub(super) const SCREEN: usize = 23;
 const LONG_PARTS: usize = 4;
 /// The programs whose commands a task may name.
 const PROGRAMS: [&str; 6] = ["baoctl", "kubectl", "helm", "flux", "systemctl", "sudo"];
+/// After these words, a command says when a task is due, and does not do it.
+const TIMES: [&str; 4] = ["until ", "before ", "after ", "next "];
 
 /// The terminal that a last screen is made for.
 #[derive(Clone, Copy)]
@@ -116,11 +120,11 @@ pub(super) fn format_leftovers(leftovers: &[String], page: Page<'_>) -> Vec<Line
 
 /// Returns the text of a task, and its first command with the flags of the target.
 fn split_command<'a>(task: &'a str, flags: &str) -> (&'a str, Option<String>) {
-    let is_command = |it: &&str| {
-        it.split_once(' ')
-            .is_some_and(|it| PROGRAMS.contains(&it.0))
+    let is_command = |(before, quoted): &(&str, &str)| {
+        let program = quoted.split_once(' ').map_or("", |it| it.0);
+        PROGRAMS.contains(&program) && !TIMES.iter().any(|it| before.ends_with(it))
     };
-    let Some(command) = task.split('`').skip(1).step_by(2).find(is_command) else {
+    let Some((_, command)) = task.split('`').tuples().find(is_command) else {
         return (task, None);
     };
     let text = task.strip_suffix(&format!(" `{command}`")).unwrap_or(task);
@@ -156,6 +160,11 @@ mod tests {
                 "read `baoctl docs keys`",
                 "read",
                 Some("baoctl docs keys".to_owned()),
+            ),
+            (
+                "move until `baoctl cleanup`",
+                "move until `baoctl cleanup`",
+                None,
             ),
             ("hand out `keys.json`", "hand out `keys.json`", None),
         ] {
