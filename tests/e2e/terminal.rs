@@ -100,7 +100,7 @@ pub fn full_answers_alone_move_a_release_and_resume_it() -> Figures {
     second.expect(at, "report.md");
     assert_eq!(second.end(), 0);
     println!("{}", second.transcript());
-    let summary = second.assert_fits("Done: ", "report ");
+    let summary = second.assert_fits("Done: ", "report.md");
     assert!(summary.contains("0 missing, 0 unexplained"), "{summary}");
     assert!(
         summary.contains("baoctl backup --schedule --context"),
