@@ -24,6 +24,11 @@ leave_to_leader() {
     has_redirected=true
 }
 
+# `sys/leader` has no `is_self` on a standby.
+is_standby() {
+    "$BAO" status -format=table | grep -q '^HA Mode  *standby'
+}
+
 save() {
     # Without a leader among them, the last one is asked.
     for BAO_ADDR in $ADDRESSES; do
@@ -34,7 +39,7 @@ save() {
     : >"$part"
     if ! said=$(BAO_DISABLE_REDIRECTS=true "$BAO" operator raft snapshot save "$part" 2>&1); then
         # So `bao` reports a redirect.
-        if [ "$leads" = false ] && [ ! -s "$part" ] && echo "$said" | grep -q 'incomplete snapshot'; then
+        if is_standby && [ ! -s "$part" ] && echo "$said" | grep -q 'incomplete snapshot'; then
             leave_to_leader
         else
             echo "$said" >&2
