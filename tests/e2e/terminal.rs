@@ -86,7 +86,8 @@ pub fn full_answers_alone_move_a_release_and_resume_it() -> Figures {
     first.assert_fits("? switch", "to confirm");
     first.answer(namespace);
     let at = first.expect(at, "clients are not served");
-    let at = first.expect(at, "4/9 init");
+    // Before its init, a server does not say how many shares it needs.
+    let at = first.expect(at, "5/9 join");
     first.press(CTRL_C);
     first.expect(at, "the run continues while you choose");
     first.press("s");

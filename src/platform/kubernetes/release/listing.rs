@@ -65,7 +65,7 @@ async fn describe(cluster: &Cluster, set: &StatefulSet) -> Option<ListedRelease>
     })
 }
 
-/// Names the server that a container runs. A mirror may give its image any name.
+/// Names the server that a container runs. Another registry may give its image any name.
 fn name_product(image: &str, command: &str) -> Option<&'static str> {
     let name = image.rsplit('/').next()?.split([':', '@']).next()?;
     if name.starts_with("openbao") || command.contains("bao server") {
@@ -86,7 +86,7 @@ mod tests {
         for (image, command, expected) in [
             ("openbao/openbao-ubi:2.6.2", "", Some("OpenBao")),
             (
-                "mirror/secrets@sha256:00",
+                "copies/secrets@sha256:00",
                 "sh -c bao server",
                 Some("OpenBao"),
             ),
