@@ -159,7 +159,7 @@ fn ours(data: &Path, directory: &Path) -> Used {
         "--out".as_ref(),
         out.as_os_str(),
     ];
-    run(&common::baoctl(), &arguments, directory)
+    run(common::baoctl().as_os_str(), &arguments, directory)
 }
 
 fn theirs(bao: &Path, data: &Path, directory: &Path) -> Used {

@@ -56,7 +56,8 @@ fn main() {
         ("get, tar.gz", "get", "data.tar.gz", SECRET),
     ] {
         let words = ["snapshot", verb, file, path, "--keys-file", "keys.json"].map(OsStr::new);
-        let ours = best((0..RUNS).map(|_| run(&common::baoctl(), &words, directory.path())));
+        let ours =
+            best((0..RUNS).map(|_| run(common::baoctl().as_os_str(), &words, directory.path())));
         let fast = Target::below(ours.seconds, 2.0, "s");
         let small = Target::below(ours.peak_mib, 64.0, "MiB");
         table.row(
