@@ -10,6 +10,7 @@ mod migrate;
 mod own_process;
 mod pebbledb;
 mod platform;
+mod ports;
 mod process;
 mod protection;
 mod relay;

@@ -9,7 +9,8 @@ use itertools::Itertools;
 
 use super::layout::NodeFiles;
 use super::machine::Service;
-use super::topology::{Member, is_free_port};
+use super::ports::is_free_port;
+use super::topology::Member;
 use super::{binary, process};
 use crate::files::{self, file_error};
 use crate::platform::{Error, Instance, Result};

@@ -1,9 +1,6 @@
 //! `local.json`: the servers of a work directory, and the configurations that were applied to them.
 
 use std::collections::BTreeMap;
-use std::io::ErrorKind;
-use std::net::{Ipv4Addr, TcpListener};
-use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
@@ -12,6 +9,7 @@ use uuid::Uuid;
 use super::json;
 use super::layout::SCRATCH;
 use super::platform::CreateOptions;
+use super::ports::find_free_ports;
 use crate::bao::AuditDevice;
 use crate::model::StorageKind;
 use crate::platform::{RaftSwitch, Result, bail, refused};
@@ -31,7 +29,7 @@ pub(in crate::platform) struct Member {
 impl Member {
     /// Returns a server beside existing ones.
     pub fn on_free_ports(name: &str) -> Result<Self> {
-        Ok(Self::on_ports_from(name, free_ports(2, |_| true)?))
+        Ok(Self::on_ports_from(name, find_free_ports(2, None)?))
     }
 
     fn on_ports_from(name: &str, first: u16) -> Self {
@@ -98,7 +96,7 @@ impl Topology {
     /// Creates a release with one replica for a work directory.
     pub fn new(work_dir: &Path, bao: PathBuf, options: CreateOptions) -> Result<Self> {
         let members = options.members;
-        let first = free_ports(2 * (members + 1), |first| reserve_ports(first, work_dir))?;
+        let first = find_free_ports(2 * (members + 1), Some(work_dir))?;
         let member = |name: &str, pair: u16| Member::on_ports_from(name, first + 2 * pair);
         Ok(Self {
             version: VERSION,
@@ -211,75 +209,9 @@ impl Topology {
     }
 }
 
-/// Finds `wanted` free ports in a row, and returns the first.
-///
-/// They are below the range of outgoing connections, so that a server that is down for a moment
-/// finds its port free. One running server of another work directory reserves its whole block:
-/// servers that have not started yet use no port. `reserve` may refuse a block by its first port.
-fn free_ports(wanted: u16, reserve: impl Fn(u16) -> bool) -> Result<u16> {
-    const LOWEST: u16 = 15_000;
-    const RANGE: u16 = 15_000;
-    const TRIES: usize = 200;
-    let size = wanted.clamp(1, RANGE / 2).next_power_of_two();
-    for _ in 0..TRIES {
-        let block = Uuid::new_v4().as_u128() % u128::from(RANGE / size);
-        let first = LOWEST + size * u16::try_from(block).unwrap_or_default();
-        if (first..first + wanted).all(is_free_port) && reserve(first) {
-            return Ok(first);
-        }
-    }
-    let last = LOWEST + RANGE;
-    bail!("there are no {wanted} free ports in a row on 127.0.0.1, from {LOWEST} to {last}")
-}
-
-/// Reserves the ports from `first` on for a work directory, as long as that exists.
-///
-/// Returns false if another one has them. Its servers may all be down.
-fn reserve_ports(first: u16, work_dir: &Path) -> bool {
-    let link = std::env::temp_dir().join(format!("baoctl-ports-{first}"));
-    if !link.exists() {
-        // It leads to a directory that was removed, if it is there at all.
-        let _ = std::fs::remove_file(&link);
-    }
-    let reserved = symlink(work_dir, &link);
-    !reserved.is_err_and(|error| error.kind() == ErrorKind::AlreadyExists)
-}
-
-/// True if a server can listen on the port now.
-pub(super) fn is_free_port(port: u16) -> bool {
-    TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn one_running_server_reserves_the_ports_of_all_members() {
-        let theirs = free_ports(8, |_| true).unwrap();
-        let _running = TcpListener::bind((Ipv4Addr::LOCALHOST, theirs)).unwrap();
-        for _ in 0..5_000 {
-            let ours = free_ports(8, |_| true).unwrap();
-            assert!(ours.abs_diff(theirs) >= 8, "{ours} beside {theirs}");
-        }
-    }
-
-    #[test]
-    fn work_directory_without_servers_keeps_its_ports_until_it_is_removed() {
-        let [theirs, ours] = [(); 2].map(|()| tempfile::tempdir().unwrap());
-        // No server gets these. Another user's reservation stays, since only its owner may remove it.
-        let first = (1..1_000).find(|first| reserve_ports(*first, theirs.path()));
-        let first = first.unwrap();
-        assert!(!reserve_ports(first, ours.path()));
-        drop(theirs);
-        assert!(reserve_ports(first, ours.path()));
-    }
-
-    #[test]
-    fn port_in_use_is_not_free() {
-        let held = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
-        assert!(!is_free_port(held.local_addr().unwrap().port()));
-    }
 
     #[test]
     fn revision_changes_only_with_the_configuration() {
