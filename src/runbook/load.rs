@@ -1,5 +1,6 @@
 //! Reads a runbook from text: its version, then its types, then its meaning.
 
+use std::cmp::min_by_key;
 use std::path::{Path, PathBuf};
 
 use serde::de::DeserializeOwned;
@@ -22,14 +23,7 @@ pub(super) type TypeError = (Location, String);
 /// `origin` is its path or name, for messages. Its programs are looked up beside `file`.
 pub(super) fn read(text: &str, origin: &str, file: Option<PathBuf>) -> Result<Loaded> {
     let mut findings = Findings::new(origin);
-    // An earlier runbook has fewer errors with today's names.
-    let translated =
-        |errors: Vec<TypeError>| match earlier::translate_runbook(text).map(|it| parse(&it)) {
-            Some(Ok(runbook)) => Ok(runbook),
-            Some(Err(fewer)) if fewer.len() < errors.len() => Err(fewer),
-            _ => Err(errors),
-        };
-    match parse(text).or_else(translated) {
+    match parse_with_any_names(text) {
         Ok(runbook) => {
             let directory = file.as_deref().and_then(Path::parent);
             validate(&runbook, directory, &mut findings);
@@ -70,8 +64,23 @@ pub(super) fn write_voters(text: &str, voters: u32) -> String {
     text
 }
 
-/// Returns the runbook, or all its type errors.
-fn parse(text: &str) -> std::result::Result<RawRunbook, Vec<TypeError>> {
+/// Returns the runbook, with today's names or the earlier ones, or all its type errors.
+fn parse_with_any_names(text: &str) -> std::result::Result<RawRunbook, Vec<TypeError>> {
+    check_version(text)?;
+    parse_yaml(text).or_else(|first| {
+        // The search for all errors takes a pass for each part, so it comes last.
+        let translated = earlier::translate_runbook(text)
+            .map(|text| parse_yaml(&text).map_err(|first| find_type_errors(&text, first)));
+        match translated {
+            Some(Ok(runbook)) => Ok(runbook),
+            // An earlier runbook has fewer errors with today's names.
+            Some(Err(others)) => Err(min_by_key(find_type_errors(text, first), others, Vec::len)),
+            None => Err(find_type_errors(text, first)),
+        }
+    })
+}
+
+fn check_version(text: &str) -> std::result::Result<(), Vec<TypeError>> {
     let versioned: Versioned = parse_yaml(text).map_err(|error| vec![error])?;
     let Some(version) = versioned.version else {
         let message = format!("`version: {VERSION}` is missing");
@@ -85,7 +94,7 @@ fn parse(text: &str) -> std::result::Result<RawRunbook, Vec<TypeError>> {
         );
         return Err(vec![(version.referenced, message)]);
     }
-    parse_yaml(text).map_err(|first| find_type_errors(text, first))
+    Ok(())
 }
 
 fn parse_yaml<T: DeserializeOwned>(text: &str) -> std::result::Result<T, TypeError> {
