@@ -141,18 +141,21 @@ impl Action for RollMembers {
         let pass = Pass::open(ctx, &format!("{stage:?}"), &change).await?;
         let mut restarted = Vec::new();
         if self.to == RollTo::All && ctx.find::<ReturnPoint>().is_some() {
-            restarted = pass.run(RollTo::Followers, &armed).await?;
+            restarted = pass.run(RollTo::Followers, &armed).await?.members;
             if let Some(rewind) = renew_if_outdated(ctx).await? {
                 return Ok(rewind);
             }
         }
-        restarted.extend(pass.run(self.to, &armed).await?);
+        let last = pass.run(self.to, &armed).await?;
+        restarted.extend(last.members);
+        let gap = ctx.find::<LeaderGap>().unwrap_or_default().0;
         let summary = match restarted.join(", ") {
             none if none.is_empty() => "no member had to restart".to_owned(),
             names => format!("restarted: {names}"),
         };
-        let evidence =
-            Evidence::new(summary).with(&RolledMembers(ctx.step.clone(), ctx.action_index));
+        let evidence = Evidence::new(summary)
+            .with(&RolledMembers(ctx.step.clone(), ctx.action_index))
+            .with(&LeaderGap(gap.max(last.gap.as_secs_f64())));
         let (mut found, mut clause) = match &change.version {
             Some(version) => self.check_mounts(ctx, version).await?,
             None => Default::default(),

@@ -11,8 +11,8 @@ use super::addresses::{TestedAddresses, UsedAddresses};
 use super::external::{ConsulPrefix, ExternalStorage, StorageLock};
 use super::{
     Achievement, AutoSeal, AwaitedPromotion, CheckedCluster, ChosenStore, Diagnosis, Error,
-    FormerImage, FormerShares, NewShares, RecoveredIndex, RestartFindings, Result, RetiredShares,
-    ReturnPoint, RolledMembers, SilentMounts, Timings, TriedChange, VerifiedKeys,
+    FormerImage, FormerShares, LeaderGap, NewShares, RecoveredIndex, RestartFindings, Result,
+    RetiredShares, ReturnPoint, RolledMembers, SilentMounts, Timings, TriedChange, VerifiedKeys,
 };
 use crate::bao::{AuditDevice, Mount};
 use crate::journal::State;
@@ -114,6 +114,7 @@ facts! {
     TriedChange: "tried-change" from "try-change",
     SilentMounts: "silent-mounts" from "roll-members",
     RestartFindings: "restart-findings" from "roll-members",
+    LeaderGap: "leader-gap" from "roll-members",
     RolledMembers: "rolled-members" from "roll-members",
     ReturnPoint: "return-point" from "save-return-point",
     NewShares: "new-shares" from "make-keys",

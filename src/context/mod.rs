@@ -44,8 +44,9 @@ pub(crate) use repair::{
     format_gone,
 };
 pub(crate) use request::{
-    Achievement, CheckedCluster, FormerImage, FormerShares, IMAGE, NewShares, RestartFindings,
-    RetiredShares, ReturnPoint, RolledMembers, SilentMounts, TriedChange, VerifiedKeys, name_image,
+    Achievement, CheckedCluster, FormerImage, FormerShares, IMAGE, LeaderGap, NewShares,
+    RestartFindings, RetiredShares, ReturnPoint, RolledMembers, SilentMounts, TriedChange,
+    VerifiedKeys, name_image,
 };
 #[doc(hidden)]
 pub use request::{KeyRequest, Request};

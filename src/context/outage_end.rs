@@ -28,14 +28,15 @@ impl Context {
                  `baoctl/closed` from their selectors, or roll back again"
             );
         }
-        if self.platform.has_network() {
-            self.await_endpoints().await;
-        }
+        self.await_endpoints().await;
         self.mark(end).await
     }
 
     /// Waits until each address in use has an endpoint, and warns if one gets none.
-    async fn await_endpoints(&self) {
+    pub(crate) async fn await_endpoints(&self) {
+        if !self.platform.has_network() {
+            return;
+        }
         let used: UsedAddresses = self.find().unwrap_or_default();
         let mut last = "the Services cannot be read".to_owned();
         let wait = async {

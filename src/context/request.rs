@@ -120,6 +120,10 @@ pub(crate) struct TriedChange(pub(crate) Vec<String>);
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RolledMembers(pub(crate) String, pub(crate) usize);
 
+/// The longest time in seconds that clients were without a leader while the members restarted.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct LeaderGap(pub(crate) f64);
+
 /// The routes of the mounts that did not answer before an upgrade.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct SilentMounts(pub(crate) Vec<String>);

@@ -7,7 +7,7 @@ use super::leftovers::list_leftovers;
 use super::report_beside;
 use crate::context::{
     Achievement, AutoSeal, Backup, EntryComparison, ExactCopy, KeysFingerprint, LaterChanges,
-    SealedCopy, Snapshot, SyncedClients, TestedAddresses, VerifiedKeys,
+    LeaderGap, SealedCopy, Snapshot, SyncedClients, TestedAddresses, VerifiedKeys,
 };
 use crate::engine::{ExecutionPlan, estimate_outage, fact};
 use crate::event::{StepSummary, Summary};
@@ -63,6 +63,9 @@ pub fn summarize(
     }
     if let Some(Achievement(text)) = fact(state) {
         add(crate::ui::blocks::RESULT, text);
+    }
+    if let Some(gap) = fact::<LeaderGap>(state).filter(|it| it.0 > 0.0) {
+        add("longest wait for a leader", format!("{:.1} s", gap.0));
     }
     if let Some(VerifiedKeys { summary, .. }) = fact(state) {
         add(crate::ui::blocks::OPENING, summary);

@@ -64,7 +64,11 @@ impl<'a> Story<'a> {
             .events
             .iter()
             .find(|it| it["event"] == "outage-ended");
-        let reported = ended.map_or(0.0, |it| it["seconds"].as_f64().unwrap());
+        let mut reported = ended.map_or(0.0, |it| it["seconds"].as_f64().unwrap());
+        if words[0] == "upgrade" {
+            let wait = output.summary()["facts"]["longest wait for a leader"].as_str();
+            reported = wait.unwrap().trim_end_matches(" s").parse().unwrap();
+        }
         for client in &mut self.clients {
             let (gap, service) = (client.expect_served(), client.service);
             let line = format!(

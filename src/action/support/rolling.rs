@@ -258,6 +258,14 @@ pub async fn step_down(ctx: &Context, leader: &str, keys: &Keys, armed: &Armed) 
         .await
 }
 
+/// What a pass has done.
+#[derive(Default)]
+pub struct Restarts {
+    pub members: Vec<String>,
+    /// The longest time from the end of a leader until the next one took a write, behind its addresses.
+    pub gap: Duration,
+}
+
 /// One round of restarts after a change of the release.
 pub struct Pass<'a> {
     ctx: &'a Context,
@@ -324,9 +332,10 @@ impl<'a> Pass<'a> {
         self.ctx.wait_for(what, LIMIT, PAUSE, observe).await
     }
 
-    /// Restarts outdated members until the pass has reached `to`. Returns those that it restarted.
-    pub async fn run(&self, to: RollTo, armed: &Armed) -> Result<Vec<String>> {
-        let (ctx, mut restarted) = (self.ctx, Vec::new());
+    /// Restarts outdated members until the pass has reached `to`.
+    pub async fn run(&self, to: RollTo, armed: &Armed) -> Result<Restarts> {
+        let (ctx, mut restarted) = (self.ctx, Restarts::default());
+        let mut without_leader: Option<Instant> = None;
         let keys = Keys::find_old(ctx).await?;
         let voters = ctx.fact::<CheckedCluster>()?.voters;
         let mut has_stepped_down = false;
@@ -336,9 +345,16 @@ impl<'a> Pass<'a> {
             let members = self.observe().await?;
             // Clients need a majority, so those that do not serve come first.
             if let Some((Role::Down | Role::Sealed, member, is_outdated)) = members.first() {
-                restarted.extend(is_outdated.then(|| member.clone()));
+                restarted
+                    .members
+                    .extend(is_outdated.then(|| member.clone()));
                 self.open_member(member, *is_outdated, &keys, armed).await?;
                 continue;
+            }
+            if let Some(since) = without_leader.take() {
+                await_write(ctx, &[], &keys.token, armed).await?;
+                ctx.await_endpoints().await;
+                restarted.gap = restarted.gap.max(since.elapsed());
             }
             await_caught_up(ctx, &ctx.platform.members(), armed).await?;
             let members = self.observe().await?;
@@ -356,11 +372,13 @@ impl<'a> Pass<'a> {
                     are_tested = true;
                 }
                 Some((Role::Leader, leader, _)) if voters > 1 => {
+                    without_leader = Some(Instant::now());
                     self.step_down(leader, &keys, armed).await?;
                     has_stepped_down = true;
                 }
-                Some((_, member, _)) => {
-                    restarted.push(member.clone());
+                Some((role, member, _)) => {
+                    without_leader = (*role == Role::Leader).then(Instant::now);
+                    restarted.members.push(member.clone());
                     self.open_member(member, true, &keys, armed).await?;
                 }
             }
