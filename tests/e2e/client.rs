@@ -17,18 +17,31 @@ impl<'a> Client<'a> {
     }
 
     pub fn start_at(release: &'a Release, service: &str) -> Self {
+        Self::start_with(release, service, "wait")
+    }
+
+    /// Its attempts overlap. Otherwise connections that hang round each gap up, by as much as 2 s.
+    pub fn start_for_timing(release: &'a Release) -> Self {
+        Self::start_with(release, release.kind.fullname, ":")
+    }
+
+    /// `between` is the shell's command between two attempts.
+    fn start_with(release: &'a Release, service: &str, between: &str) -> Self {
         // A limit of its own, as busybox's own option for it crashes. A line for each write that was acknowledged and read back: its number and the machine's uptime.
         let script = r#"
             i=0
             while :; do
                 i=$((i + 1))
                 url="http://$SERVICE:8200/v1/secret/client/$i"
-                if timeout 1 wget -q -O /dev/null --header "X-Vault-Token: $TOKEN" --post-data "{\"n\":\"$i\"}" "$url" 2>/dev/null
-                then
-                    read -r up _ < /proc/uptime
-                    echo "$i $up"
-                fi
-                timeout 1 wget -q -O /dev/null --header "X-Vault-Token: $TOKEN" "$url" 2>/dev/null
+                {
+                    if timeout 1 wget -q -O /dev/null --header "X-Vault-Token: $TOKEN" --post-data "{\"n\":\"$i\"}" "$url" 2>/dev/null
+                    then
+                        read -r up _ < /proc/uptime
+                        echo "$i $up"
+                    fi
+                    timeout 1 wget -q -O /dev/null --header "X-Vault-Token: $TOKEN" "$url" 2>/dev/null
+                } &
+                $BETWEEN
                 sleep 0.1
             done
         "#;
@@ -38,6 +51,7 @@ impl<'a> Client<'a> {
                 "name": "client", "image": IMAGE, "command": ["/bin/sh", "-c", script],
                 "env": [
                     {"name": "SERVICE", "value": service},
+                    {"name": "BETWEEN", "value": between},
                     {"name": "TOKEN", "value": release.token},
                 ],
             }]},
@@ -106,7 +120,8 @@ impl<'a> Client<'a> {
 }
 
 fn longest_gap(acknowledged: &BTreeMap<u64, f64>) -> f64 {
-    let times: Vec<f64> = acknowledged.values().copied().collect();
+    let mut times: Vec<f64> = acknowledged.values().copied().collect();
+    times.sort_by(f64::total_cmp);
     let gaps = times.windows(2).map(|pair| pair[1] - pair[0]);
     gaps.fold(0.0, f64::max)
 }

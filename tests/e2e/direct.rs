@@ -41,11 +41,11 @@ fn migrate_after_restart(parts: &mut BTreeMap<String, Vec<f64>>) -> (f64, Figure
         },
     );
     // The least that any route takes.
-    let client = Client::start(&release);
+    let client = Client::start_for_timing(&release);
     release.restart_and_unseal();
     let restart = client.end();
     println!("    after the deletion of the pod: {restart:.1} s");
-    let client = Client::start(&release);
+    let client = Client::start_for_timing(&release);
     let output = release.run(&release.with_consent(&DIRECT)).expect(0);
     let gap = client.end();
     let actions = output.summary()["outage_parts"].as_array().unwrap().iter();
