@@ -3,9 +3,11 @@
 //! Exactly what is listed, and nothing of a running server.
 
 mod last_snapshot;
+mod lost_volume;
 mod source_data;
 
 pub(crate) use self::last_snapshot::KeepSnapshot;
+pub(crate) use self::lost_volume::RemoveEarlierCopies;
 pub use self::source_data::RemoveSourceData;
 
 use std::path::{Path, PathBuf};
@@ -23,6 +25,7 @@ use super::support::run_files::{
 };
 use super::support::voters::observe_voters;
 use crate::files::remove_file;
+use crate::model::counted;
 
 /// Checks that the new cluster serves with all voters: afterwards no rollback is possible.
 pub struct CheckNewCluster;
@@ -251,6 +254,21 @@ pub(crate) fn list_copies_in(directory: &Path) -> Vec<PathBuf> {
     paths.filter(|path| path.is_file()).collect()
 }
 
+fn describe_removal(copies: &[PathBuf]) -> Vec<String> {
+    let describe = |path: &PathBuf| {
+        let bytes = path.metadata().map_or(0, |meta| meta.len());
+        format!("remove {}, {}", path.display(), HumanBytes(bytes))
+    };
+    copies.iter().map(describe).collect()
+}
+
+fn remove_copies(copies: &[PathBuf]) -> Result<Outcome> {
+    for path in copies {
+        remove_file(path)?;
+    }
+    Ok(Evidence::new(format!("{} removed", counted(copies.len(), "file"))).into())
+}
+
 #[async_trait]
 impl Action for RemoveDataCopies {
     fn title(&self, ctx: &Context) -> String {
@@ -259,11 +277,7 @@ impl Action for RemoveDataCopies {
     }
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
-        let describe = |path: PathBuf| {
-            let bytes = path.metadata().map_or(0, |meta| meta.len());
-            format!("remove {}, {}", path.display(), HumanBytes(bytes))
-        };
-        Ok(list_copies(ctx).into_iter().map(describe).collect())
+        Ok(describe_removal(&list_copies(ctx)))
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
@@ -272,10 +286,6 @@ impl Action for RemoveDataCopies {
     }
 
     async fn apply(&self, ctx: &Context, _: Armed) -> Result<Outcome> {
-        let copies = list_copies(ctx);
-        for path in &copies {
-            remove_file(path)?;
-        }
-        Ok(Evidence::new(format!("{} files removed", copies.len())).into())
+        remove_copies(&list_copies(ctx))
     }
 }

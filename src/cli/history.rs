@@ -43,21 +43,23 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
     } else if chain.runs.is_empty() {
         ui::print_line("no run");
     } else {
-        print_row([
-            "RUN",
-            "STARTED",
-            "COMMAND",
-            "STATUS",
-            "LEFTOVERS",
-            "ROLLBACK",
-        ]);
+        let heading = format_row(["RUN", "STARTED", "COMMAND", "STATUS", "LEFTOVERS"]);
+        let is_narrow = ui::is_result_on_terminal();
+        ui::print_line(&(heading + if is_narrow { "" } else { "  ROLLBACK" }));
         for (run, verdict) in checked {
             let started = run.state.started_at().map(|it| format!("{it:.0}"));
             let (id, started) = (run.id.to_string(), started.unwrap_or_default());
-            let leftovers = if run.needs_cleanup() { "kept" } else { "-" };
+            let has_leftovers = run.needs_cleanup() || run.has_foreign_copies();
+            let leftovers = if has_leftovers { "kept" } else { "-" };
             let rollback = describe_rollback(&chain, run, verdict.as_ref());
             let (command, status) = (run.name(), run.status());
-            print_row([&id, &started, command, status, leftovers, &rollback]);
+            let row = format_row([&id, &started, command, status, leftovers]);
+            if is_narrow {
+                ui::print_line(row.trim_end());
+                ui::print_wrapped("  rollback: ", &rollback);
+            } else {
+                ui::print_line(&format!("{row}  {rollback}"));
+            }
         }
     }
     Ok(Exit::Done)
@@ -76,10 +78,8 @@ async fn check_rollback(args: &Args, run: &ChainRun) -> Result<RollbackVerdict> 
     run.check_rollback(target, options).await
 }
 
-fn print_row([id, started, command, status, leftovers, rollback]: [&str; 6]) {
-    ui::print_line(&format!(
-        "{id:<36}  {started:<20}  {command:<13}  {status:<12}  {leftovers:<9}  {rollback}"
-    ));
+fn format_row([id, started, command, status, leftovers]: [&str; 5]) -> String {
+    format!("{id:<36}  {started:<20}  {command:<13}  {status:<12}  {leftovers:<9}")
 }
 
 fn describe_rollback(chain: &Chain, run: &ChainRun, verdict: Option<&RollbackVerdict>) -> String {

@@ -3,8 +3,8 @@
 use super::execution_plan::{ExecutionPlan, Step, number_actions};
 use super::{Engine, Error, Result, RunOutcome};
 use crate::action::cleanup::{
-    CheckNewCluster, KeepSnapshot, RemoveDataCopies, RemoveLeftovers, RemoveMovedRaftFiles,
-    RemoveSourceData,
+    CheckNewCluster, KeepSnapshot, RemoveDataCopies, RemoveEarlierCopies, RemoveLeftovers,
+    RemoveMovedRaftFiles, RemoveSourceData,
 };
 use crate::action::{Action, ActionSpec, DeleteRetiredKeys, Observation, RemoveKept};
 use crate::event::{Confirmation, Level, Question};
@@ -20,6 +20,7 @@ pub(crate) struct CleanupScope {
     pub(crate) secrets: RunSecrets,
     /// True if another run may need what the platform counts as leftovers.
     pub(crate) keeps_leftovers: bool,
+    pub(crate) earlier_copies: Option<RemoveEarlierCopies>,
 }
 
 /// The owner of the Secrets with stashed and temporary keys.
@@ -39,6 +40,7 @@ impl ExecutionPlan {
             snapshot: Some(KeepSnapshot::default()),
             secrets: RunSecrets::Own,
             keeps_leftovers: false,
+            earlier_copies: None,
         })
     }
 
@@ -66,6 +68,9 @@ impl ExecutionPlan {
         }
         add("remove-copies", Box::new(RemoveDataCopies));
         add("remove-kept", Box::new(RemoveKept));
+        if let Some(copies) = scope.earlier_copies {
+            add("remove-earlier-copies", Box::new(copies));
+        }
         Self {
             name: CLEANUP.to_owned(),
             steps: vec![Step {

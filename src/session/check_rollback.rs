@@ -21,7 +21,7 @@ impl ChainRun {
         };
         if !header.target.is_same(&target.platform.target()) {
             return Ok(RollbackVerdict::Refused(
-                "it ran on another server".to_owned(),
+                super::chain::OTHER_VOLUME.to_owned(),
             ));
         }
         options.add_recorded(header, &target)?;

@@ -9,8 +9,8 @@ use itertools::Itertools;
 use super::chain::ChainRun;
 use super::inputs::KEYS_FILE;
 use super::{RunCommand, RunSession};
-use crate::action::cleanup::KeepSnapshot;
-use crate::context::Request;
+use crate::action::cleanup::{KeepSnapshot, RemoveEarlierCopies};
+use crate::context::{Request, Source, fact};
 use crate::engine::{CleanupScope, ExecutionPlan, RunSecrets};
 use crate::journal::State;
 use crate::operation::{self, OldData};
@@ -90,7 +90,24 @@ impl RunSession {
                 None => RunSecrets::Own,
             },
             keeps_leftovers: is_superseded || follows_move && !had_cluster,
+            earlier_copies: self.plan_earlier_copies().filter(|_| had_cluster),
         })
+    }
+
+    /// Lets `--all` take along the runs on a lost first volume, unless other data has replaced theirs.
+    fn plan_earlier_copies(&self) -> Option<RemoveEarlierCopies> {
+        let since = self
+            .cleanup
+            .all_since
+            .filter(|_| !self.cleanup.drops_snapshot)?;
+        let locate = |run: &ChainRun| {
+            let source: Source = fact(&run.state)?;
+            Some((source.cluster_id, run.journal.parent()?.to_owned()))
+        };
+        let earlier = self.chain.list_foreign_with_copies();
+        let earlier = earlier.filter(|it| it.has_finished() && !self.chain.is_superseded(it));
+        let runs: Vec<_> = earlier.filter_map(locate).collect();
+        (!runs.is_empty()).then_some(RemoveEarlierCopies { runs, since })
     }
 
     /// Says which other rollbacks this cleanup ends, or which of all runs is next.

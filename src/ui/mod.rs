@@ -40,7 +40,7 @@ pub(crate) mod theme;
 pub use self::console::{Console, Destination};
 pub use json::Json;
 pub use output::{Output, Verbosity};
-pub(crate) use print::{is_result_on_terminal, print_json};
+pub(crate) use print::{is_result_on_terminal, print_json, print_wrapped};
 pub use print::{print_error, print_line, print_note, print_text};
 pub use progress::Progress;
 pub use prompt::Prompt;

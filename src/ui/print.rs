@@ -4,13 +4,22 @@ use std::io::{self, IsTerminal, Write};
 
 use console::Term;
 
-use super::line::{UNLIMITED, write_lines};
+use super::line::{Line, UNLIMITED, write_lines};
 use super::text::{clean_document, escape_controls};
 use super::{Sink, Theme, blocks};
 
 /// Prints a line of a command's result, without control characters.
 pub fn print_line(text: &str) {
     Sink::stdout().write_line(&clean_document(text));
+}
+
+/// Prints a text of a command's result beside its label, within the terminal's width.
+pub(crate) fn print_wrapped(label: &str, text: &str) {
+    let (line, width) = (
+        Line::for_terminal_only(label, text),
+        Term::stdout().size().1,
+    );
+    write_lines(&[line], &Sink::stdout(), Theme::PLAIN, width.into());
 }
 
 /// Prints a line of JSON. Characters that a terminal would act on are escaped.

@@ -137,8 +137,19 @@ pub fn full_repair_of_members_that_start_in_order_survives_kills_and_a_rollback(
     release.expect_helm_agrees();
     // The first repair was on the first member's old volume.
     let cleanup = release.with_consent(&["cleanup", "--all", "--grace=0s"]);
+    let is_kept = |row: &&str| row.contains(" kept ") && row.contains("has another volume");
+    let count_kept = || {
+        release
+            .run(&["history"])
+            .text
+            .lines()
+            .filter(is_kept)
+            .count()
+    };
+    assert_eq!(count_kept(), 1);
     let said = release.run(&cleanup).expect(0).text;
-    assert!(said.contains("copies of the data stay in"), "{said}");
+    assert!(!said.contains("copies of the data stay in"), "{said}");
+    assert_eq!(count_kept(), 0);
     Figures::default()
 }
 

@@ -89,7 +89,7 @@ fn keep_own_copy(ctx: &Context, why: &Error) -> Result<String> {
     Ok(message)
 }
 
-fn read_time_of_latest(ctx: &Context) -> Option<SystemTime> {
+pub(super) fn read_time_of_latest(ctx: &Context) -> Option<SystemTime> {
     path_of_latest(ctx).metadata().ok()?.modified().ok()
 }
 

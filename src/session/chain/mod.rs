@@ -13,9 +13,9 @@ use uuid::Uuid;
 
 pub(crate) use self::choice::{Choice, Purpose};
 pub(crate) use self::run::ChainRun;
+pub(super) use self::run::OTHER_VOLUME;
 use super::OpenTarget;
 use crate::action::KeepWrites;
-use crate::action::cleanup::list_copies_in;
 use crate::model::Target;
 use crate::operation::Profile;
 use crate::platform::kubernetes::read_earlier_copies;
@@ -145,12 +145,17 @@ impl Chain {
         self.runs.iter().filter(|it| it.needs_cleanup())
     }
 
-    /// Names the copies of runs on another server. They may be its last, so no cleanup takes them.
+    /// Lists the runs on another first volume that still have copies of the data.
+    pub(super) fn list_foreign_with_copies(&self) -> impl Iterator<Item = &ChainRun> {
+        self.runs.iter().filter(|it| it.has_foreign_copies())
+    }
+
+    /// Names the copies of those runs that a cleanup has left. They may be the last of their server.
     pub(super) fn describe_foreign_copies(&self) -> Option<String> {
-        let runs = self.runs.iter().filter(|it| it.is_foreign);
-        let directories = runs.filter_map(|it| it.journal.parent());
-        let filled = directories.filter(|it| !list_copies_in(it).is_empty());
-        let paths = filled.map(Path::display).join(", ");
+        let directories = self
+            .list_foreign_with_copies()
+            .filter_map(|it| it.journal.parent());
+        let paths = directories.map(Path::display).join(", ");
         let why = "their runs were on a volume that is gone";
         (!paths.is_empty())
             .then(|| format!("copies of the data stay in {paths}, until you remove them: {why}"))

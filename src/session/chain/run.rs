@@ -14,6 +14,10 @@ use crate::operation::{self, Profile};
 use crate::runbook::Loaded;
 use crate::session::find_request;
 
+/// Why a run on another first volume or data directory has no rollback.
+pub(in crate::session) const OTHER_VOLUME: &str =
+    "the first member has another volume or data directory than in that run";
+
 /// A run of a chain.
 #[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
 pub(crate) struct ChainRun {
@@ -110,6 +114,12 @@ impl ChainRun {
         (self.has_ended() || self.state.is_cleaning_up()) && self.profile.marker.is_some()
     }
 
+    /// True if it ran on another first volume, and this machine has its copies of the data.
+    pub(crate) fn has_foreign_copies(&self) -> bool {
+        let directory = self.journal.parent().filter(|_| self.is_foreign);
+        directory.is_some_and(|it| !list_copies_in(it).is_empty())
+    }
+
     pub(crate) fn needs_cleanup(&self) -> bool {
         // A cleanup that has started reopens the run.
         let is_due = self.has_ended() != self.state.is_cleaning_up();
@@ -141,7 +151,7 @@ impl ChainRun {
         Some(if self.error.is_some() {
             "its journal cannot be read"
         } else if self.is_foreign {
-            "it ran on another server"
+            OTHER_VOLUME
         } else if state.is_refused() || self.is_abandoned() {
             "it has changed nothing"
         } else if state.is_rolling_back() && self.has_ended() {

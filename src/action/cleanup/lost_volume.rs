@@ -1,0 +1,54 @@
+//! Removes the copies of runs that ended before the first member lost its volume.
+//!
+//! That volume identifies the target, so those runs can have no cleanup of their own.
+
+use std::path::PathBuf;
+use std::time::SystemTime;
+
+use super::last_snapshot::read_time_of_latest;
+use super::{describe_removal, list_copies_in, remove_copies};
+use crate::action::prelude::*;
+use crate::action::support::rolling::find_leader;
+
+/// Removes them if their cluster still serves, and a new snapshot of it is kept.
+pub(crate) struct RemoveEarlierCopies {
+    /// The cluster id and the directory of each run.
+    pub(crate) runs: Vec<(String, PathBuf)>,
+    /// The snapshot must be newer than this.
+    pub(crate) since: SystemTime,
+}
+
+impl RemoveEarlierCopies {
+    async fn list(&self, ctx: &Context) -> Result<Vec<PathBuf>> {
+        // Before the question, the snapshot is still to come.
+        if ctx.state.is_cleaning_up() && read_time_of_latest(ctx) < Some(self.since) {
+            return Ok(Vec::new());
+        }
+        let Some(leader) = find_leader(ctx).await? else {
+            return Ok(Vec::new());
+        };
+        let today = ctx.node(&leader)?.seal_status().await?.cluster_id;
+        let own = self.runs.iter().filter(|it| Some(&it.0) == today.as_ref());
+        Ok(own.flat_map(|it| list_copies_in(&it.1)).collect())
+    }
+}
+
+#[async_trait]
+impl Action for RemoveEarlierCopies {
+    fn title(&self, _: &Context) -> String {
+        "remove the copies from before the first member lost its volume".to_owned()
+    }
+
+    async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
+        Ok(describe_removal(&self.list(ctx).await?))
+    }
+
+    async fn observe(&self, ctx: &Context) -> Result<Observation> {
+        let is_done = self.list(ctx).await?.is_empty();
+        Ok(Observation::done_if(is_done, "no such copy may go"))
+    }
+
+    async fn apply(&self, ctx: &Context, _: Armed) -> Result<Outcome> {
+        remove_copies(&self.list(ctx).await?)
+    }
+}
