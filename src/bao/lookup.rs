@@ -36,7 +36,7 @@ pub(crate) async fn resolve(host: String, port: u16) -> io::Result<vec::IntoIter
             found => Ok(found.into_iter()),
         }
     };
-    tokio::task::spawn_blocking(look_up).await?
+    crate::model::spawn_blocking(look_up).await?
 }
 
 /// Connects to `host:port`.

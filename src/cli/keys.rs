@@ -108,14 +108,14 @@ impl KeysArgs {
         let needs_share = status.is_some_and(|it| !it.recovery_seal);
         // It may block, and signals must still stop the command.
         let flags = self.clone();
-        tokio::task::spawn_blocking(move || flags.read_text(needs_share)).await?
+        crate::model::spawn_blocking(move || flags.read_text(needs_share)).await?
     }
 
     /// Reads the shares of a seal that needs `threshold` of them. Asks for no token.
     pub(super) async fn read_shares(&self, threshold: u32) -> Result<Option<Keys>> {
         if !self.ask_keys {
             let flags = self.clone();
-            return tokio::task::spawn_blocking(move || flags.read_text(true)).await?;
+            return crate::model::spawn_blocking(move || flags.read_text(true)).await?;
         }
         let (prompt, mut shares) = (Prompt::new(), Vec::new());
         for number in 1..=threshold {

@@ -159,7 +159,7 @@ async fn land_in_git(args: &Args) -> Result<bool> {
         }
     }
     // On a thread of its own, so that a signal stops the command.
-    let (change, plan) = tokio::task::spawn_blocking(move || (plan.prepare(), plan)).await?;
+    let (change, plan) = crate::model::spawn_blocking(move || (plan.prepare(), plan)).await?;
     drop(shown);
     let change = change.or_exit(Exit::Usage, &[])?;
     if change.is_empty() {
@@ -198,7 +198,7 @@ async fn prepare_return(args: &Args, plan: GitPlan, run: Uuid) -> Result<Option<
             &["`git revert` that commit and push, then the same command"],
         )
     };
-    tokio::task::spawn_blocking(prepare).await?
+    crate::model::spawn_blocking(prepare).await?
 }
 
 /// Commits that undo unless the rollback has, and publishes it as the flags say.

@@ -456,7 +456,7 @@ where
     E: Into<Error> + Send + 'static,
     F: FnOnce() -> std::result::Result<T, E> + Send + 'static,
 {
-    match tokio::task::spawn_blocking(work).await {
+    match crate::model::spawn_blocking(work).await {
         Ok(result) => result.map_err(Into::into),
         Err(error) => Err(Error::refused(format!("an internal task failed: {error}"))),
     }

@@ -1,5 +1,6 @@
 //! Plain data that several layers share. This layer imports nothing of this crate.
 
+mod blocking;
 mod cluster_address;
 mod counted;
 mod meter;
@@ -7,6 +8,7 @@ mod run;
 mod shell;
 mod target;
 
+pub(crate) use blocking::spawn_blocking;
 pub use cluster_address::ClusterAddress;
 pub(crate) use counted::counted;
 pub use meter::{Meter, SharedMeter, SilentMeter, Unit};

@@ -132,7 +132,7 @@ pub(super) async fn write_scratch_store(
     to: &Path,
 ) -> Result<f64> {
     let (from, to, began) = (snapshot.to_owned(), to.to_owned(), Instant::now());
-    let written = tokio::task::spawn_blocking(move || write_store(&from, &voter, &to)).await;
+    let written = crate::model::spawn_blocking(move || write_store(&from, &voter, &to)).await;
     written.map_err(|error| refused!("a background task failed: {error}"))??;
     Ok(began.elapsed().as_secs_f64())
 }

@@ -4,12 +4,12 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use secrecy::SecretString;
-use tokio::task::spawn_blocking;
 use zeroize::Zeroizing;
 
 use crate::bao::decode_share;
 use crate::cli::keys::{KeysArgs, is_stream};
 use crate::model::quote;
+use crate::model::spawn_blocking;
 use crate::session::{CommandError, Exit, OrExit, Result, stop_on_signal};
 use crate::storage::StorageError;
 use crate::storage::barrier::kv::{KvMount, KvStore, SealedKvStore};

@@ -46,6 +46,6 @@ fn describe_missing(command: &Command, error: &std::io::Error) -> Error {
 pub(super) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T> + Send + 'static,
 ) -> Result<T> {
-    let done = tokio::task::spawn_blocking(work).await;
+    let done = crate::model::spawn_blocking(work).await;
     done.map_err(|error| refused!("a background task failed: {error}"))?
 }

@@ -33,7 +33,7 @@ pub(super) async fn blocking<T: Send + 'static>(
     work: impl FnOnce(&Relay) -> Result<T> + Send + 'static,
 ) -> Result<T> {
     let (sender, mut progress) = channel(1024);
-    let running = tokio::task::spawn_blocking(move || work(&Relay(sender)));
+    let running = crate::model::spawn_blocking(move || work(&Relay(sender)));
     while let Some((unit, more)) = progress.recv().await {
         meter.advance(unit, more);
     }

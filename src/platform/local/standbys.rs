@@ -18,7 +18,7 @@ use crate::storage::raft_store;
 /// See [`Standbys::save_running_store`].
 pub(in crate::platform) async fn save_running_store(files: &NodeFiles, to: &Path) -> Result<()> {
     let (store, to) = (files.data().join("vault.db"), to.to_owned());
-    let saved = tokio::task::spawn_blocking(move || raft_store::save_running_store(&store, &to));
+    let saved = crate::model::spawn_blocking(move || raft_store::save_running_store(&store, &to));
     let saved = saved.await.map_err(|error| refused!("{error}"))??;
     saved
         .map(drop)

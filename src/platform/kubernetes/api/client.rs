@@ -119,7 +119,7 @@ impl Cluster {
                 let (config, ..) = load_context(file.as_deref(), Some(&context)).await.ok()?;
                 // The context may lead to another cluster by now.
                 (config.cluster_url == server).then_some(())?;
-                tokio::task::spawn_blocking(move || build_client(&config).ok())
+                crate::model::spawn_blocking(move || build_client(&config).ok())
                     .await
                     .ok()?
             }

@@ -53,7 +53,7 @@ pub(super) async fn update(
     if let Ok(Some(changes)) = changes {
         let (base, wanted, to) = (base.to_owned(), manifest.clone(), to.to_owned());
         let merge = move || data_dir::merge_archives(&base, changes.path(), &wanted, &to);
-        if let Ok(Ok(())) = tokio::task::spawn_blocking(merge).await {
+        if let Ok(Ok(())) = crate::model::spawn_blocking(merge).await {
             return Ok(());
         }
     }
@@ -72,7 +72,7 @@ async fn read_changes(
 ) -> Result<Option<PrivateFile>> {
     let (from, wanted) = (base.to_owned(), manifest.clone());
     let found =
-        tokio::task::spawn_blocking(move || data_dir::find_stale_files(&from, &wanted)).await;
+        crate::model::spawn_blocking(move || data_dir::find_stale_files(&from, &wanted)).await;
     let Ok(Ok((paths, bytes))) = found else {
         return Ok(None);
     };

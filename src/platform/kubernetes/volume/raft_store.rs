@@ -54,7 +54,7 @@ async fn save_output(
     let (store, to) = (to.with_added_extension("db"), to.to_owned());
     copy_output(&data.shell, script, &data.path, &store, meter).await?;
     let file = store.clone();
-    let saved = tokio::task::spawn_blocking(move || {
+    let saved = crate::model::spawn_blocking(move || {
         unpack(&file)?;
         Ok(storage::save_store(&file, &to)?)
     });
