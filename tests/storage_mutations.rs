@@ -6,7 +6,6 @@
 #![allow(clippy::unwrap_used)]
 
 use std::fmt::Write as _;
-use std::fs;
 use std::io::Write as _;
 
 use baoctl::model::SilentMeter;
@@ -16,6 +15,7 @@ use baoctl::storage::{
     DataSource, ReadOptions, SnapshotReader, SourceState, create_manifest, data_dir,
 };
 use flate2::{Compression, write::GzEncoder};
+use nix::sys::resource::{UsageWho, getrusage};
 use sha2::{Digest as _, Sha256};
 
 type Pairs = Vec<(String, Vec<u8>)>;
@@ -82,12 +82,15 @@ fn each_damage(seed: u64, whole: &[u8], mut check: impl FnMut(Damage, Vec<u8>)) 
             check(damage, bytes);
         }
     }
-    let status = fs::read_to_string("/proc/self/status").unwrap();
-    let peak = status
-        .lines()
-        .find_map(|line| line.strip_prefix("VmHWM:"))
-        .unwrap();
-    let peak: u64 = peak.split_whitespace().next().unwrap().parse().unwrap();
+    let peak = getrusage(UsageWho::RUSAGE_SELF)
+        .unwrap()
+        .max_rss()
+        .unsigned_abs();
+    let peak = if cfg!(target_os = "macos") {
+        peak / 1024
+    } else {
+        peak
+    };
     assert!(peak < PEAK, "peak memory {peak} KiB");
 }
 

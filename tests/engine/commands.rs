@@ -324,16 +324,7 @@ fn invalid_step_range_is_refused() {
 }
 
 fn runs(pid: &str) -> bool {
-    let stat = std::fs::read_to_string(format!("/proc/{}/stat", pid.trim()));
-    // A zombie has ended, too.
-    stat.is_ok_and(|stat| {
-        !stat
-            .rsplit_once(')')
-            .unwrap()
-            .1
-            .trim_start()
-            .starts_with('Z')
-    })
+    crate::processes::lives(pid.trim().parse().unwrap())
 }
 
 #[test]

@@ -25,6 +25,8 @@ mod operator;
 mod other_cluster;
 mod outside_changes;
 mod platform;
+#[path = "../processes/mod.rs"]
+mod processes;
 mod released;
 mod repair;
 mod reseed;

@@ -44,8 +44,11 @@ pub fn result(step: &str, action: usize, kind: &str, status: ActionStatus) -> Re
     }
 }
 
+/// Its files are in memory where that is possible: some tests write and sync thousands of journals.
 pub fn directory() -> (tempfile::TempDir, PathBuf) {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir_in("/dev/shm")
+        .or_else(|_| tempfile::tempdir())
+        .unwrap();
     let path = directory.path().join("run.jsonl");
     (directory, path)
 }

@@ -23,7 +23,7 @@ fn with<'a>(command: &[&'a str], more: &[&'a str]) -> Vec<&'a str> {
 fn kill(target: &TestTarget, member: &str) {
     let pid = target.pid(member);
     signal(pid, SIGKILL);
-    soon("its end", || !crate::work::lives(pid.unsigned_abs()));
+    soon("its end", || !crate::processes::lives(pid.unsigned_abs()));
 }
 
 /// Expects that the source still serves, and was never sealed.

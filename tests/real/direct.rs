@@ -149,7 +149,7 @@ fn store_that_served_while_the_run_was_dead_is_not_replaced() {
         call(&target, "POST", "legacy/late", &json!({"v": 1}));
         let pid = target.pid("openbao-0");
         crate::target::signal(pid, crate::target::SIGKILL);
-        crate::target::soon("its end", || !work::lives(pid.unsigned_abs()));
+        crate::target::soon("its end", || !crate::processes::lives(pid.unsigned_abs()));
         let journal = fs::read_to_string(target.journal()).unwrap();
         let is_intent =
             |it: &str| it.contains("\"intent\"") && it.contains(&format!("\"kind\":\"{action}\""));

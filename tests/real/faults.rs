@@ -124,6 +124,7 @@ fn with_mounts(target: &TestTarget, script: &str) -> CommandOutput {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn disk_that_is_full_stops_the_migration_before_the_outage() {
     let target = TestTarget::with_source(&["--entries", "300"]);
     // First too small from the start, which a check finds. Then full after the trial restore: the
@@ -164,6 +165,7 @@ fn disk_that_is_full_stops_the_migration_before_the_outage() {
 ///
 /// Without root, `mount` would repeat an owner that the namespace does not know.
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn volume_that_is_full_stops_the_direct_route_before_the_outage() {
     let target = TestTarget::new();
     let output = with_mounts(

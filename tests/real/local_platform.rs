@@ -76,12 +76,13 @@ async fn local_source_starts_serves_and_stops() {
     let pid = pid_of(&work.platform, FIRST).await.unwrap();
     work.platform.stop_server(FIRST, &armed()).await.unwrap();
     assert_eq!(work.platform.instance(FIRST).await.unwrap(), None);
-    assert!(!crate::work::lives(pid));
+    assert!(!crate::processes::lives(pid));
     assert!(node.seal_status().await.is_err());
     work.platform.stop_server(FIRST, &armed()).await.unwrap();
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 async fn server_process_and_files_expose_no_secret() {
     let work = Work::new();
     let data = make_source(&work.platform, FEW, &SilentMeter)
@@ -182,7 +183,7 @@ async fn server_survives_the_process_that_started_it() {
 
     let pid = pid_of(&opened, FIRST).await.unwrap();
     opened.stop_server(FIRST, &armed()).await.unwrap();
-    assert!(!crate::work::lives(pid));
+    assert!(!crate::processes::lives(pid));
     fs::write(&record, r#"{"state":"starting"}"#).unwrap();
     assert_eq!(opened.instance(FIRST).await.unwrap(), None);
 }
@@ -242,7 +243,7 @@ async fn process_with_another_start_time_is_not_the_recorded_server() {
     fs::write(&path, forged).unwrap();
     assert_eq!(work.platform.instance(FIRST).await.unwrap(), None);
     work.platform.stop_server(FIRST, &armed()).await.unwrap();
-    assert!(crate::work::lives(pid));
+    assert!(crate::processes::lives(pid));
     fs::write(&path, record).unwrap();
     assert!(work.platform.instance(FIRST).await.unwrap().is_some());
 }

@@ -179,6 +179,7 @@ fn migration_directory(target: &TestTarget) -> String {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn full_operator_migrate_starts_over_after_a_kill() {
     let half = HalfMigrated::start();
     half.run.signal(SIGKILL);
@@ -200,6 +201,7 @@ fn full_operator_migrate_starts_over_after_a_kill() {
 
 /// One signal waits for the migration, two stop it at once.
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn full_operator_migrate_resumes_after_ctrl_c() {
     for signals in [1, 2] {
         let mut half = HalfMigrated::start();

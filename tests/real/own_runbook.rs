@@ -111,6 +111,7 @@ fn missing_program_of_a_custom_runbook_is_found_before_any_change() {
 
 /// The program survives the killed run, and its log has its process id.
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn resume_after_kill_asks_before_it_repeats_a_program() {
     let target = TestTarget::new();
     let book = target.example();

@@ -423,6 +423,7 @@ fn dry_run_sends_only_reads() {
 
 /// Searches for the keys in every file, log and process of the run.
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn no_secret_appears_in_output_logs_or_process_arguments() {
     let target = TestTarget::new();
     let args = ["rehearse", "--json", "--entries", "100", "--keep"];

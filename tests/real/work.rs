@@ -67,12 +67,6 @@ pub fn pid(number: u32) -> rustix::process::Pid {
     rustix::process::Pid::from_raw(number.try_into().unwrap()).unwrap()
 }
 
-/// Returns true while a process runs. A zombie does not run.
-pub fn lives(number: u32) -> bool {
-    fs::read_to_string(format!("/proc/{number}/stat"))
-        .is_ok_and(|stat| !stat.contains(") Z ") && !stat.contains(") X "))
-}
-
 /// Expects mode 0600 for every file and 0700 for every directory.
 pub fn assert_private(directory: &Path) {
     let mode = directory.metadata().unwrap().permissions().mode() & 0o777;

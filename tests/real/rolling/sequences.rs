@@ -413,6 +413,7 @@ fn list_snapshots(target: &TestTarget) -> Vec<String> {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn cleanup_keeps_the_snapshot_of_the_old_shares_if_the_new_ones_are_gone() {
     let target = cluster("1");
     let old = target.keys_file(&target.token());

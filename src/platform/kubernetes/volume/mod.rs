@@ -482,5 +482,7 @@ fn require_data(member: &str, data: Option<DataDirectory>) -> Result<DataDirecto
     })
 }
 
+// The scripts are for containers, and need the programs of Linux.
 #[cfg(test)]
+#[cfg(target_os = "linux")]
 mod tests;
