@@ -49,7 +49,13 @@ impl Action for Init {
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
         let first = ctx.first()?;
-        let describe = |it: Source| format!(" ({} shares, threshold {})", it.shares, it.threshold);
+        let describe = |it: Source| {
+            format!(
+                " ({}, threshold {})",
+                crate::model::counted(it.shares, "share"),
+                it.threshold
+            )
+        };
         let shares = ctx.find().map(describe).unwrap_or_default();
         Ok(calls![
             "{first}: PUT sys/init{shares}, as on the source",

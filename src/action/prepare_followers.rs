@@ -43,11 +43,7 @@ impl Action for PrepareFollowers {
             if let Some(node) = ctx.platform.prepare_follower(&member, &armed).await? {
                 attach.extend(ctx.platform.measure_attach(&member).await?);
                 nodes.insert(member, node);
-                continue;
             }
-            let why = "its node depends on the members that run when it starts. Kubernetes binds \
-                       its volumes and pulls its image then, which takes longer";
-            ctx.note(Level::Warn, format!("{member} cannot be prepared: {why}"));
         }
         for member in nodes.keys() {
             check_no_raft_files(ctx, member).await?;

@@ -218,6 +218,7 @@ impl Action for Restore {
             "read {snapshot} again, and compare every entry with the source",
             "verify that the cluster is the temporary one",
             "leader: POST sys/storage/raft/snapshot-force",
+            "leader: end its server once all have the data, and start it again; its log may show a stack dump",
             "each voter: GET sys/seal-status until it says sealed",
         ])
     }

@@ -17,7 +17,7 @@ async fn commit_return(ctx: &Context) -> Result<Option<String>> {
         return Ok(None);
     };
     let (now, run) = (ctx.platform.release().await?, ctx.run);
-    blocking(move || -> gitops::Result<_> {
+    let committed = blocking(move || -> gitops::Result<_> {
         gitops::check_is_current(&plan.root)?;
         if !gitops::has_undone_change(&plan, &now)? {
             return Ok(None);
@@ -27,11 +27,16 @@ async fn commit_return(ctx: &Context) -> Result<Option<String>> {
             gitops::commit(&plan.root, &change, &branch)?;
         }
         let result = format!("branch {} undoes the change in Git", branch.name);
-        Ok(Some(
-            change.add_verdict(&result, &describe_merge(&plan.root)),
-        ))
-    })
-    .await
+        let task = describe_merge(&result, &plan.root, &change, &branch);
+        Ok(Some((task, change.hazards)))
+    });
+    let Some((task, hazards)) = committed.await? else {
+        return Ok(None);
+    };
+    for hazard in hazards {
+        ctx.note(Level::Warn, format!("hazard of the merge: {hazard}"));
+    }
+    Ok(Some(task))
 }
 
 #[async_trait]

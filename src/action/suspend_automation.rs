@@ -4,7 +4,7 @@
 //! and a reconciler would restore the file server during the run.
 
 use super::prelude::*;
-use super::support::release::{join_names, tidy_up_release};
+use super::support::release::{describe_landing, join_names, tidy_up_release};
 use crate::platform::{Automation, SuspendedBy};
 
 /// See [`super::ActionSpec::SuspendAutomation`].
@@ -90,8 +90,10 @@ impl Action for SuspendAutomation {
                 format!("to resume {it} by hand: {}", it.command),
             );
         }
-        let own = (!own.is_empty()).then(|| (join_names(own), "`baoctl land --repo DIR`"));
-        let others = others.into_iter().map(|it| (it.to_string(), &*it.command));
+        let own = (!own.is_empty()).then(|| (join_names(own), describe_landing(ctx)));
+        let others = others
+            .into_iter()
+            .map(|it| (it.to_string(), it.command.clone()));
         let remind =
             |(names, command)| format!("automation stays suspended ({names}): {why}: {command}");
         let reminders: Vec<String> = own.into_iter().chain(others).map(remind).collect();
@@ -195,7 +197,8 @@ fn evidence(ctx: &Context, all: &[Automation]) -> Evidence {
     };
     let names = join_names(suspended);
     let reminders = vec![format!(
-        "automation stays suspended until Git has this release and `baoctl land` resumes it: {names}"
+        "to do: automation stays suspended ({names}). Once Git has this release, resume it: {}",
+        describe_landing(ctx)
     )];
     Evidence::new(format!("{done}; still suspended: {names}"))
         .with(&SuspendedReconcilers { reminders })

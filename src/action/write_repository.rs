@@ -19,13 +19,14 @@ async fn prepare(ctx: &Context) -> Result<Option<(PathBuf, Change, Branch)>> {
     let Some(plan) = plan_repository(ctx).await? else {
         return Ok(None);
     };
+    ctx.meter.waiting("the repository to be rendered");
     let (change, plan) = blocking(move || plan.prepare().map(|it| (it, plan))).await?;
     let branch = plan.name_branch(&change, Some(ctx.run));
     Ok((!change.is_empty()).then_some((plan.root, change, branch)))
 }
 
 fn describe(root: &Path, change: &Change, branch: &Branch) -> String {
-    change.add_verdict(&format!("branch {}", branch.name), &describe_merge(root))
+    describe_merge(&format!("branch {}", branch.name), root, change, branch)
 }
 
 #[async_trait]

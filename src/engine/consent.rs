@@ -1,6 +1,6 @@
 //! The warnings of the checks in the question before an outage.
 
-use crate::check::is_for_consent;
+use crate::check::{RESOLVE_HAZARD, is_for_consent};
 use crate::model::{CheckStatus, Finding, counted};
 
 /// Lines of a screen of 100 by 24 for the consequences, and columns of each.
@@ -12,6 +12,9 @@ fn count_lines(consequence: &str) -> usize {
 }
 
 fn describe(finding: &Finding) -> String {
+    if finding.hint == RESOLVE_HAZARD {
+        return format!("hazard of the merge: {}", finding.message);
+    }
     format!("warning of {}: {}", finding.id, finding.message)
 }
 
@@ -66,7 +69,6 @@ pub(super) fn list_fitting_warnings(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::check::RESOLVE_HAZARD;
 
     fn warnings(count: usize, hint: &str) -> Vec<Finding> {
         let warn = |it| Finding::warn("repository-change", format!("number {it}"), hint);
@@ -85,6 +87,7 @@ mod tests {
         );
         let shown = list_fitting_warnings(&checks, &others, true);
         assert_eq!(shown.len(), 3);
+        assert_eq!(shown[0], "hazard of the merge: number 0");
         assert!(shown[2].starts_with("30 more warnings"), "{shown:?}");
         let hazards = warnings(30, RESOLVE_HAZARD);
         assert_eq!(list_fitting_warnings(&hazards, &others, true).len(), 30);

@@ -294,7 +294,9 @@ impl Engine {
         let is_lossy = loss.is_some_and(|it| *it != LostWrites::kept());
         let end = operation.announce_rollback(&self.state(), is_lossy);
         consequences.push(end.to_owned());
-        consequences.extend(previous_release::note_later_values(&self.observing_context()).await);
+        let later = previous_release::note_later_values(&self.observing_context()).await;
+        // A terminal has that note just above the question.
+        consequences.extend(later.filter(|_| !self.operator.can_wait()));
         let timings = fact::<Timings>(&self.state()).filter(|_| !is_down);
         if let Some(timings) = timings.filter(|_| loss.is_some() || self.state().is_in_outage()) {
             let kept = loss.filter(|_| !is_lossy);

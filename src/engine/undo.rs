@@ -109,7 +109,7 @@ impl Engine {
     pub(super) async fn undo_action(&self, action: &StepAction) -> Result<String> {
         let started = Instant::now();
         let ctx = self.context(action);
-        let lead = if action.kind == VERIFY_KEYS {
+        let lead = if [VERIFY_KEYS, KEEP_WRITES].contains(&action.kind) {
             ""
         } else {
             "undo: "

@@ -37,7 +37,10 @@ pub struct Holder {
 fn user() -> String {
     let name = std::env::var("USER").ok();
     name.filter(|name| !name.is_empty())
-        .unwrap_or_else(|| rustix::process::getuid().as_raw().to_string())
+        .unwrap_or_else(|| match rustix::process::getuid() {
+            id if id.is_root() => "root".to_owned(),
+            id => id.as_raw().to_string(),
+        })
 }
 
 fn host() -> String {

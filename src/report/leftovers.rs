@@ -12,8 +12,8 @@ use crate::context::{
     SyncedClients, TestedAddresses, UnkeptRevision, VerifiedBackups, VerifiedKeys, fact,
 };
 use crate::event::{KEPT, RolledBack, TASK};
-use crate::journal::State;
-use crate::model::{ActionStatus, Mode};
+use crate::journal::{RETURN_TO_SOURCE, State};
+use crate::model::{ActionStatus, Mode, quote};
 use crate::operation;
 use crate::platform::host::find_changed_file;
 use crate::runbook::{Loaded, ManualStep, Step};
@@ -59,7 +59,14 @@ pub(super) fn list_leftovers(state: &State, journal: &Path) -> Vec<String> {
         // It removes its servers with their data.
         return Vec::new();
     }
-    let mut leftovers: Vec<String> = state.undo_summaries().iter().unique().cloned().collect();
+    // Git is undone last, and its task comes before those that need the merge.
+    let mut leftovers: Vec<String> = state
+        .undo_summaries()
+        .iter()
+        .rev()
+        .unique()
+        .cloned()
+        .collect();
     let has_landed = leftovers.join("").contains("manage the release again");
     leftovers.retain(|it| it.starts_with("to do: ") && !(has_landed && it.contains("baoctl land")));
     let operation = operation::of_run(state);
@@ -118,6 +125,16 @@ pub(super) fn list_leftovers(state: &State, journal: &Path) -> Vec<String> {
     leftovers
 }
 
+/// Returns the result of the run's commit to Git, if it had a repository.
+pub(super) fn find_commit(state: &State) -> Option<&str> {
+    let mut results = state.results_of("write-repository");
+    Some(
+        &results
+            .find(|it| it.status != ActionStatus::NotApplicable)?
+            .summary,
+    )
+}
+
 /// Lists the leftovers and manual steps of a run that was not rolled back.
 fn list_migration_leftovers(state: &State, platform: &str) -> Vec<String> {
     // Manual steps from before the outage are done.
@@ -132,25 +149,25 @@ fn list_migration_leftovers(state: &State, platform: &str) -> Vec<String> {
     let runbook = state.runbook().and_then(|it| Loaded::recorded(it).ok());
     let steps = runbook.iter().flat_map(|it| &it.runbook.steps);
     let manual = steps.filter(is_after_outage).flat_map(|it| &it.manual);
-    let mut results = state.results_of("write-repository");
-    let committed = results.find(|it| it.status != ActionStatus::NotApplicable);
+    let committed = find_commit(state);
     let mut leftovers: Vec<String> = manual
         .filter(|it| **it != ManualStep::UpdateGit || committed.is_none())
         .filter_map(|step| step.instruction(platform))
         .map(|instruction| format!("to do: {instruction}"))
         .collect();
-    let branch = committed.filter(|it| it.summary != IN_REPOSITORY);
-    leftovers.extend(branch.map(|it| format!("{TASK}the change in Git: {}", it.summary)));
+    let has_landed = state.results_of(RETURN_TO_SOURCE).next().is_some();
+    let branch = committed.filter(|it| *it != IN_REPOSITORY && !has_landed);
+    leftovers.extend(branch.map(|it| format!("{TASK}the change in Git: {it}")));
     let previous = fact(state).filter(|_| platform == "host");
     leftovers.extend(previous.as_ref().and_then(find_changed_file).map(|file| {
-        format!("to do: put the changed {file} into its source (Git, Ansible, a template): with the old file the server does not find its data")
+        format!("to do: put the changed {file} into its source (Git, Ansible, a template): with the old file the server does not find its data. Print it with `sudo cat {}`", quote(file))
     }));
     let downgrade = fact::<Source>(state).and_then(|it| it.downgrade);
     leftovers.extend(downgrade.map(|version| {
         format!("to do: the release now runs OpenBao {version}. Read `baoctl docs rescue` before you upgrade it again")
     }));
     leftovers.extend(fact::<UnkeptRevision>(state).and_then(|it| it.0));
-    let suspended: Option<SuspendedReconcilers> = fact(state);
+    let suspended: Option<SuspendedReconcilers> = fact(state).filter(|_| !has_landed);
     leftovers.extend(suspended.into_iter().flat_map(|it| it.reminders));
     if state.count_intents("back-up-volume") > 0 {
         let backup = "the backup of the volume by Velero or a VolumeSnapshot, named after the run: delete it yourself";

@@ -7,12 +7,14 @@ use jiff::Timestamp;
 
 use super::RunHistory;
 use super::leftovers::describe_cleanup;
+use super::leftovers::find_commit;
 use super::markdown::{code, escape, line, row, write_section};
 use crate::action::ActionSpec;
 use crate::context::{Checks, Fact};
 use crate::engine::{ExecutionPlan, Step, StepAction, describe_lost_writes};
 use crate::journal::{ActionId, CLEANUP, LAND, Mark, Record, State};
 use crate::model::{ActionStatus, Finding, Impact, StepStatus};
+use crate::runbook::ManualStep;
 use crate::ui::sink::format_time;
 use crate::ui::{text, theme};
 
@@ -154,6 +156,8 @@ impl Log {
         let header = run.state.header();
         let platform = header.map_or("", |header| &header.target.platform);
         let manual = plan.steps[index].manual.iter();
+        let manual =
+            manual.filter(|it| **it != ManualStep::UpdateGit || find_commit(run.state).is_none());
         for instruction in manual.filter_map(|it| it.instruction(platform)) {
             self.add_note(at, &format!("manual step: {instruction}"));
         }

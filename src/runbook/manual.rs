@@ -40,11 +40,11 @@ impl ManualStep {
             }
             Self::CheckClients => {
                 "check the clients outside the cluster, and those that have the server's address from a Secret. \
-                 This lists what baoctl has tested: `baoctl report`"
+                 This tests the Services: `baoctl check`"
             }
             Self::UpdateGit => {
-                "save the new values, or the next deployment brings the old storage back: `baoctl land` writes them to \
-                 Git, and `helm get values` prints them"
+                "save the new values, or the next deployment brings the old storage back. helm prints them with \
+                 `get values`. In your Git checkout, this commits them: `baoctl land`"
             }
         })
     }

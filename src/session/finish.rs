@@ -153,12 +153,12 @@ impl RunSession {
         if let Some(trial) =
             trial.filter(|it| will_estimate && !state.is_some_and(|state| it.is_done(state)))
         {
+            let end = engine.plan.actions().find(|it| it.inner.serves_clients());
+            let end = end.map_or_else(String::new, |it| format!(". It ends in step {}", it.step));
+            let step = &trial.step;
             notes.insert(
                 0,
-                format!(
-                    "step {} estimates the outage, before you are asked for it",
-                    trial.step
-                ),
+                format!("step {step} estimates the outage, before you are asked for it{end}"),
             );
         }
         let seconds = estimate.map(|estimate| estimate.seconds);

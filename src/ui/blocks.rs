@@ -163,7 +163,7 @@ fn format_action(step: &PlannedStep, action: &PlannedAction) -> Line {
 fn explain_impacts(used: &[Impact], theme: Theme) -> Text {
     let meanings = [
         (Impact::Read, "changes nothing"),
-        (Impact::Change, "does not interrupt clients"),
+        (Impact::Change, "starts no outage"),
         (Impact::Outage, "clients are not served"),
         (Impact::Once, "never repeated without a check"),
     ];

@@ -3,6 +3,7 @@
 use super::line::{Line, Text};
 use super::summary::{Page, SCREEN};
 use super::theme::{Role, describe_impact};
+use crate::check::is_for_consent;
 use crate::event::{Event, Plan, PlannedStep};
 use crate::model::{ActionStatus, CheckStatus, Impact, counted};
 
@@ -10,6 +11,8 @@ use crate::model::{ActionStatus, CheckStatus, Impact, counted};
 pub(super) struct PlannedChanges {
     steps: Vec<(PlannedStep, Vec<String>)>,
     warnings: usize,
+    /// The warnings that the consent would repeat.
+    hazards: usize,
     /// True if the action that is shown has listed a call.
     has_calls: bool,
 }
@@ -20,6 +23,7 @@ impl PlannedChanges {
         Self {
             steps: steps.collect(),
             warnings: 0,
+            hazards: 0,
             has_calls: false,
         }
     }
@@ -27,7 +31,11 @@ impl PlannedChanges {
     /// Notes an action that would run, or a warning.
     pub(super) fn observe(&mut self, event: &Event) {
         match event {
-            Event::Check(finding) if finding.status == CheckStatus::Warn => self.warnings += 1,
+            Event::Check(finding) if finding.status == CheckStatus::Warn => {
+                self.warnings += 1;
+                self.hazards += usize::from(is_for_consent(finding));
+            }
+            Event::ActionStarted { .. } => self.has_calls = false,
             Event::Calls { calls, .. } => self.has_calls = !calls.is_empty(),
             Event::ActionFinished {
                 step,
@@ -35,6 +43,7 @@ impl PlannedChanges {
                 status,
                 ..
             } => {
+                let known: Vec<String> = self.steps.iter().flat_map(|it| it.1.clone()).collect();
                 let Some((step, titles)) = self.steps.iter_mut().find(|it| it.0.id == *step) else {
                     return;
                 };
@@ -42,7 +51,8 @@ impl PlannedChanges {
                 if let Some(index) = step.actions.iter().position(|it| it.kind == *action) {
                     let action = step.actions.remove(index);
                     let changes = *status == ActionStatus::WouldRun && action.impact > Impact::Read;
-                    titles.extend((changes && self.has_calls).then_some(action.title));
+                    let is_new = !known.contains(&action.title);
+                    titles.extend((changes && self.has_calls && is_new).then_some(action.title));
                 }
             }
             _ => {}
@@ -81,6 +91,11 @@ impl PlannedChanges {
         }
         let above = match self.warnings {
             0 => "Each call stands above.".to_owned(),
+            count if self.hazards > 0 => format!(
+                "Each call and {} stand above, with {}.",
+                counted(count, "warning"),
+                counted(self.hazards, "hazard")
+            ),
             count => format!("Each call and {} stand above.", counted(count, "warning")),
         };
         lines.push(Line::for_terminal_only(

@@ -1,6 +1,6 @@
 //! Lines for people, which a terminal and a log show in their own ways.
 
-use textwrap::core::display_width;
+use textwrap::core::{Word, display_width};
 use textwrap::{Options, WordSeparator, WordSplitter};
 
 use super::output::Verbosity;
@@ -139,12 +139,28 @@ impl Line {
         // Neither a path nor `openbao-0` is broken.
         let options = Options::new(width.saturating_sub(indent))
             .break_words(false)
-            .word_separator(WordSeparator::AsciiSpace)
+            .word_separator(WordSeparator::Custom(split_words))
             .word_splitter(WordSplitter::NoHyphenation);
         let next = format!("\n{}", " ".repeat(indent));
         let lines = textwrap::wrap(&text, options).join(&next);
         Some(format!("{gap}{lead}{lines}"))
     }
+}
+
+/// Splits a line after its blanks. A command in backticks is one word, so that it can be copied.
+fn split_words(line: &str) -> Box<dyn Iterator<Item = Word<'_>> + '_> {
+    let (mut words, mut start, mut is_quoted) = (Vec::new(), 0, false);
+    for (at, character) in line.char_indices() {
+        if !is_quoted && character != ' ' && line[..at].ends_with(' ') {
+            words.push(Word::from(&line[start..at]));
+            start = at;
+        }
+        if character == '`' {
+            is_quoted = !is_quoted && line[at + 1..].contains('`');
+        }
+    }
+    words.push(Word::from(&line[start..]));
+    Box::new(words.into_iter())
 }
 
 /// Writes lines beside the run: a failure, an error or a question.
@@ -181,6 +197,19 @@ mod tests {
         assert_eq!(
             format(&line.unwrapped(), 30),
             "  + 1.2 s  Copy the data of openbao-0 and compare it"
+        );
+    }
+
+    #[test]
+    fn command_in_backticks_stays_on_one_line() {
+        let wrap = |text| format(&Line::for_terminal_only("", text), 14);
+        assert_eq!(
+            wrap("run `kubectl patch pv a`, é `b c`"),
+            "run\n`kubectl patch pv a`,\né `b c`"
+        );
+        assert_eq!(
+            wrap("a single ` is no command"),
+            "a single ` is\nno command"
         );
     }
 

@@ -15,7 +15,7 @@ use super::sink::{Clock, format_time};
 use super::summary::{Page, format_brief_summary};
 use super::text;
 use super::theme::{self, Role, Theme};
-use crate::event::{Event, Level, Plan, Summary};
+use crate::event::{Event, Level, Plan, Summary, TASK};
 use crate::model::counted;
 use crate::model::{ActionStatus, CheckStatus, Finding, Mode, StepStatus};
 
@@ -323,6 +323,13 @@ impl Renderer {
                 let index = self.running.iter().position(|running| running.id == id);
                 // Dropping it removes its bar.
                 let title = index.map_or(action.clone(), |index| self.running.remove(index).title);
+                // The last screen lists the tasks.
+                let is_task = self.page().is_some() && summary.starts_with(TASK);
+                let summary = if is_task {
+                    "see the tasks at the end"
+                } else {
+                    summary
+                };
                 let line = finished_action(&id, title, (*status, *seconds), summary, theme);
                 vec![match status {
                     ActionStatus::NotApplicable => line.at_verbosity(Verbosity::Verbose),

@@ -54,7 +54,7 @@ impl Stall {
             waiting => format!(", still waiting: {waiting}"),
         };
         Some(format!(
-            "no progress for {} s{waiting}. Run `baoctl status` in another terminal, and read the server's log.",
+            "no progress for {} s{waiting}. If it waits for a server, read its log and run `baoctl status` in another terminal.",
             patience.as_secs()
         ))
     }

@@ -13,7 +13,15 @@ pub(super) const SCREEN: usize = 23;
 /// The parts of an outage that are named.
 const LONG_PARTS: usize = 4;
 /// The programs whose commands a task may name.
-const PROGRAMS: [&str; 6] = ["baoctl", "kubectl", "helm", "flux", "systemctl", "sudo"];
+const PROGRAMS: [&str; 7] = [
+    "baoctl",
+    "git",
+    "kubectl",
+    "helm",
+    "flux",
+    "systemctl",
+    "sudo",
+];
 /// After these words, a command says when a task is due, and does not do it.
 const TIMES: [&str; 4] = ["until ", "before ", "after ", "next "];
 
@@ -101,7 +109,9 @@ fn list_advice(leftovers: &[String]) -> Vec<&str> {
 pub(super) fn format_leftovers(leftovers: &[String], page: Page<'_>) -> Vec<Line> {
     let is_remark = |it: &&String| ![TASK, KEPT, ADVICE].iter().any(|mark| it.starts_with(mark));
     let remarks = leftovers.iter().filter(is_remark);
-    let mut lines = format_rows(remarks.map(|it| ("note", it.into())));
+    let mut lines: Vec<Line> = remarks
+        .flat_map(|it| format_rows([("note", it.into())]))
+        .collect();
     let tasks = leftovers.iter().filter_map(|it| it.strip_prefix(TASK));
     for (number, task) in (1..).zip(tasks) {
         if number == 1 {
@@ -165,6 +175,11 @@ mod tests {
                 "move until `baoctl cleanup`",
                 "move until `baoctl cleanup`",
                 None,
+            ),
+            (
+                "merge it before `baoctl land`. Read it with `git show b`",
+                "merge it before `baoctl land`. Read it with",
+                Some("git show b".to_owned()),
             ),
             ("hand out `keys.json`", "hand out `keys.json`", None),
         ] {

@@ -368,6 +368,13 @@ pub fn argo_cd_follows_a_migration_an_upgrade_and_a_rollback() -> Figures {
         left.contains("in Git: branch") && !left.contains("save the new values"),
         "{left}"
     );
+    let root = platform.root().display().to_string();
+    let tasks = [
+        format!("`git -C {root} show baoctl/"),
+        format!("resume it: `baoctl land --repo {root}`"),
+    ];
+    let [review, land] = tasks.map(|it| left.find(&it).unwrap_or_else(|| panic!("{left}")));
+    assert!(review < land, "{left}");
     let resumed = "was resumed during the run";
     assert!(!migrated.text.contains(resumed), "{}", migrated.text);
     assert_eq!(policies(), off);
@@ -380,6 +387,11 @@ pub fn argo_cd_follows_a_migration_an_upgrade_and_a_rollback() -> Figures {
     });
     assert_eq!(policies(), on);
     expect_healing(release, || {});
+    let report = release.run(&["report"]).expect(0).text;
+    assert!(
+        !report.contains("stays suspended") && !report.contains("save the new values"),
+        "{report}"
+    );
 
     platform.run(release, &["upgrade", "--to=2.7.2"], |_| {});
     let said = release.run(&["scale", "--voters=5"]).expect(5).text;

@@ -165,6 +165,7 @@ fn wrong_share_and_escape_change_nothing() {
     );
     let at = session.reply(at, "[y/N]", "y");
     let at = session.expect(at, "error: ");
+    let at = session.expect(at, "mistyped");
     session.expect(at, "next:");
     assert_ne!(session.end(), 0);
     let said = session.transcript();
@@ -228,6 +229,7 @@ fn nine_steps_with_typed_keys_are_resumed_and_each_screen_fits() {
     ] {
         assert!(plan.contains(&format!("  {word}")), "no {word} in\n{plan}");
     }
+    assert!(plan.contains("It ends in step restore"), "{plan}");
     let consent = first.assert_fits("? switch", "Type local to confirm");
     assert!(
         consent.contains("warning of release-reads") && consent.contains("of the checks"),

@@ -234,7 +234,7 @@ fn log_has_a_time_and_a_topic_in_each_line() {
     12:00:00 plan 3/4 apply: rollback: at any time: `baoctl rollback` starts the untouched file storage again
     12:00:00 plan 4/4 init (once): Initialise openbao-0 once
     12:00:00 plan 4/4 init: rollback: until the first write on raft
-    12:00:00 plan: change: does not interrupt clients - outage: clients are not served - once: never repeated without a check
+    12:00:00 plan: change: starts no outage - outage: clients are not served - once: never repeated without a check
     12:00:00 plan: Estimated outage: about 1 min 35 s
     12:00:00 plan: migrate-raft-fast.yaml restores before the followers join: the same actions, an outage that is about 40 s shorter
     12:00:00 step 3/9 apply (outage): Move to raft

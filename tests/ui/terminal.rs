@@ -310,7 +310,7 @@ fn closed_view_says_that_the_run_continues_and_shows_no_failure() {
     session.expect("the run continues while you choose");
     session.type_in("d");
     let (screen, _) = session.end();
-    let closed = "view closed, the run continues: `baoctl attach";
+    let closed = "view closed, the run continues:\n    `baoctl attach";
     assert!(screen.contains(closed), "{screen}");
     assert!(!screen.contains("✗"), "{screen}");
 }

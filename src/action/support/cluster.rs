@@ -183,7 +183,13 @@ pub async fn start_members(ctx: &Context, members: &[String], armed: &Armed) -> 
                 ctx.platform.restart_server(member, armed).await?;
             }
         } else if !one_by_one {
-            ctx.note(Level::Info, format!("{member} is down: starting it"));
+            // A new pod is down until its controller has started it.
+            let level = if ctx.platform.has_controller() {
+                Level::Detail
+            } else {
+                Level::Info
+            };
+            ctx.note(level, format!("{member} is down: starting it"));
             ctx.platform.start_server(member, armed).await?;
         }
     }

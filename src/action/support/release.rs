@@ -1,11 +1,15 @@
 //! The release: its switch to Raft, and the automation that may change it.
 
+use std::path::Path;
+
 use itertools::Itertools;
 
 use super::closed_services::close_services;
 use crate::action::prelude::*;
 use crate::context::ADD_MEMBERS;
+use crate::gitops::{Branch, Change};
 use crate::journal::ActionState;
+use crate::model::quote;
 use crate::platform::{Automation, ClientService, PreviousRelease, RaftSwitch, ReleaseChange};
 
 /// Returns the change that switches the release to Raft.
@@ -105,10 +109,24 @@ pub fn describe_routes(services: &[ClientService], member: Option<String>) -> St
     format!("these Services send clients {to}: {names}")
 }
 
-/// Says what follows the commit to a branch, after the name of that.
-pub(crate) fn describe_merge(root: &std::path::Path) -> String {
-    let root = crate::model::quote(&root.to_string_lossy());
-    format!("; merge it and pull, then run `baoctl land --repo {root}`")
+/// Adds to the `result` of a commit what to do with its branch.
+pub(crate) fn describe_merge(
+    result: &str,
+    root: &Path,
+    change: &Change,
+    branch: &Branch,
+) -> String {
+    let verdict = change.add_verdict(result, "; merge it and pull");
+    let (root, branch) = (quote(&root.to_string_lossy()), quote(&branch.name));
+    format!("{verdict}, before `baoctl land`. Read it with `git -C {root} show {branch}`")
+}
+
+/// Names the command that resumes Flux or Argo CD, at the end of a sentence.
+pub(crate) fn describe_landing(ctx: &Context) -> String {
+    match &ctx.repository {
+        Some(it) => format!("`baoctl land --repo {}`", quote(&it.path.to_string_lossy())),
+        None => "in your checkout, run `baoctl land`".to_owned(),
+    }
 }
 
 /// Joins the names of automation for a message.
@@ -135,8 +153,12 @@ pub async fn keep_reconcilers_suspended(ctx: &Context, armed: &Armed) -> Result<
     let mut resumed = ctx.platform.find_automation().await?;
     resumed.retain(|it| it.reconciles && it.suspended.is_none());
     for it in &resumed {
-        let message = format!("{it} was resumed during the run; suspending it again");
-        ctx.note(Level::Warn, message);
+        if ctx.state.has_started_landing() {
+            ctx.note(Level::Info, format!("suspending {it} again"));
+        } else {
+            let message = format!("{it} was resumed during the run; suspending it again");
+            ctx.note(Level::Warn, message);
+        }
         ctx.platform.toggle(it, armed).await?;
     }
     Ok(())

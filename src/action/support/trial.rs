@@ -212,10 +212,24 @@ async fn restore_with_shares(
     let what = "the scratch node to seal itself after the restore";
     await_status(ctx, node, what, Duration::from_mins(2), |it| it.sealed).await?;
     timings.restore = watch.lap();
-    unseal_node(ctx, node, old, armed).await?;
+    let unsealed = unseal_node(ctx, node, old, armed).await;
+    unsealed.map_err(|it| explain_wrong_key(ctx, it))?;
     await_scratch_leader(ctx, node).await?;
     timings.reopen = watch.lap();
     Ok(started)
+}
+
+/// Replaces the server's words on its cipher by what they mean for the operator.
+fn explain_wrong_key(ctx: &Context, error: Error) -> Error {
+    let Error::WrongKey { member, why } = error else {
+        return error;
+    };
+    ctx.note(Level::Detail, why);
+    let why = "these shares do not open a copy of your data. One is mistyped, of another server, or from before a rotation";
+    Error::WrongKey {
+        member,
+        why: why.to_owned(),
+    }
 }
 
 /// Starts a scratch node on the store of a snapshot, and waits until it leads.

@@ -35,6 +35,7 @@ pub(super) async fn ask_release(flags: &TargetArgs, context: &str) -> Result<()>
         let why = format!("{place} has no release of OpenBao{named}; nothing was changed");
         return Exit::Usage.refuse(why, format!("{kubectl} get statefulsets {scope}"));
     }
+    releases.sort_by_key(|it| it.storage.as_deref() == Some("raft"));
     let name = |it: &ListedRelease| format!("{}/{}", it.namespace, it.name);
     let width = releases.iter().map(|it| name(it).len()).max().unwrap_or(0);
     let choices = releases

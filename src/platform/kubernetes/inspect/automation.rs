@@ -88,7 +88,7 @@ pub(crate) async fn check_automation(platform: &KubernetesPlatform) -> Result<Fi
     } else {
         warn(
             format!("active automation: {acting}"),
-            "nothing to do: the run suspends it before the outage, and resumes CronJobs and Jobs at the end",
+            "the run suspends it, and resumes Jobs at its end. Flux and Argo CD wait for `baoctl land`",
         )
     })
 }

@@ -86,6 +86,19 @@ fn check_lifetime(left: SignedDuration) -> Finding {
     }
 }
 
+/// Warns of followers whose volumes the run cannot bind while clients are served.
+pub(crate) async fn check_followers(
+    platform: &KubernetesPlatform,
+    set: &StatefulSet,
+) -> Result<Vec<Finding>> {
+    let late = platform.list_late_followers(set).await?.join(", ");
+    let why = format!(
+        "the volumes of {late} are bound only at their start, as their nodes depend on the other members"
+    );
+    let hint = "the estimate lacks that time. With `--runbook migrate-raft-direct`, clients wait for no follower";
+    Ok(Vec::from_iter((!late.is_empty()).then(|| warn(why, hint))))
+}
+
 /// Checks that the source's volume outlives its PVC; `None` without permission to read it.
 pub(crate) async fn check_reclaim_policy(platform: &KubernetesPlatform) -> Option<Finding> {
     let pvc = platform.volumes.pvc(&platform.layout.member(0));
@@ -95,15 +108,16 @@ pub(crate) async fn check_reclaim_policy(platform: &KubernetesPlatform) -> Optio
     let doing = format!("reading volume {volume}");
     let found = call(doing, volumes.get(&volume)).await.ok()?;
     let policy = found.spec?.persistent_volume_reclaim_policy;
-    Some(reclaim_finding(&volume, policy.as_deref()))
+    let kubectl = platform.cluster.kubectl();
+    Some(reclaim_finding(&kubectl, &volume, policy.as_deref()))
 }
 
-fn reclaim_finding(volume: &str, policy: Option<&str>) -> Finding {
+fn reclaim_finding(kubectl: &str, volume: &str, policy: Option<&str>) -> Finding {
     if policy == Some("Delete") {
         return warn(
             format!("volume {volume} is deleted with its PVC"),
             format!(
-                r#"baoctl deletes no PVC; to protect the volume from others: kubectl patch pv {volume} -p '{{"spec":{{"persistentVolumeReclaimPolicy":"Retain"}}}}'"#
+                r#"baoctl deletes no PVC; to protect the volume from others: `{kubectl} patch pv {volume} -p '{{"spec":{{"persistentVolumeReclaimPolicy":"Retain"}}}}'`"#
             ),
         );
     }
@@ -381,11 +395,11 @@ mod tests {
     #[test]
     fn volume_that_is_deleted_with_its_pvc_is_a_warning() {
         assert_eq!(
-            reclaim_finding("pv", Some("Delete")).status,
+            reclaim_finding("kubectl", "pv", Some("Delete")).status,
             CheckStatus::Warn
         );
         assert_eq!(
-            reclaim_finding("pv", Some("Retain")).status,
+            reclaim_finding("kubectl", "pv", Some("Retain")).status,
             CheckStatus::Pass
         );
     }

@@ -16,8 +16,8 @@ use self::audit::check_audit_space;
 use self::automation::{check_automation, check_backup_jobs, check_unseal_secret};
 use self::clients::check_clients;
 use self::cluster::{
-    check_admission, check_budgets, check_credentials, check_image, check_network, check_nodes,
-    check_reclaim_policy, check_services,
+    check_admission, check_budgets, check_credentials, check_followers, check_image, check_network,
+    check_nodes, check_reclaim_policy, check_services,
 };
 use self::permissions::check_permissions;
 pub(super) use self::template::has_unseal_script;
@@ -70,6 +70,7 @@ pub(crate) async fn inspect_release(
     let budgets = check_budgets(platform, &set).await;
     found.add_result("cluster-disruption-budget", budgets);
     found.add_result("cluster-nodes", check_nodes(platform, &set).await);
+    found.add_all("cluster-followers", check_followers(platform, &set).await);
     found.add_result("cluster-admission", check_admission(platform, &set).await);
     found.add("cluster-clients", clients);
     Ok(found.0)

@@ -35,9 +35,7 @@ impl KubernetesPlatform {
     ) -> Result<Option<String>> {
         self.layout.ordinal(member)?;
         let set = self.stateful_set().await?;
-        // A first member without a pod keeps no other off the node that has its volume.
-        let first = self.pod(&self.layout.member(0)).await?;
-        if has_topology_spread(&set) || first.is_none() {
+        if !self.can_place_followers(&set).await? {
             return Ok(None);
         }
         for pvc in pvcs_of(&set, member) {
@@ -48,6 +46,30 @@ impl KubernetesPlatform {
         }
         let pod = self.placeholder(&set, member).await?;
         self.volumes.run_helper(member, &pod).await.map(Some)
+    }
+
+    async fn can_place_followers(&self, set: &StatefulSet) -> Result<bool> {
+        // A first member without a pod keeps no other off the node that has its volume.
+        Ok(!has_topology_spread(set) && self.pod(&self.layout.member(0)).await?.is_some())
+    }
+
+    /// Lists the followers that get a volume only when they start.
+    pub(crate) async fn list_late_followers(&self, set: &StatefulSet) -> Result<Vec<String>> {
+        let mut late = Vec::new();
+        if self.can_place_followers(set).await? {
+            return Ok(late);
+        }
+        for member in (1..self.options.members).map(|it| self.layout.member(it)) {
+            for pvc in pvcs_of(set, &member) {
+                let found: Option<PersistentVolumeClaim> =
+                    self.cluster.find(&pvc.name_any()).await?;
+                if found.and_then(|it| it.spec?.volume_name).is_none() {
+                    late.push(member);
+                    break;
+                }
+            }
+        }
+        Ok(late)
     }
 
     /// Finds out by a dry run whether the namespace accepts a follower and a helper pod.
