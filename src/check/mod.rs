@@ -39,7 +39,6 @@ pub(crate) use data::TESTED_VERSION;
 pub use data::{NAMESPACE_RUNBOOK, NOT_MOVED};
 pub(crate) use health::{HealthCheck, has_moved};
 pub use other_release::{find_source_reconcilers, split_source_reconcilers};
-pub(crate) use repository::RESOLVE_HAZARD;
 pub use repository::{compare_unseal_key, wanted_release};
 pub(crate) use repository::{list_key_writers, plan_repository, wanted_update};
 pub use snapshot::find_existing_data;
@@ -256,8 +255,7 @@ pub fn add_missing_requirement(ctx: &Context, why: String, checked: &mut Checked
 
 /// True for a warning of a harm that follows from the consent: a question never leaves it out.
 pub(crate) fn is_for_consent(finding: &Finding) -> bool {
-    finding.hint == RESOLVE_HAZARD
-        || [reads::PLANNED, "keys-out", "host-seal-file"].contains(&&*finding.id)
+    finding.is_hazard() || [reads::PLANNED, "keys-out", "host-seal-file"].contains(&&*finding.id)
 }
 
 /// Counts passed checks and warnings, where none failed.

@@ -8,13 +8,11 @@ use crate::context::{
 };
 use crate::gitops::{self, GitPlan, Release, UnsealField, Update};
 use crate::journal::State;
+use crate::model::RESOLVE_HAZARD;
 use crate::platform::standbys::ConsistentReads;
 use crate::platform::{self, Automation, Platform, RaftSwitch, SealStage, SecretName};
 
 const HINT: &str = "correct that, or leave out --repo and run `baoctl land` afterwards";
-
-/// The hint of a hazard: without a change by hand, the merge may harm servers, data or clients.
-pub(crate) const RESOLVE_HAZARD: &str = "a hazard: resolve it by hand before you merge the change";
 
 /// Returns the release as the repository should have it.
 pub fn wanted_release(ctx: &Context, source: Option<&Source>) -> Release {

@@ -1,6 +1,6 @@
 //! The warnings of the checks in the question before an outage.
 
-use crate::check::{RESOLVE_HAZARD, is_for_consent};
+use crate::check::is_for_consent;
 use crate::model::{CheckStatus, Finding, counted};
 
 /// Lines of a screen of 100 by 24 for the consequences, and columns of each.
@@ -12,7 +12,7 @@ fn count_lines(consequence: &str) -> usize {
 }
 
 fn describe(finding: &Finding) -> String {
-    if finding.hint == RESOLVE_HAZARD {
+    if finding.is_hazard() {
         return format!("hazard of the merge: {}", finding.message);
     }
     format!("warning of {}: {}", finding.id, finding.message)
@@ -69,6 +69,7 @@ pub(super) fn list_fitting_warnings(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::model::RESOLVE_HAZARD;
 
     fn warnings(count: usize, hint: &str) -> Vec<Finding> {
         let warn = |it| Finding::warn("repository-change", format!("number {it}"), hint);

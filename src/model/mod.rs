@@ -1,4 +1,4 @@
-//! Plain data that several layers share. This layer imports nothing of this crate.
+//! Plain data and helpers that several layers share. This layer imports nothing of this crate.
 
 mod blocking;
 mod cluster_address;
@@ -12,6 +12,7 @@ pub(crate) use blocking::spawn_blocking;
 pub use cluster_address::ClusterAddress;
 pub(crate) use counted::counted;
 pub use meter::{Meter, SharedMeter, SilentMeter, Unit};
+pub(crate) use run::RESOLVE_HAZARD;
 pub use run::{
     ActionStatus, CheckStatus, Failure, Finding, Impact, Mode, ParityCounts, StepStatus,
 };

@@ -46,7 +46,15 @@ pub struct Finding {
     pub hint: String,
 }
 
+/// The hint of a hazard: without a change by hand, the merge may harm servers, data or clients.
+pub(crate) const RESOLVE_HAZARD: &str = "a hazard: resolve it by hand before you merge the change";
+
 impl Finding {
+    /// True if it must be resolved before a merge in Git.
+    pub(crate) fn is_hazard(&self) -> bool {
+        self.hint == RESOLVE_HAZARD
+    }
+
     /// A check that passed.
     pub fn pass(id: &str, message: impl Into<String>) -> Self {
         Self::new(id, CheckStatus::Pass, message.into(), String::new())

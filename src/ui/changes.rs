@@ -3,7 +3,6 @@
 use super::line::{Line, Text};
 use super::summary::{Page, SCREEN};
 use super::theme::{Role, describe_impact};
-use crate::check::is_for_consent;
 use crate::event::{Event, Plan, PlannedStep};
 use crate::model::{ActionStatus, CheckStatus, Impact, counted};
 
@@ -11,7 +10,7 @@ use crate::model::{ActionStatus, CheckStatus, Impact, counted};
 pub(super) struct PlannedChanges {
     steps: Vec<(PlannedStep, Vec<String>)>,
     warnings: usize,
-    /// The warnings that the consent would repeat.
+    /// The warnings that must be resolved before a merge.
     hazards: usize,
     /// True if the action that is shown has listed a call.
     has_calls: bool,
@@ -33,7 +32,7 @@ impl PlannedChanges {
         match event {
             Event::Check(finding) if finding.status == CheckStatus::Warn => {
                 self.warnings += 1;
-                self.hazards += usize::from(is_for_consent(finding));
+                self.hazards += usize::from(finding.is_hazard());
             }
             Event::ActionStarted { .. } => self.has_calls = false,
             Event::Calls { calls, .. } => self.has_calls = !calls.is_empty(),
