@@ -127,6 +127,15 @@ impl RunSession {
         ))
     }
 
+    /// Names the copies of runs on a lost first volume, once this command can no longer remove them.
+    pub(super) fn describe_remaining_copies(&self) -> Option<String> {
+        let is_followed = self.cleanup.all_since.is_some()
+            && self.chain.list_uncleaned().any(|it| it.id > self.run);
+        self.chain
+            .describe_foreign_copies()
+            .filter(|_| !is_followed)
+    }
+
     /// Names the other runs with leftovers, unless this command removes those too.
     pub(super) fn describe_other_leftovers(&self) -> Option<String> {
         let mut others = self.chain.list_uncleaned().filter(|it| it.id != self.run);

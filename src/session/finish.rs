@@ -199,7 +199,7 @@ impl RunSession {
             }
             RunOutcome::CleanedUp => {
                 self.read_state(|state| note(Level::Info, describe_cleanup(state)));
-                let foreign = self.chain.describe_foreign_copies();
+                let foreign = self.describe_remaining_copies();
                 for message in itertools::chain(self.describe_other_leftovers(), foreign) {
                     note(Level::Info, message);
                 }
