@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use itertools::Itertools;
 use jiff::Timestamp;
 use k8s_openapi::{ClusterResourceScope, NamespaceResourceScope};
@@ -219,33 +220,33 @@ fn find_proxy(file: &Kubeconfig, cluster: &str) -> Option<String> {
 }
 
 /// Makes one call to the API within 20 s. `doing` names it in errors: `reading Pod openbao-0`.
-pub fn call<T>(
+pub fn call<'a, T: 'a>(
     doing: impl AsRef<str>,
-    future: impl Future<Output = kube::Result<T>>,
-) -> impl Future<Output = Result<T>> {
+    future: impl Future<Output = kube::Result<T>> + Send + 'a,
+) -> BoxFuture<'a, Result<T>> {
     call_within(doing.as_ref(), DEADLINE, future)
 }
 
 /// Makes one call that changes the cluster, which only an armed action may.
-pub fn change<T>(
+pub fn change<'a, T: 'a>(
     _: &Armed,
     doing: impl AsRef<str>,
-    future: impl Future<Output = kube::Result<T>>,
-) -> impl Future<Output = Result<T>> {
+    future: impl Future<Output = kube::Result<T>> + Send + 'a,
+) -> BoxFuture<'a, Result<T>> {
     call(doing, future)
 }
 
 /// Makes one call to the API with a deadline of its own.
-pub(crate) fn call_within<T, F: Future<Output = kube::Result<T>>>(
+pub(crate) fn call_within<'a, T: 'a>(
     doing: &str,
     deadline: Duration,
-    future: F,
-) -> impl Future<Output = Result<T>> + use<T, F> {
-    // The client's futures are large. Without the box each caller would be as large as all of its
-    // calls.
-    let answer = tokio::time::timeout(deadline, Box::pin(future));
+    future: impl Future<Output = kube::Result<T>> + Send + 'a,
+) -> BoxFuture<'a, Result<T>> {
+    // The client's futures are large, and the compiler would go through them for each caller.
+    let future: BoxFuture<'a, _> = Box::pin(future);
+    let answer = tokio::time::timeout(deadline, future);
     let doing = doing.to_owned();
-    async move {
+    Box::pin(async move {
         if let Ok(answer) = answer.await {
             return answer.map_err(|error| api_error(&doing, &error));
         }
@@ -254,7 +255,7 @@ pub(crate) fn call_within<T, F: Future<Output = kube::Result<T>>>(
             "the API server did not answer within {seconds} s; check `kubectl get --raw /readyz`"
         );
         Err(Error::Cluster { doing, why, status })
-    }
+    })
 }
 
 /// Turns an error with one of these HTTP statuses into `None`.
@@ -351,7 +352,7 @@ fn explain_status(code: u16, message: &str, reason: &str) -> String {
 /// Finds the missing permission in the API server's message.
 ///
 /// It returns `verb` `resources` of group in namespace n.
-fn missing_permission(message: &str) -> Option<String> {
+pub(crate) fn missing_permission(message: &str) -> Option<String> {
     let rest = message.split_once(" cannot ")?.1;
     let (verb, rest) = rest.split_once(" resource \"")?;
     let (resource, rest) = rest.split_once('"')?;

@@ -21,9 +21,9 @@ use crate::platform::{Result, bail, ensure, refused};
 pub(crate) const DELETE_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// A value that the client can send and receive.
-pub trait Payload: Clone + Debug + Serialize + DeserializeOwned {}
+pub trait Payload: Clone + Debug + Serialize + DeserializeOwned + Send + Sync {}
 
-impl<K: Clone + Debug + Serialize + DeserializeOwned> Payload for K {}
+impl<K: Clone + Debug + Serialize + DeserializeOwned + Send + Sync> Payload for K {}
 
 /// An object in a namespace.
 pub trait Object: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Payload {}
