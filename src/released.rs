@@ -1,18 +1,18 @@
 //! Methods of released versions that only their users call. The crate asks the operation instead.
 
-use crate::context::{ChildNamespaces, Context, DataOrigin};
+use crate::context::{ChildNamespaces, Context, DataOrigin, internal};
 use crate::engine::ExecutionPlan;
 use crate::operation;
 
 impl Context {
     /// True if no server served the source's data when the run started.
     pub fn was_source_down(&self) -> bool {
-        self.origin() == DataOrigin::StoppedServer
+        internal::Context::from(self).origin() == DataOrigin::StoppedServer
     }
 
     /// True if no member of the target is the source: its members hold no data before the run.
     pub fn is_source_apart(&self) -> bool {
-        self.origin().is_apart()
+        internal::Context::from(self).origin().is_apart()
     }
 }
 

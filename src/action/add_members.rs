@@ -40,7 +40,7 @@ async fn find_leader(ctx: &Context, keys: &Keys, armed: &Armed) -> Result<String
 ///
 /// Each removal needs a majority of the voters, so no server may stop before it.
 async fn remove_peers(ctx: &Context, members: &[String], armed: &Armed) -> Result<()> {
-    let keys = Keys::find_old(ctx).await?;
+    let keys = Keys::of_source(ctx).await?;
     let is_new = |peer: &RaftServer| members.iter().any(|member| peer.is_of(member));
     let remove = async || {
         let leader = ctx.node(&find_leader(ctx, &keys, armed).await?)?;
@@ -100,7 +100,7 @@ impl Action for AddMembers {
     async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
         let (new, before) = (new_members(ctx)?, ctx.fact::<PreviousRelease>()?);
         keep_reconcilers_suspended(ctx, &armed).await?;
-        let keys = Keys::find_old(ctx).await?;
+        let keys = Keys::of_source(ctx).await?;
         let leader = ctx.node(&find_leader(ctx, &keys, &armed).await?)?;
         let remaining = find_remaining_members(ctx, leader.as_ref(), &keys.token, &new).await?;
         // The undo of `route-to-first` lets them reach all remaining members again.

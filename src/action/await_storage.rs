@@ -63,7 +63,7 @@ impl Action for AwaitStorage {
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
-        Observation::of_wait(self.observe_storage(ctx).await)
+        Observation::from_readiness(self.observe_storage(ctx).await)
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {

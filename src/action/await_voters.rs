@@ -44,7 +44,7 @@ impl Action for AwaitVoters {
         if self.needs_to_wait(ctx).await? {
             return Ok(Observation::Pending);
         }
-        Observation::of_wait(observe_voters(ctx, self.voters).await)
+        Observation::from_readiness(observe_voters(ctx, self.voters).await)
     }
 
     fn estimate(&self, estimate: &mut EstimateBuilder) {

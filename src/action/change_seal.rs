@@ -9,7 +9,8 @@ use super::support::settings::{
     apply_change, describe_change, describe_restarts, has_change, read_seal_of_data,
 };
 use crate::platform::config::SHAMIR;
-use crate::platform::{NewSeal, SealStage, ServerChange};
+use crate::platform::internal::ServerChange;
+use crate::platform::{NewSeal, SealStage};
 use crate::storage::barrier::SHAMIR_KEY;
 
 /// See [`super::ActionSpec::AddSeal`] and [`super::ActionSpec::SettleSeal`].
@@ -71,7 +72,7 @@ async fn find_seal_of_data(ctx: &Context, armed: &Armed) -> Result<String> {
 ///
 /// The members have `sys/raw` only at this stage.
 async fn repair_shamir_key(ctx: &Context, stage: SealStage, armed: &Armed) -> Result<()> {
-    let keys = Keys::find_old(ctx).await?;
+    let keys = Keys::of_source(ctx).await?;
     let snapshot = read_member(ctx, &await_spokesman(ctx).await?, &keys).await;
     let opened = match snapshot {
         // A standby whose leader is on another machine, which does the same.
@@ -157,7 +158,8 @@ impl Action for ChangeSeal {
         let old = ctx.fact::<CheckedCluster>()?.seal;
         let needed = ctx.fact::<Source>()?.threshold;
         ensure!(
-            Keys::find_old(ctx).await?.count_distinct_shares() >= needed as usize,
+            Keys::of_source(ctx).await?.count_distinct_shares() >= needed as usize,
+            Remedy::OtherKeys,
             "the rollback needs {needed} of the shares: give them with --keys-file or --ask-keys"
         );
         ensure!(

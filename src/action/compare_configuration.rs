@@ -40,7 +40,7 @@ impl Action for CompareConfiguration {
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
         let expected: Configuration = ctx.fact()?;
-        let old = Keys::find_old(ctx).await?;
+        let old = Keys::of_source(ctx).await?;
         start_cluster(ctx, &old, &armed).await?;
         let (mut members, mut differences, mut new) = (Vec::new(), Vec::new(), BTreeSet::new());
         let has_children = !expected.namespaces.is_empty();

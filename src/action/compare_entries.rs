@@ -88,7 +88,7 @@ impl Action for CompareEntries {
         } else {
             Some(ensure_sealed_copy(ctx).await?.entries)
         };
-        let old = Keys::find_old(ctx).await?;
+        let old = Keys::of_source(ctx).await?;
         let members = ctx.platform.members();
         start_and_unseal(ctx, &members, &old, &armed).await?;
         restart_twice_unsealed(ctx, &old, &armed).await?;

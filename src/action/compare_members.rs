@@ -41,7 +41,7 @@ impl Action for CompareMembers {
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
-        let (first, token) = (ctx.first()?, Keys::find_old(ctx).await?.token);
+        let (first, token) = (ctx.first()?, Keys::of_source(ctx).await?.token);
         let (node, cluster) = (ctx.node(&first)?, ctx.cluster()?.connect()?);
         advance_index(&cluster, &token, &armed).await?;
         let before = StoreDigests::read(ctx, &cluster, &token).await?;

@@ -1,11 +1,14 @@
 //! The interface between an action and the engine.
 
+pub(super) mod released;
+
 use std::collections::BTreeMap;
 
 use async_trait::async_trait;
 use serde_json::Value;
 
-use crate::context::{Context, EstimateBuilder, Fact, Readiness, Result};
+use crate::context::internal::{Context, Result};
+use crate::context::{EstimateBuilder, Fact, Readiness};
 use crate::event::Confirmation;
 use crate::journal::Armed;
 
@@ -27,14 +30,13 @@ pub(super) use calls;
 /// The engine observes, asks for a confirmation, records the intent, applies, observes again and
 /// records the result. A resumed run starts with [`Action::observe`], never with an earlier plan.
 #[async_trait]
-pub trait Action: Send + Sync {
+pub(crate) trait Action: Send + Sync {
     /// Returns true if the action applies to this platform.
     fn applies(&self, _: &Context) -> bool {
         true
     }
 
     /// True if the run has found that clients are served throughout, whatever its impact allows.
-    #[doc(hidden)]
     fn keeps_clients_served(&self, _: &Context) -> bool {
         false
     }
@@ -85,7 +87,6 @@ pub trait Action: Send + Sync {
     }
 
     /// Returns that for this run: a server that unseals itself serves as soon as it starts.
-    #[doc(hidden)]
     fn serves_clients_in(&self, _: &Context) -> bool {
         self.serves_clients()
     }
@@ -99,13 +100,11 @@ pub trait Action: Send + Sync {
     }
 
     /// Says what it means for clients, a line each, if that is not the outage of a migration.
-    #[doc(hidden)]
     fn describe_consequences(&self, _: &Context) -> Vec<String> {
         Vec::new()
     }
 
     /// Refuses a rollback that cannot undo it. Returns why the undo loses writes of clients, if it does.
-    #[doc(hidden)]
     async fn check_undo(&self, _: &Context) -> Result<Option<String>> {
         Ok(None)
     }
@@ -152,7 +151,7 @@ impl Observation {
 
     /// Returns `Done` if the awaited condition holds, else `Pending`. A transient failure counts as
     /// pending.
-    pub fn of_wait(observed: Result<Readiness<Evidence>>) -> Result<Self> {
+    pub(crate) fn from_readiness(observed: Result<Readiness<Evidence>>) -> Result<Self> {
         match observed {
             Ok(Readiness::Ready(evidence)) => Ok(Self::Done(evidence)),
             Ok(Readiness::NotYet(_)) => Ok(Self::Pending),

@@ -4,9 +4,9 @@ use super::prelude::*;
 use super::support::data_keys::is_keyring_resave;
 use super::support::run_files::SealedCopyFiles;
 use super::support::sealed_copy::{can_old_keys_open, changed_entries, make_sealed_copy};
-use super::support::source::{ROLLBACK_HINT, check_source_is_sealed, read_manifest};
+use super::support::source::{check_source_is_sealed, read_manifest};
 use super::support::trial::{TrialData, raft_tls_of, run_trial_restore};
-use crate::context::migration_lock::find_own_lock;
+use crate::context::own_lock::find_own_lock;
 use crate::storage::SourceState;
 
 /// See [`super::ActionSpec::CopySealedData`].
@@ -68,7 +68,7 @@ impl Action for CopySealedData {
             let second = read_manifest(ctx, SourceState::Sealed).await?;
             ensure!(
                 Some(second.sha256()) == copied.manifest_digest,
-                "two copies of the storage differ: stop what writes to it, then resume. {ROLLBACK_HINT}"
+                "two copies of the storage differ: stop what writes to it, then resume"
             );
         }
         let trial: TrialResult = ctx.fact()?;
@@ -120,9 +120,10 @@ async fn repeat_trial_restore(
     };
     let repeated = run_trial_restore(ctx, data, raft_tls, Timings::default(), armed).await;
     let repeated = repeated.map_err(|error| {
-        Error::refused(format!(
-            "the trial restore of the sealed copy failed: {error}. {ROLLBACK_HINT}"
-        ))
+        Error::with_remedy(
+            Remedy::RollBack,
+            format!("the trial restore of the sealed copy failed: {error}"),
+        )
     })?;
     Ok(TrialResult {
         seal_material: repeated.result.seal_material,

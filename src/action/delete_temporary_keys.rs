@@ -135,7 +135,7 @@ async fn explain_missing_key(ctx: &Context) -> Result<String> {
              baoctl keeps its copy of the new key. If you rotated the shares, run the same \
              command with --keys-file FILE (the new shares and a token). If not, write the new \
              key into the Secret";
-        return Ok(why.to_owned());
+        return Err(Error::conflict(Remedy::OtherKeys, why));
     };
     Ok(format!(
         "the unseal Secret {found} and lacks the new key. baoctl keeps its copy. Write the new \

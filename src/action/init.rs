@@ -76,7 +76,7 @@ impl Action for Init {
         if ctx.platform.instance(&first).await?.is_none() {
             return Ok(Observation::Pending);
         }
-        let has_keys = Keys::find_temporary(ctx).await?.is_some();
+        let has_keys = Keys::of_temporary_cluster(ctx).await?.is_some();
         let has_tried = ctx.earlier_intents() > 0;
         let status = if has_tried && !has_keys && ctx.is_temporary_cluster() {
             // Without the Kubernetes API it cannot label its pod, and hangs for minutes.

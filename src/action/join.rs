@@ -103,7 +103,7 @@ impl Action for Join {
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
-        Observation::of_wait(observe_followers(ctx, &ctx.followers()).await)
+        Observation::from_readiness(observe_followers(ctx, &ctx.followers()).await)
     }
 
     fn estimate(&self, estimate: &mut EstimateBuilder) {

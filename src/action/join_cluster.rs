@@ -18,7 +18,7 @@ pub struct JoinCluster;
 /// Returns this server as the cluster knows it; `None` if it is no member.
 async fn find_member(ctx: &Context) -> Result<Option<RaftServer>> {
     let own = ctx.fact::<JoiningServer>()?.node_id;
-    let token = Keys::find_old(ctx).await?.token;
+    let token = Keys::of_source(ctx).await?.token;
     let cluster = ctx.cluster()?.connect()?;
     let members = cluster.raft_configuration(&token).await?.servers;
     Ok(members.into_iter().find(|member| member.node_id == own))
@@ -36,7 +36,7 @@ async fn observe_member(ctx: &Context) -> Result<Readiness<Evidence>> {
     if status.sealed || status.cluster_id != Some(cluster_id) {
         return not_yet("it is sealed, or in no cluster");
     }
-    let token = Keys::find_old(ctx).await?.token;
+    let token = Keys::of_source(ctx).await?.token;
     let health = ctx.cluster()?.connect()?.autopilot_state(&token).await?;
     match find_member(ctx).await? {
         None => not_yet("the cluster does not know it"),
@@ -54,7 +54,7 @@ async fn observe_member(ctx: &Context) -> Result<Readiness<Evidence>> {
 /// Removes this server from the members of the cluster, if it is one.
 async fn remove_member(ctx: &Context, armed: &Armed) -> Result<()> {
     let id = ctx.fact::<JoiningServer>()?.node_id;
-    let token = Keys::find_old(ctx).await?.token;
+    let token = Keys::of_source(ctx).await?.token;
     let cluster = ctx.cluster()?.connect()?;
     if find_member(ctx).await?.is_none() {
         // A process that has just died may have removed it.
@@ -144,7 +144,7 @@ impl Action for JoinCluster {
         if ctx.platform.release().await?.storage != StorageKind::Raft {
             return Ok(Observation::Pending);
         }
-        Observation::of_wait(observe_member(ctx).await)
+        Observation::from_readiness(observe_member(ctx).await)
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
@@ -158,7 +158,7 @@ impl Action for JoinCluster {
             cluster.api,
             status.storage_type
         );
-        let keys = Keys::find_old(ctx).await?;
+        let keys = Keys::of_source(ctx).await?;
         apply_switch(ctx, &raft_switch(ctx), &armed).await?;
         // After an earlier attempt it may have the entries and not vote yet.
         let is_member = matches!(observe_member(ctx).await, Ok(Readiness::Ready(_)))

@@ -45,7 +45,7 @@ impl KeepWrites {
     /// Without `armed` it only converts the snapshot, on this machine.
     pub(crate) async fn run_trial(&self, ctx: &Context, armed: Option<&Armed>) -> Result<()> {
         let tried = async {
-            let (keys, path) = (Keys::find_old(ctx).await?, ctx.file(CLUSTER_SNAPSHOT));
+            let (keys, path) = (Keys::of_source(ctx).await?, ctx.file(CLUSTER_SNAPSHOT));
             ensure!(keys.has_token(), "there is no token: set BAO_TOKEN");
             let leader = await_active_member(ctx).await?;
             save_verified_snapshot(ctx, &leader, &keys.token, &path).await?;

@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use super::internal::{Action, ActionSpec};
 #[allow(clippy::wildcard_imports, reason = "the table names every action")]
 use super::*;
 use crate::model::{Impact, StorageKind};
@@ -26,8 +27,6 @@ pub(crate) enum Property {
     Unchecked,
     /// It finds out what the run has to do. If it fails, a new run follows, with other flags.
     Diagnosis,
-    /// It is newer than the released [`ActionSpec`], which cannot grow: `Part` holds its name.
-    Unlisted,
 }
 
 impl Property {
@@ -83,27 +82,23 @@ pub(crate) enum Rule {
 }
 
 /// A row of the table.
-struct ActionKind {
+pub(super) struct ActionKind {
     name: &'static str,
-    impact: Impact,
+    pub(super) impact: Impact,
     undo: UndoRole,
     /// One bit for each [`Property`].
     properties: u32,
 }
 
 impl ActionKind {
-    const fn has(&self, property: Property) -> bool {
+    pub(super) const fn has(&self, property: Property) -> bool {
         self.properties & (1 << property as u32) != 0
     }
 }
 
-const fn is_name(one: &str, other: &str) -> bool {
-    one.eq_ignore_ascii_case(other)
-}
-
-const fn find_row(name: &str) -> &'static ActionKind {
+pub(super) const fn find_row(name: &str) -> &'static ActionKind {
     let mut at = 0;
-    while !is_name(KINDS[at].name, name) {
+    while !KINDS[at].name.eq_ignore_ascii_case(name) {
         at += 1;
     }
     &KINDS[at]
@@ -112,7 +107,7 @@ const fn find_row(name: &str) -> &'static ActionKind {
 /// Makes [`KINDS`] and methods of [`ActionSpec`]. A variant without a row does not compile.
 macro_rules! kinds {
     (|$voters:ident| $(
-        $variant:ident $fields:tt $(by $part:ident)?: $name:expr, $impact:ident, $undo:ident, [$($property:ident),*]
+        $variant:ident $fields:tt: $name:expr, $impact:ident, $undo:ident, [$($property:ident),*]
             => $action:expr $(, $rule:ident $texts:tt $(if $applies:expr)?)*;
     )*) => {
         const KINDS: &[ActionKind] = &[$(ActionKind {
@@ -126,7 +121,7 @@ macro_rules! kinds {
             #[expect(unused_variables, reason = "few rows depend on a parameter")]
             const fn row(&self) -> &'static ActionKind {
                 match self {
-                    $(Self::$variant $fields $(if is_name($part.as_str(), $name))? => const { find_row($name) },)*
+                    $(Self::$variant $fields => const { find_row($name) },)*
                 }
             }
 
@@ -135,7 +130,7 @@ macro_rules! kinds {
             pub(crate) fn rules(&self) -> Vec<Rule> {
                 let mut rules = Vec::new();
                 match self.clone() {
-                    $(Self::$variant $fields $(if is_name(&$part, $name))? => {
+                    $(Self::$variant $fields => {
                         $($(if $applies)? { rules.push(Rule::$rule $texts); })*
                     })*
                 }
@@ -145,7 +140,7 @@ macro_rules! kinds {
             /// Builds the action with its parameters. `voters` is the number of its runbook.
             pub fn build(&self, $voters: u32) -> Box<dyn Action> {
                 match self.clone() {
-                    $(Self::$variant $fields $(if is_name(&$part, $name))? => Box::new($action),)*
+                    $(Self::$variant $fields => Box::new($action),)*
                 }
             }
         }
@@ -446,22 +441,22 @@ kinds! { |voters|
     Pause { question, skippable }: "pause", Read, Ordered, []
         => pause::Pause { question, skippable };
 
-    Part { part } by part: "examine-members", Change, Leftover, [Unlisted, Single, Harmless, Diagnosis]
+    ExamineMembers {}: "examine-members", Change, Leftover, [Single, Harmless, Diagnosis]
         => repair::Repair::Examine,
         Prerequisite("preflight", "the release must be on Raft");
 
-    Part { part } by part: "plan-repair", Read, Ordered, [Unlisted, Diagnosis]
+    PlanRepair {}: "plan-repair", Read, Ordered, [Diagnosis]
         => repair::Repair::Plan,
         Prerequisite("examine-members", "it needs the diagnosis");
 
-    Part { part } by part: "save-stores", Outage, Ordered, [Unlisted, Single] => repair::Repair::Save,
+    SaveStores {}: "save-stores", Outage, Ordered, [Single] => repair::Repair::Save,
         Prerequisite("plan-repair", "the consent shows the plan"),
         Prerequisite("suspend-automation", "a Job could initialise an empty member");
 
-    Part { part } by part: "recover-quorum", Outage, Ordered, [Unlisted] => repair::Repair::Recover,
+    RecoverQuorum {}: "recover-quorum", Outage, Ordered, [] => repair::Repair::Recover,
         Prerequisite("save-stores", "it needs the saved store");
 
-    Part { part } by part: "rejoin-members", Change, Ordered, [Unlisted] => repair::Repair::Rejoin,
+    RejoinMembers {}: "rejoin-members", Change, Ordered, [] => repair::Repair::Rejoin,
         Prerequisite("recover-quorum", "members need a leader to join");
 
     Part { part }: crate::earlier::PART, Read, Ordered, [] => pause::Part(part);
@@ -476,11 +471,7 @@ impl ActionSpec {
     /// The strongest effect that the action can have.
     pub const fn impact(&self) -> Impact {
         match self {
-            Self::Command { impact, .. } => match impact {
-                DeclaredImpact::Read => Impact::Read,
-                DeclaredImpact::Change => Impact::Change,
-                DeclaredImpact::Outage => Impact::Outage,
-            },
+            Self::Command { impact, .. } => impact.to_impact(),
             _ => self.row().impact,
         }
     }
@@ -511,10 +502,6 @@ mod tests {
     #[test]
     fn each_kind_has_the_name_that_runbooks_use() {
         for name in KINDS.iter().map(|it| it.name) {
-            if Property::Unlisted.is_of(name) {
-                assert_eq!(ActionSpec::Part { part: name.into() }.kind(), name);
-                continue;
-            }
             match serde_json::from_value::<ActionSpec>(serde_json::json!({name: {}})) {
                 Ok(action) => assert_eq!(action.kind(), name),
                 Err(error) => assert!(error.to_string().contains("missing field"), "{error}"),

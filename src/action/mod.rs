@@ -63,21 +63,30 @@ pub mod write_migration_lock;
 mod write_repository;
 mod write_store;
 
-pub use contract::{Action, Evidence, Observation, Outcome};
+pub use contract::released::Action;
+pub use contract::{Evidence, Observation, Outcome};
 pub(crate) use delete_temporary_keys::DeleteRetiredKeys;
 pub(crate) use keep_revisions::{KEEP_REVISIONS, KeepRevisions, RemoveKept};
 pub(crate) use keep_writes::KeepWrites;
 pub(crate) use kinds::{Property, Rule, UndoRole};
 pub(crate) use return_repository::{RETURN_REPOSITORY, ReturnRepository};
 pub use return_to_source::ReturnToSource;
+pub use spec::released::ActionSpec;
 pub use spec::{
-    ADD_MEMBERS, ActionSpec, DeclaredImpact, JOIN_CLUSTER, Key, Members, RollTo, STOP_SOURCE,
-    STORE_KEYS,
+    ADD_MEMBERS, DeclaredImpact, JOIN_CLUSTER, Key, Members, RollTo, STOP_SOURCE, STORE_KEYS,
 };
 pub(crate) use support::majority::ask_all;
 pub(crate) use support::previous_release;
+pub use support::program::OUTPUT_DIRECTORY;
+pub use support::released::{copy_live_data, lost_writes};
 pub(crate) use support::{credentials, last_writes, mounts, rollback_trial};
-pub use support::{live_copy::copy_live_data, lost_writes, program::OUTPUT_DIRECTORY};
-pub(crate) use support::{new_cluster, return_point::RETURN_POINT, source::ROLLBACK_HINT};
+pub(crate) use support::{new_cluster, return_point::RETURN_POINT};
 pub(crate) use verify_keys::VerifyKeys;
 pub(crate) use write_repository::IN_REPOSITORY;
+
+/// The crate's own forms of the items in `released`.
+pub(crate) mod internal {
+    pub(crate) use super::contract::Action;
+    pub(crate) use super::spec::ActionSpec;
+    pub(crate) use super::support::{live_copy::copy_live_data, lost_writes};
+}

@@ -31,8 +31,7 @@ const TABLES: [&str; 4] = [
     "core/auth",
     "core/local-auth",
 ];
-const ROLLBACK_HINT: &str = "No client has reached it, and the source's data is unchanged: \
-                             `baoctl rollback` returns to the old storage";
+const UNHARMED: &str = "No client has reached it, and the source's data is unchanged";
 
 /// A row of a mount table.
 #[derive(Deserialize)]
@@ -116,13 +115,13 @@ impl Action for MoveNamespaces {
                 "the release no longer keeps clients out: something changed it. Nothing was unsealed"
             );
             let moved = move_tables(ctx, &first, &armed).await;
-            moved.map_err(add_rollback_hint)?;
+            moved.map_err(require_rollback)?;
             ctx.mark(Mark::NamespacesMoved).await?;
         }
         if ctx.platform.is_isolated().await? {
             ctx.platform.restart_server(&first, &armed).await?;
             let checked = check_restarted_server(ctx, &first, &armed).await;
-            checked.map_err(add_rollback_hint)?;
+            checked.map_err(require_rollback)?;
             // Stopped before the change: a running server is always where the release says.
             ctx.platform.stop_server(&first, &armed).await?;
             let mut switch = raft_switch(ctx, 1);
@@ -148,17 +147,20 @@ impl MoveNamespaces {
             format!(
                 "{first} restarted before its child namespaces were moved, and may panic at its \
                  next unseal. baoctl moves its Raft files aside and rewinds to step `{}`. \
-                 {ROLLBACK_HINT}",
+                 {UNHARMED}: `baoctl rollback` returns to the old storage",
                 self.rewind_to
             )
         }))
     }
 }
 
-/// Adds the hint to a refusal. Any other error may be tried again.
-fn add_rollback_hint(error: Error) -> Error {
+/// Lets a refusal of the move lead to a rollback. Any other error may be tried again.
+fn require_rollback(error: Error) -> Error {
     match error {
-        Error::Refused { why } => Error::refused(format!("{why}. {ROLLBACK_HINT}")),
+        Error::Refused {
+            why,
+            remedy: Remedy::ByHand,
+        } => Error::with_remedy(Remedy::RollBack, format!("{why}. {UNHARMED}")),
         other => other,
     }
 }
@@ -178,7 +180,7 @@ async fn evidence(ctx: &Context) -> Result<Evidence> {
 /// Unseals the server, and waits until it leads the source's cluster. Returns the old keys.
 async fn unseal_source_cluster(ctx: &Context, first: &str, armed: &Armed) -> Result<Keys> {
     let source: Source = ctx.fact()?;
-    let old = Keys::find_old(ctx).await?;
+    let old = Keys::of_source(ctx).await?;
     let node = ctx.node(first)?;
     let unsealed = async {
         unseal_node(ctx, node.as_ref(), &old, armed).await?;

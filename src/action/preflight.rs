@@ -22,7 +22,7 @@ impl Action for Preflight {
 
     /// The checks change nothing, so a dry run makes them too.
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
-        let checked = check::run_checks(ctx).await?;
+        let (checked, remedy) = check::run_preflight(ctx).await?;
         let is_failed = |finding: &&Finding| finding.status == CheckStatus::Fail;
         let failed: Vec<Finding> = checked.findings.iter().filter(is_failed).cloned().collect();
         let (of, passed) = (checked.findings.len(), check::summarize(&checked.findings));
@@ -42,7 +42,7 @@ impl Action for Preflight {
                     .with_optional(ctx.find::<CheckedCluster>())
                     .with_optional(checked.snapshot)
             }
-            _ => return Err(Error::Preflight { failed, of }),
+            _ => return Err(Error::Preflight { failed, of, remedy }),
         };
         let used = UsedAddresses::default().add_current(&ctx.of_source()).await;
         let evidence = evidence.with_optional(ctx.auto_seal()).with(&used);

@@ -39,7 +39,7 @@ impl Action for ReadKeys {
         let Some(read) = ctx.find::<KeysFingerprint>() else {
             return Ok(Observation::Pending);
         };
-        if Keys::find_old(ctx).await?.fingerprint(ctx.run) != read.fingerprint {
+        if Keys::of_source(ctx).await?.fingerprint(ctx.run) != read.fingerprint {
             let why = "this run started with other keys: use those";
             return Ok(Observation::Conflict(why.to_owned()));
         }
@@ -49,7 +49,7 @@ impl Action for ReadKeys {
 
     async fn apply(&self, ctx: &Context, _: Armed) -> Result<Outcome> {
         let source: Source = ctx.fact()?;
-        let keys = Keys::find_old(ctx).await?;
+        let keys = Keys::of_source(ctx).await?;
         let found = keys.count_distinct_shares();
         let (needed, all) = (source.threshold, source.shares);
         ensure!(
@@ -57,7 +57,7 @@ impl Action for ReadKeys {
             "found {found} different unseal shares, but {needed} of {all} are needed"
         );
         // The run replaces the key of another cluster in the unseal Secret.
-        if source.other_cluster.is_none() && !keys.match_unseal_secret(ctx).await? {
+        if source.other_cluster.is_none() && !keys.fit_unseal_secret(ctx).await? {
             bail!("{}", Keys::MISMATCH.join(". "));
         }
         // Without a server, the preflight checks opened the data with these keys.

@@ -7,7 +7,7 @@ use super::support::cluster::{
 };
 use super::support::new_cluster::is_serving;
 use super::support::release::{check_switch_holds, start_dependents};
-use super::support::source::{ROLLBACK_HINT, check_source_is_unchanged, take_source_off_raft};
+use super::support::source::{check_source_is_unchanged, take_source_off_raft};
 
 /// See [`super::ActionSpec::ReplaceSource`].
 pub struct ReplaceSource;
@@ -69,9 +69,8 @@ impl Action for ReplaceSource {
                  it is"
             ))
         } else {
-            Observation::Conflict(format!(
-                "the migrated Raft files of {first} are gone. {ROLLBACK_HINT}"
-            ))
+            let why = format!("the migrated Raft files of {first} are gone");
+            return Err(Error::conflict(Remedy::RollBack, why));
         })
     }
 

@@ -153,7 +153,7 @@ async fn observe_cluster(ctx: &Context) -> Result<ClusterState> {
 async fn has_temporary_leader(ctx: &Context) -> Result<bool> {
     let Some((leader, keys)) = active_member(ctx)
         .await?
-        .zip(Keys::find_temporary(ctx).await?)
+        .zip(Keys::of_temporary_cluster(ctx).await?)
     else {
         return Ok(false);
     };
@@ -253,7 +253,9 @@ impl Action for Restore {
                 }
                 return Ok(Observation::Done(evidence));
             }
-            ClusterState::Broken(_) if !is_sent && Keys::find_temporary(ctx).await?.is_none() => {
+            ClusterState::Broken(_)
+                if !is_sent && Keys::of_temporary_cluster(ctx).await?.is_none() =>
+            {
                 let why = "the temporary keys are gone: another process sent a restore that this \
                            journal lacks";
                 return Ok(Observation::Conflict(why.to_owned()));
@@ -465,7 +467,7 @@ async fn check_restore_target(
     let temporary = ctx.fact::<TemporaryCluster>()?.cluster_id;
     let why = "the temporary keys are gone, and baoctl restores only with the temporary cluster's \
              token";
-    let keys = Keys::find_temporary(ctx).await?;
+    let keys = Keys::of_temporary_cluster(ctx).await?;
     let keys = keys.ok_or_else(|| Error::refused(why))?;
     ensure!(
         temporary != source.cluster_id,

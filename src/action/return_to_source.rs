@@ -5,7 +5,8 @@ use itertools::Itertools;
 use super::prelude::*;
 use super::support::previous_release::keep_revisions;
 use super::support::release::join_names;
-use crate::check::{compare_unseal_key, list_key_writers, split_source_reconcilers};
+use crate::check::internal::{compare_unseal_key, split_source_reconcilers};
+use crate::check::list_key_writers;
 use crate::gitops;
 use crate::platform::SuspendedBy;
 
@@ -26,7 +27,7 @@ async fn await_new_key(ctx: &Context, file: Option<&str>) -> Result<()> {
     let root = ctx.repository.as_ref().map(|it| &it.path);
     let observe = async || {
         ensure!(
-            !ctx.meter.is_interrupted(),
+            ctx.interrupt.raised(1).is_none(),
             "stopped: nothing is resumed. Repeat the command"
         );
         for (writer, commit) in list_key_writers(ctx).await? {
@@ -111,7 +112,10 @@ impl Action for ReturnToSource {
             await_new_key(ctx, file.as_deref()).await?;
         }
         let meter = ctx.meter.as_ref();
-        let returned = ctx.platform.return_to_source(self.watch, meter, &armed);
+        let must_stop = || ctx.interrupt.raised(1).is_some();
+        let returned = ctx
+            .platform
+            .return_to_source_until(self.watch, meter, &must_stop, &armed);
         Ok(Evidence::new(returned.await?).into())
     }
 }

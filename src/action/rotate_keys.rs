@@ -183,7 +183,7 @@ impl Action for ActivateKeys {
         }
         // Without the shares there is no intent, and a rollback knows that they are not in force.
         Ok(match find_new_shares(ctx).await {
-            Err(Error::Refused { why }) => Observation::Conflict(why),
+            Err(Error::Refused { why, remedy }) => return Err(Error::Conflict { why, remedy }),
             found => found.map(|_| Observation::Pending)?,
         })
     }

@@ -11,7 +11,8 @@ use super::support::rolling::{
 };
 use super::support::run_files::hash_run_file;
 use super::support::settings::{apply_change, describe_change, describe_restarts, has_change};
-use crate::platform::{Release, SealStage, ServerChange};
+use crate::platform::internal::ServerChange;
+use crate::platform::{Release, SealStage};
 
 /// See [`super::ActionSpec::SetVersion`].
 pub struct SetVersion;
@@ -114,6 +115,7 @@ impl Action for SetVersion {
         check_package(ctx, &old).await?;
         let running = ServerChange {
             version: Some(old.clone()),
+            image: None,
             seal: None,
         };
         // The release may have had the new version before the run, and only its servers the old one.
@@ -155,7 +157,7 @@ impl Action for SaveReturnPoint {
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
-        let (path, keys) = (ctx.file(RETURN_POINT), Keys::find_old(ctx).await?);
+        let (path, keys) = (ctx.file(RETURN_POINT), Keys::of_source(ctx).await?);
         if find_leader(ctx).await?.is_none() {
             for member in ctx.platform.members() {
                 start_and_open(ctx, &member, &keys, &armed).await?;

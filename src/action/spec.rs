@@ -1,14 +1,16 @@
 //! The actions that a runbook can name, with their parameters. `kinds` has their properties.
 
+pub(super) mod released;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::model::StorageKind;
+use crate::model::{Impact, StorageKind};
 
 /// One action of a step: its kind and its parameters.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
-pub enum ActionSpec {
+pub(crate) enum ActionSpec {
     /// Runs the preflight checks of the source, or of the snapshot, and of the target.
     Preflight {},
     /// Archives the live data directory and verifies the archive.
@@ -168,6 +170,16 @@ pub enum ActionSpec {
     ActivateKeys {},
     /// Writes new unseal shares into the unseal Secret, or removes recovery keys that the operator holds.
     UpdateUnsealSecret {},
+    /// Starts and unseals each member, and finds the broken ones.
+    ExamineMembers {},
+    /// Decides what a repair does.
+    PlanRepair {},
+    /// Saves a snapshot of the leader. Without one, stops all members and saves their stores.
+    SaveStores {},
+    /// Makes a cluster of one voter from the most advanced store, if the quorum is lost.
+    RecoverQuorum {},
+    /// Lets members join again without their old Raft files.
+    RejoinMembers {},
     /// Runs a program on this machine, without a shell.
     Command {
         /// One line about what it does.
@@ -196,7 +208,6 @@ pub enum ActionSpec {
         skippable: bool,
     },
     /// Stands for a manual step in an earlier runbook.
-    #[doc(hidden)]
     #[schemars(skip)]
     Part {
         /// Its name.
@@ -214,6 +225,16 @@ pub enum DeclaredImpact {
     Change,
     /// Interrupts the service, or needs it interrupted.
     Outage,
+}
+
+impl DeclaredImpact {
+    pub(super) const fn to_impact(self) -> Impact {
+        match self {
+            Self::Read => Impact::Read,
+            Self::Change => Impact::Change,
+            Self::Outage => Impact::Outage,
+        }
+    }
 }
 
 const fn five_minutes() -> u32 {

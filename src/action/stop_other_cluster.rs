@@ -13,7 +13,7 @@ use super::support::cluster::{
 use super::support::release::{check_automation_is_suspended, start_dependents};
 use super::support::source_cluster::save_newest_store;
 use super::support::trial::check_trial_age;
-use crate::context::sealed_data::{SALT, read_value};
+use crate::context::sealed_source::{SALT, read_value};
 use crate::storage::SnapshotReader;
 use crate::storage::barrier::{Barrier, KEYRING, UNSEAL_KEYS};
 
@@ -66,7 +66,7 @@ async fn find_moved(ctx: &Context) -> Result<Vec<String>> {
 /// Its unseal keys may have changed since. But no two clusters encrypt an entry to the same bytes, and
 /// the entry `salt` of the source is written only once.
 async fn check_snapshot(ctx: &Context, salt: Option<Vec<u8>>) -> Result<u64> {
-    let (path, keys) = (snapshot_file(ctx), Keys::find_old(ctx).await?);
+    let (path, keys) = (snapshot_file(ctx), Keys::of_source(ctx).await?);
     let threshold = ctx.fact::<Source>()?.threshold as usize;
     blocking(move || -> Result<u64> {
         let (mut unseal_keys, mut keyring, mut has_salt) = (Vec::new(), Vec::new(), false);
@@ -214,7 +214,7 @@ impl Action for StopOtherCluster {
         let end = outage_end_mark(ctx, &members, None).await?;
         let stashed = platform.secret(SecretName::Stash).await?;
         let keys = match ctx.auto_seal() {
-            Some(_) => Some(Keys::find_old(ctx).await?),
+            Some(_) => Some(Keys::of_source(ctx).await?),
             None => stashed.as_ref().and_then(Keys::from_secret),
         };
         let is_open = if let Some(keys) = keys {

@@ -164,7 +164,7 @@ impl Action for SwitchToRaft {
         // An earlier attempt may have started members that were down.
         if is_restore && !has_tried {
             match check_volumes_are_empty(ctx).await {
-                Err(Error::Refused { why }) => return Ok(Observation::Conflict(why)),
+                Err(Error::Refused { why, .. }) => return Ok(Observation::Conflict(why)),
                 checked => checked?,
             }
         }

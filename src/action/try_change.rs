@@ -45,7 +45,7 @@ async fn open_copy(ctx: &Context, armed: &Armed) -> Result<(Evidence, Vec<String
 
 /// Lets a newly made scratch node open what this one has migrated: each may make a key of its own.
 async fn open_again(ctx: &Context, node: &dyn Node, armed: &Armed) -> Result<()> {
-    let token = make_root_token(node, &Keys::find_old(ctx).await?, armed).await?;
+    let token = make_root_token(node, &Keys::of_source(ctx).await?, armed).await?;
     let copy = ctx.file(STORE_SNAPSHOT);
     let change = ctx.request()?.change_at(SealStage::Done);
     remove_file(&copy)?;
@@ -130,9 +130,9 @@ impl Action for TryChange {
         remove_scratch(ctx, &armed).await?;
         let (evidence, warnings) = match opened {
             Err(error) if !error.is_transient() && !matches!(error, Error::WrongKey { .. }) => {
-                bail!(
+                return Err(error.explain(format!(
                     "the trial failed, and no member was changed. Repair the cause and resume, or repeat the command with other arguments: {error}"
-                )
+                )));
             }
             opened => opened?,
         };

@@ -232,7 +232,7 @@ impl Unseal {
         check_copy_is_newest(ctx).await?;
         let restored: RestoredVoters = ctx.fact()?;
         let cluster_id = ctx.fact::<Source>()?.cluster_id;
-        let keys = Keys::find_old(ctx).await?;
+        let keys = Keys::of_source(ctx).await?;
         let needed = self.needed_members(ctx).into_iter();
         let (absent, present): (Vec<_>, Vec<_>) =
             needed.partition(|member| restored.absent.contains(member));

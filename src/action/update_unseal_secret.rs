@@ -33,9 +33,9 @@ async fn save_last_copy(ctx: &Context, wanted: &Keys) -> Result<()> {
         return Ok(());
     }
     let why = "the unseal Secret has shares that no keys file has: save them, and give that file with --keys-file";
-    let file = retired_file(ctx).ok_or_else(|| Error::refused(why))?;
+    let file = retired_file(ctx).ok_or_else(|| Error::with_remedy(Remedy::OtherKeys, why))?;
     // An earlier attempt may have found other ones.
-    if let Some(earlier) = Keys::from_file(&file).ok().filter(|it| !found.includes(it)) {
+    if let Some(earlier) = Keys::read_file(&file).ok().filter(|it| !found.includes(it)) {
         found.shares.extend(earlier.shares);
     }
     write_checked(&file, &found.to_json())
@@ -137,7 +137,7 @@ impl Action for UpdateUnsealSecret {
         if !Keys::of_hook(ctx).await?.shares.is_empty() {
             return Ok("the unseal Secret has shares, and keeps them".to_owned());
         }
-        let (former, mut given) = (ctx.fact::<FormerShares>()?.0, Keys::find_old(ctx).await?);
+        let (former, mut given) = (ctx.fact::<FormerShares>()?.0, Keys::of_source(ctx).await?);
         let mut keys = given.clone().select(&former, ctx.run);
         // The recovery keys may have been rotated since.
         if keys.shares.len() < former.len() {

@@ -13,7 +13,7 @@ use super::support::trial::{TrialData, test_seal};
 use crate::bao;
 use crate::check::{RETIRED_KEY, SealedSums, SnapshotFile};
 use crate::files::remove_file;
-use crate::platform::ServerChange;
+use crate::platform::internal::ServerChange;
 use crate::storage::barrier::BarrierError;
 
 /// The last action of a run, and of a rollback that leaves a cluster on Raft.
@@ -132,6 +132,7 @@ impl<'a> Verification<'a> {
         let snapshot = read_member(ctx, &leader, &self.keys).await?;
         ensure!(
             !is_closed_to(&snapshot, &self.keys),
+            Remedy::OtherKeys,
             "the new shares no longer open the snapshot of {leader}: {OTHER_SHARES}"
         );
         let why = "does not take the new shares, because it stopped during the rotation. Its Raft files move aside, \
@@ -193,7 +194,10 @@ impl<'a> Verification<'a> {
                 self.untested.push(format!("on {member}, {error}"));
                 return Ok(());
             }
-            Err(error) => bail!("{error} in the snapshot of {member}: {OTHER_SHARES}"),
+            Err(error) => bail!(
+                Remedy::OtherKeys,
+                "{error} in the snapshot of {member}: {OTHER_SHARES}"
+            ),
         };
         match opened.sums {
             // A store has no sealed checksums.

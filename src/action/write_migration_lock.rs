@@ -5,7 +5,7 @@
 
 use super::prelude::*;
 use super::support::source::check_source_is_sealed;
-use crate::context::migration_lock::{KEY, encode_lock, find_own_lock, remove_own_lock};
+use crate::context::own_lock::{KEY, encode_lock, find_own_lock, remove_own_lock};
 
 /// See [`super::ActionSpec::WriteMigrationLock`].
 pub struct WriteMigrationLock;
@@ -41,7 +41,7 @@ impl Action for WriteMigrationLock {
         }
         Ok(match find_own_lock(ctx).await {
             Ok(lock) => Observation::from_evidence(lock.map(|_| evidence())),
-            Err(Error::Refused { why }) => Observation::Conflict(why),
+            Err(Error::Refused { why, .. }) => Observation::Conflict(why),
             Err(error) => return Err(error),
         })
     }

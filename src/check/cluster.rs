@@ -10,10 +10,8 @@ use super::server::check_version;
 use super::snapshot_file::SnapshotFile;
 use super::{Findings, describe_source, reachable, release};
 use crate::bao::{Node, SealStatus};
-use crate::context::{
-    CLUSTER_SNAPSHOT, Configuration, Context, Keys, Result, Source, blocking,
-    observe_member_health, token,
-};
+use crate::context::internal::{Context, Result, blocking, observe_member_health};
+use crate::context::{CLUSTER_SNAPSHOT, Configuration, Keys, Source, token};
 use crate::files::remove_file;
 use crate::model::StorageKind;
 use crate::model::counted;
@@ -50,7 +48,7 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Opti
         return Ok(None);
     };
     check_audit(ctx, &status, &configuration.audit, findings).await?;
-    let token = Keys::find_old(ctx).await?.token;
+    let token = Keys::of_source(ctx).await?.token;
     let members = ctx.platform.members();
     let (existing, new) = members.split_at(members.len().min(now as usize));
     check_voters(ctx, findings, node.as_ref(), &token, existing, now).await?;
@@ -73,7 +71,7 @@ pub(super) async fn check_server(ctx: &Context, findings: &mut Findings) -> Resu
     };
     let storage = ctx.platform.release().await?.storage;
     let data = if storage == StorageKind::Raft {
-        let token = Keys::find_old(ctx).await?.token;
+        let token = Keys::of_source(ctx).await?.token;
         read_data(ctx, node.as_ref(), &token, findings).await?
     } else {
         super::data::check(ctx, None, findings).await?

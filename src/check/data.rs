@@ -7,9 +7,9 @@ use indicatif::HumanBytes;
 use super::Findings;
 use super::origin::{OLD_SEAL, Origin};
 use crate::bao::SealStatus;
-use crate::context::{
-    ChildNamespaces, Context, Keys, Result, Source, migration_lock, read_namespaces,
-};
+use crate::context::Remedy;
+use crate::context::internal::{Context, Result, read_namespaces};
+use crate::context::{ChildNamespaces, Keys, Source, own_lock};
 use crate::model::counted;
 use crate::model::{StorageKind, parse_version};
 use crate::platform::PEBBLEDB_LOCK;
@@ -73,7 +73,7 @@ pub(super) async fn check(
     }
     check_other_files(ctx, &first, findings).await?;
     check_namespaces(ctx, server, &statistics, findings).await?;
-    let locked = ctx.platform.read_entry(&first, migration_lock::KEY).await?;
+    let locked = ctx.platform.read_entry(&first, own_lock::KEY).await?;
     if locked.is_none() {
         findings.pass("data-migration-lock", "no other migration is running");
     } else {
@@ -83,7 +83,7 @@ pub(super) async fn check(
         } else {
             ctx.platform.release().await?.storage
         };
-        let key = migration_lock::KEY;
+        let key = own_lock::KEY;
         let found = format!("the data directory has the migration lock `{key}`");
         findings.fail("data-migration-lock", found, migration_lock_hint(storage));
     }
@@ -252,7 +252,7 @@ async fn check_namespaces(
              move: `baoctl docs auto-unseal`"
                 .to_owned(),
         ),
-        Some(server) => find_namespace_obstacle(ctx, server).await?,
+        Some(server) => find_namespace_obstacle(ctx, server, findings).await?,
         // An earlier check has reported why the server cannot be asked.
         None => None,
     };
@@ -278,8 +278,12 @@ async fn check_namespaces(
 }
 
 /// Returns why the child namespaces cannot be moved, or `None` if they can.
-async fn find_namespace_obstacle(ctx: &Context, server: &SealStatus) -> Result<Option<String>> {
-    let token = Keys::find_old(ctx).await?.token;
+async fn find_namespace_obstacle(
+    ctx: &Context,
+    server: &SealStatus,
+    findings: &mut Findings,
+) -> Result<Option<String>> {
+    let token = Keys::of_source(ctx).await?.token;
     let node = ctx.node(&ctx.first()?)?;
     let unreadable = async || {
         let read = read_namespaces(node.as_ref(), &token).await;
@@ -311,7 +315,12 @@ async fn find_namespace_obstacle(ctx: &Context, server: &SealStatus) -> Result<O
             "moving them needs a server that clients cannot reach, which this platform cannot provide: {why}"
         )));
     }
-    let not_moved = || (ctx.children == ChildNamespaces::Broken).then(|| NOT_MOVED.to_owned());
+    let mut not_moved = || {
+        (ctx.children == ChildNamespaces::Broken).then(|| {
+            findings.remedy = Some(Remedy::OtherRunbook(NAMESPACE_RUNBOOK));
+            NOT_MOVED.to_owned()
+        })
+    };
     if server.sealed {
         // The checks of the keys have read token and namespaces from the data directory.
         return Ok(not_moved());

@@ -11,9 +11,8 @@ use serde_json::Value;
 use super::Findings;
 use super::data::TESTED_VERSION;
 use crate::bao::{Mount, Node};
-use crate::context::{
-    Configuration, MountedPlugin, Namespaces, Result, UNSEAL_NAMESPACE, name_all,
-};
+use crate::context::internal::Result;
+use crate::context::{Configuration, MountedPlugin, Namespaces, UNSEAL_NAMESPACE, name_all};
 use crate::model::{StorageKind, parse_version, quote};
 
 /// One of the two kinds of plugin that a mount table names.

@@ -4,7 +4,8 @@ use serde_json::json;
 
 use super::Findings;
 use crate::bao::SealStatus;
-use crate::context::{ConsulPrefix, Context, ExternalStorage, Fact, Result};
+use crate::context::internal::{Context, Result};
+use crate::context::{ConsulPrefix, ExternalStorage, Fact};
 use crate::platform;
 use crate::storage::SourceState;
 

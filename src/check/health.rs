@@ -10,9 +10,10 @@ use std::sync::Arc;
 use indicatif::HumanBytes;
 
 use super::reads::{self, ObservedReads};
-use super::{Findings, RETIRED_KEY, other_cluster, plan_repository};
+use super::{Findings, other_cluster, plan_repository};
 use crate::bao::{SealStatus, read_shares};
-use crate::context::{Context, Result, blocking};
+use crate::context::Remedy;
+use crate::context::internal::{Context, Result, blocking};
 use crate::event::Fanout;
 use crate::model::counted;
 use crate::model::{CheckStatus, Finding, StorageKind, parse_version};
@@ -115,7 +116,7 @@ impl HealthCheck<'_> {
         }
         self.check_repository(&mut found).await?;
         let mut next = self.list_improvements(status, voters);
-        if found.list.iter().any(|it| it.message == RETIRED_KEY[0]) {
+        if found.remedy == Some(Remedy::RotateKeys) {
             let rotate = (self.command)("rotate-keys --shares N --threshold N");
             next = vec![("before any other change", rotate)];
         }
@@ -183,7 +184,7 @@ impl HealthCheck<'_> {
             }
             None => {}
         }
-        if let Err(error) = super::compare_unseal_key(self.ctx).await {
+        if let Err(error) = super::internal::compare_unseal_key(self.ctx).await {
             found.warn("repository-unseal-key", error.to_string(), hint);
         }
         Ok(())

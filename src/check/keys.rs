@@ -2,8 +2,9 @@
 
 use super::Findings;
 use crate::bao::{self, Node, TokenDetails};
+use crate::context::internal::{Context, Error, Result, read_tables};
 use crate::context::token::{self, Needed};
-use crate::context::{Configuration, Context, Error, Keys, Result, read_tables};
+use crate::context::{Configuration, Keys};
 use crate::model::counted;
 
 pub(super) const SHARES: &str = "keys-shares";
@@ -37,8 +38,8 @@ pub(super) async fn check_shares(
     findings: &mut Findings,
     threshold: u32,
 ) -> Result<Option<Keys>> {
-    let keys = match Keys::find_old(ctx).await {
-        Err(Error::Refused { why }) => {
+    let keys = match Keys::of_source(ctx).await {
+        Err(Error::Refused { why, .. }) => {
             findings.fail(SHARES, why, "name a file with --keys-file");
             return Ok(None);
         }
@@ -83,7 +84,7 @@ pub(super) async fn check_unseal_secret(
     keys: &Keys,
     findings: &mut Findings,
 ) -> Result<()> {
-    if !keys.match_unseal_secret(ctx).await? {
+    if !keys.fit_unseal_secret(ctx).await? {
         let [why, next] = Keys::MISMATCH;
         findings.fail("keys-unseal-secret", why, next);
     }
@@ -151,7 +152,10 @@ pub(super) async fn check_policy(
     more: &[Needed],
 ) -> Result<bool> {
     let id = "keys-token-policy";
-    let denied = match token::find_denied_calls(node, &keys.token, more).await {
+    let denied = match token::find_denied_calls(node, &keys.token, more)
+        .await
+        .map_err(Error::from)
+    {
         Err(Error::Node(error)) if is_refusal(&error) => {
             format!("unknown, because the token cannot read them: {error}")
         }

@@ -18,6 +18,7 @@ mod other_release;
 mod reachable;
 mod reads;
 mod release;
+mod released;
 mod repair;
 mod repository;
 mod request;
@@ -38,20 +39,27 @@ pub(crate) use addresses::{AddressTest, test_addresses};
 pub(crate) use data::TESTED_VERSION;
 pub use data::{NAMESPACE_RUNBOOK, NOT_MOVED};
 pub(crate) use health::{HealthCheck, has_moved};
-pub use other_release::{find_source_reconcilers, split_source_reconcilers};
-pub use repository::{compare_unseal_key, wanted_release};
+pub use released::{
+    add_missing_requirement, compare_unseal_key, find_existing_data, find_source_reconcilers,
+    run_checks, split_source_reconcilers, wanted_release,
+};
 pub(crate) use repository::{list_key_writers, plan_repository, wanted_update};
-pub use snapshot::find_existing_data;
 pub(crate) use snapshot_file::SnapshotFile;
 pub(crate) use snapshot_keys::{KEYS_SNAPSHOT, RETIRED_KEY, SealedSums};
 
 use crate::bao::SealStatus;
-use crate::context::{
-    CheckGroup, CheckedCluster, Context, Error, Fact, JoiningServer, Result, Snapshot, Source,
-};
+use crate::context::internal::{Context, Error, Result};
+use crate::context::{CheckGroup, CheckedCluster, Fact, JoiningServer, Remedy, Snapshot, Source};
 use crate::event::{Event, Observer};
 use crate::model::{CheckStatus, Finding, StorageKind};
 use crate::platform::{self, RaftSwitch, Volume};
+
+/// The crate's own forms of the items in `released`.
+pub(crate) mod internal {
+    pub(crate) use super::other_release::{find_source_reconcilers, split_source_reconcilers};
+    pub(crate) use super::repository::{compare_unseal_key, wanted_release};
+    pub(crate) use super::snapshot::find_existing_data;
+}
 
 /// The result of all checks.
 #[derive(Debug)]
@@ -70,12 +78,29 @@ pub struct Checked {
 struct Findings {
     observer: Arc<dyn Observer>,
     list: Vec<Finding>,
+    /// The cure that a check has named.
+    remedy: Option<Remedy>,
 }
 
 impl Findings {
     fn new(observer: Arc<dyn Observer>) -> Self {
         let list = Vec::new();
-        Self { observer, list }
+        Self {
+            observer,
+            list,
+            remedy: None,
+        }
+    }
+
+    /// Returns the named cure, or that which follows from the group of a failed check.
+    fn choose_remedy(&self) -> Remedy {
+        let is_of_keys = |it: &Finding| it.status == CheckStatus::Fail && it.group == "keys";
+        let keys = self
+            .list
+            .iter()
+            .any(is_of_keys)
+            .then_some(Remedy::OtherKeys);
+        self.remedy.or(keys).unwrap_or(Remedy::ByHand)
     }
 
     fn add(&mut self, finding: Finding) {
@@ -142,7 +167,9 @@ impl Findings {
 }
 
 /// Runs every check. An error means that a check could not be made at all.
-pub async fn run_checks(ctx: &Context) -> Result<Checked> {
+///
+/// Also returns the remedy of those that failed.
+pub(crate) async fn run_preflight(ctx: &Context) -> Result<(Checked, Remedy)> {
     let mut findings = Findings::new(ctx.observer.clone());
     let (mut source, mut snapshot, mut joining) = (None, None, None);
     for group in ctx.checks {
@@ -183,12 +210,14 @@ pub async fn run_checks(ctx: &Context) -> Result<Checked> {
             }
         }
     }
-    Ok(Checked {
+    let remedy = findings.choose_remedy();
+    let checked = Checked {
         findings: findings.list,
         source,
         snapshot,
         joining,
-    })
+    };
+    Ok((checked, remedy))
 }
 
 async fn check_source(ctx: &Context, findings: &mut Findings) -> Result<Option<Source>> {
@@ -246,7 +275,7 @@ fn describe_source(status: &SealStatus, storage: StorageKind, data: Source) -> S
 }
 
 /// Adds the failure of an action that lacks something, for example its program.
-pub fn add_missing_requirement(ctx: &Context, why: String, checked: &mut Checked) {
+pub(crate) fn fail_requirement(ctx: &Context, why: String, checked: &mut Checked) {
     let hint = "provide it before you start the run";
     let finding = Finding::fail("runbook-requirements", why, hint);
     ctx.observer.observe(&Event::Check(finding.clone()));

@@ -2,7 +2,8 @@
 
 use super::Findings;
 use crate::bao::Node;
-use crate::context::{Context, Keys, Request, Result};
+use crate::context::internal::{Context, Result};
+use crate::context::{Keys, Request};
 use crate::platform::SealStage;
 
 /// Refuses a `seal` stanza that was added since the server started. Other checks would believe it.
@@ -43,7 +44,8 @@ pub(super) async fn check(
         Request::Keys(keys) => Some(keys.out.as_path()),
         Request::Version(_) | Request::Seal(..) => None,
     };
-    let inspected = ctx.settings()?.inspect_next_start(&change, node, keys, out);
+    let settings = ctx.settings()?;
+    let inspected = settings.inspect_next_start(&change, node, keys, out);
     findings.extend(inspected.await?);
     Ok(())
 }

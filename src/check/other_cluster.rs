@@ -2,7 +2,8 @@
 
 use super::{Findings, stopped_server};
 use crate::bao::SealStatus;
-use crate::context::{Context, OtherCluster, Result, migration_lock};
+use crate::context::internal::{Context, Result};
+use crate::context::{OtherCluster, own_lock};
 use crate::model::StorageKind;
 
 /// Finds the cluster of a release that was switched to Raft without its data.
@@ -17,7 +18,7 @@ pub(super) async fn find(ctx: &Context, findings: &mut Findings) -> Result<Optio
     }
     let first = ctx.first()?;
     let volume = findings.read_volume(ctx, &first, id).await?;
-    let read_lock = || ctx.platform.read_entry(&first, migration_lock::KEY);
+    let read_lock = || ctx.platform.read_entry(&first, own_lock::KEY);
     if !volume.is_some_and(|volume| volume.file_data) || read_lock().await?.is_some() {
         return Ok(None);
     }

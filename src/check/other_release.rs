@@ -9,7 +9,8 @@ use super::server::check_seal;
 use super::snapshot::{check_namespaces, check_restored_audit, check_target};
 use super::{Findings, describe_source};
 use crate::bao::SealStatus;
-use crate::context::{Context, Keys, Result, Source, SourceServer, observe_source_server};
+use crate::context::internal::{Context, Result, observe_source_server};
+use crate::context::{Keys, Source, SourceServer};
 use crate::model::counted;
 use crate::model::{StorageKind, parse_version};
 use crate::platform::{Automation, RaftSwitch};
@@ -130,7 +131,7 @@ async fn check_raft_data(
     leader: &str,
     findings: &mut Findings,
 ) -> Result<Option<Source>> {
-    let (node, token) = (source.node(leader)?, Keys::find_old(source).await?.token);
+    let (node, token) = (source.node(leader)?, Keys::of_source(source).await?.token);
     let peers = node.raft_configuration(&token).await?.servers.len();
     let (id, members) = ("raft-voters", source.platform.members().len());
     let found = format!(

@@ -2,7 +2,7 @@
 
 use super::Findings;
 use crate::bao::{self, Health, SealStatus};
-use crate::context::{Context, Error, Result};
+use crate::context::internal::{Context, Error, Result};
 
 const ID: &str = "server-reachable";
 pub(super) const NO_LEADER: &str = "no member leads: clients are not served";
@@ -17,7 +17,13 @@ pub(super) async fn fail(ctx: &Context, member: &str, error: &Error, findings: &
     let log = ctx.read_log(member, 3).await;
     let (why, log) = (error.to_string(), log.join(" | "));
     let alerts = ["CertificateRequired", "BadCertificate", "UnknownCA"];
-    let hint = if why.contains("_CLIENT_") {
+    let runs = ctx
+        .platform
+        .instance(member)
+        .await
+        .is_ok_and(|it| it.is_some());
+    // The error says what the client lacks.
+    let hint = if runs && ctx.node(member).is_err() {
         "then repeat the command".to_owned()
     } else if alerts.iter().any(|it| why.contains(it)) {
         bao::CLIENT_CERTIFICATE_HINT.to_owned()

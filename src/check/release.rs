@@ -1,7 +1,9 @@
 //! Checks of the release's configuration, and for leftovers of earlier runs.
 
 use super::Findings;
-use crate::context::{Context, OtherCluster, Result};
+use crate::context::OtherCluster;
+use crate::context::Remedy;
+use crate::context::internal::{Context, Result};
 use crate::model::StorageKind;
 use crate::model::counted;
 use crate::platform::{RaftSwitch, Release, SecretName};
@@ -52,6 +54,7 @@ pub(super) fn check_is_on_raft(release: &Release, findings: &mut Findings) -> bo
         findings.pass(id, "configured for Raft storage");
     } else {
         let found = format!("configured for {} storage", release.storage_name());
+        findings.remedy = Some(Remedy::Migrate);
         findings.fail(id, found, "move it to Raft first: `baoctl migrate-raft`");
     }
     is_on_raft

@@ -1,7 +1,8 @@
 //! Checks before a repair. A member's fault is a warning here: it is the reason for the run.
 
 use super::{Findings, SnapshotFile, keys, release};
-use crate::context::{Context, Keys, Result, Source, token};
+use crate::context::internal::{Context, Result};
+use crate::context::{Keys, Source, token};
 use crate::model::StorageKind;
 use crate::storage::barrier::BarrierError;
 

@@ -3,9 +3,8 @@
 use serde_json::Value;
 
 use super::Findings;
-use crate::context::{
-    Context, Error, FormerShares, Request, Result, Source, UNSEAL_KEY, blocking, fact, name_image,
-};
+use crate::context::internal::{Context, Error, Result, blocking};
+use crate::context::{FormerShares, Request, RunArguments, Source, UNSEAL_KEY, fact, name_image};
 use crate::gitops::{self, GitPlan, Release, UnsealField, Update};
 use crate::journal::State;
 use crate::model::RESOLVE_HAZARD;
@@ -46,7 +45,11 @@ pub(crate) async fn wanted_update(
             value,
         });
     }
-    let servers = name_image(state, &request.change_at(SealStage::Done));
+    let servers = name_image(
+        state,
+        &RunArguments::of_run(state),
+        &request.change_at(SealStage::Done),
+    );
     Ok(Update { servers, key })
 }
 

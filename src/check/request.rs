@@ -11,10 +11,10 @@ use super::keys::{SHARES, check_threshold, check_token, check_unseal_secret};
 use super::seal::check_plugin_at;
 use super::{Findings, describe_source, reachable};
 use crate::bao::{Node, SealStatus, rotation_path};
+use crate::context::internal::{Context, Result};
 use crate::context::token::Needed;
 use crate::context::{
-    CheckedCluster, Context, KeyRequest, Keys, Namespaces, Request, Result, Source,
-    UNSEAL_NAMESPACE, name_all,
+    CheckedCluster, KeyRequest, Keys, Namespaces, Request, Source, UNSEAL_NAMESPACE, name_all,
 };
 use crate::files::is_volatile;
 use crate::model::counted;
@@ -115,7 +115,7 @@ pub(super) async fn check(
     };
     let node = ctx.node(&member)?;
     let (node, status) = (node.as_ref(), &status);
-    let keys = Keys::find_old(ctx).await?;
+    let keys = Keys::of_source(ctx).await?;
     let threshold = check_shares(ctx, &keys, status, leads, findings).await?;
     let needed: &[Needed] = match request {
         Request::Keys(_) => &TO_ROTATE[usize::from(status.recovery_seal)],

@@ -11,7 +11,8 @@ use super::engines::check_engines;
 use super::keys::{TOKEN, check_keys};
 use super::{Findings, other_cluster, reachable, stopped_server};
 use crate::bao::{self, SealStatus};
-use crate::context::{Context, Keys, OtherCluster, Result, SourceServer, observe_source_server};
+use crate::context::internal::{Context, Result, observe_source_server};
+use crate::context::{Keys, OtherCluster, SourceServer};
 use crate::model::StorageKind;
 
 /// Returns the server's status if its keys can be used. One that is sealed has to be moved as it is.
@@ -111,7 +112,7 @@ pub(super) async fn check_upload_speed(
 ) -> Result<()> {
     let id = "server-upload-speed";
     let node = ctx.node(&ctx.first()?)?;
-    let token = Keys::find_old(ctx).await?.token;
+    let token = Keys::of_source(ctx).await?.token;
     let hint = "run baoctl closer to the cluster, or raise `http_read_timeout` of the listener (30 s by default)";
     ctx.meter.waiting("4 MiB to reach the server");
     let measured = async {

@@ -14,13 +14,12 @@ use super::server::AUDIT_HINT;
 use super::snapshot_file::{REQUIRED, SnapshotFile};
 use super::snapshot_keys::{OpenSnapshot, SealedSums};
 use crate::bao::{AuditDevice, SealStatus};
-use crate::context::sealed_data::{
+use crate::context::internal::{Context, Result, blocking};
+use crate::context::sealed_source::{
     AUTH_TABLES, CLUSTER, Identity, MOUNT_TABLES, SALT, SealConfig, decode_table, salt_token,
 };
 use crate::context::token::POLICY;
-use crate::context::{
-    CONVERTED_DIRECTORY, Configuration, Context, Result, Snapshot, SnapshotSource, Source, blocking,
-};
+use crate::context::{CONVERTED_DIRECTORY, Configuration, Snapshot, SnapshotSource, Source};
 use crate::model::StorageKind;
 use crate::model::counted;
 use crate::platform::{Platform, RaftSwitch, Release, Volume, find_auto_seal};

@@ -6,8 +6,9 @@ use std::path::{Path, PathBuf};
 use itertools::Itertools;
 
 use super::data::EntryStatistics;
-use crate::context::sealed_data::{AUTH_TABLES, CLUSTER, MOUNT_TABLES, SALT, SEAL, TOKENS};
-use crate::context::{Result, Snapshot};
+use crate::context::Snapshot;
+use crate::context::internal::Result;
+use crate::context::sealed_source::{AUTH_TABLES, CLUSTER, MOUNT_TABLES, SALT, SEAL, TOKENS};
 use crate::files::hash_file;
 use crate::model::{Meter, Unit};
 use crate::storage::barrier::{KEYRING, SHAMIR_KEY, UNSEAL_KEYS};

@@ -7,8 +7,10 @@
 
 use super::Findings;
 use super::snapshot_file::{SEALED_SUMS, SnapshotFile};
-use crate::context::sealed_data::{SEAL, SealConfig};
-use crate::context::{ADD_MEMBERS, Context, JOIN_CLUSTER, Keys, Result};
+use crate::context::Remedy;
+use crate::context::internal::{Context, Result};
+use crate::context::sealed_source::{SEAL, SealConfig};
+use crate::context::{ADD_MEMBERS, JOIN_CLUSTER, Keys};
 use crate::storage::SnapshotReader;
 use crate::storage::barrier::{
     Barrier, BarrierError, KEYRING, SHAMIR_KEY, UNSEAL_KEYS, decrypt_sealed,
@@ -125,7 +127,7 @@ pub(super) async fn check_cluster_keys(
     findings: &mut Findings,
 ) -> Result<()> {
     let [why, cure] = RETIRED_KEY;
-    match snapshot.open(&Keys::find_old(ctx).await?) {
+    match snapshot.open(&Keys::of_source(ctx).await?) {
         Ok(opened) if !opened.has_retired_key => {
             findings.pass(KEYS_SNAPSHOT, "the shares open the cluster's snapshot");
         }
@@ -133,7 +135,8 @@ pub(super) async fn check_cluster_keys(
             findings.warn(KEYS_SNAPSHOT, why, "this run ends that");
         }
         Ok(_) if ["set-version", ADD_MEMBERS, JOIN_CLUSTER].iter().any(|it| ctx.has_action(it)) => {
-            findings.fail(KEYS_SNAPSHOT, why, cure);
+            findings.remedy = Some(Remedy::RotateKeys);
+findings.fail(KEYS_SNAPSHOT, why, cure);
         }
         Ok(_) => findings.warn(KEYS_SNAPSHOT, why, cure),
         Err(error @ BarrierError::WrongShares(_)) => findings.warn(

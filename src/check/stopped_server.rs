@@ -7,10 +7,10 @@ use super::keys::{OTHER_TOKEN, TOKEN, check_shares, check_unseal_secret};
 use super::server::audit::check_audit;
 use super::server::check_seal;
 use crate::bao::SealStatus;
-use crate::context::sealed_data::{SealConfig, SealedData, StoredToken};
+use crate::context::internal::{Context, Error, Result};
+use crate::context::sealed_source::{SealConfig, SealedData, StoredToken};
 use crate::context::{
-    ChildNamespaces, Configuration, Context, Error, Keys, NO_FILE_STORAGE, Result, SourceServer,
-    lacks_file_storage,
+    ChildNamespaces, Configuration, Keys, NO_FILE_STORAGE, SourceServer, lacks_file_storage,
 };
 use crate::model::StorageKind;
 use crate::platform;
@@ -62,7 +62,7 @@ pub(super) async fn check_data(
     is_replaced: bool,
     findings: &mut Findings,
 ) -> Result<Option<SealStatus>> {
-    let config = match SealConfig::read(ctx).await {
+    let config = match SealConfig::find(ctx).await {
         Ok(Some(config)) => config,
         // The check of the entries says so.
         Ok(None) | Err(Error::Platform(platform::Error::NotInDryRun(_))) => return Ok(None),
@@ -93,7 +93,7 @@ pub(super) async fn check_data(
     };
     if !is_replaced {
         check_unseal_secret(ctx, &keys, findings).await?;
-    } else if !keys.match_unseal_secret(ctx).await? {
+    } else if !keys.fit_unseal_secret(ctx).await? {
         findings.warn(
             "keys-unseal-secret",
             "the unseal Secret has another key, probably that of the new cluster",
@@ -102,7 +102,7 @@ pub(super) async fn check_data(
     }
     let data = match SealedData::open(ctx, &keys, status.t).await {
         Ok(data) => data,
-        Err(Error::Refused { why }) if is_replaced => {
+        Err(Error::Refused { why, .. }) if is_replaced => {
             findings.fail(
                 "keys-data",
                 format!(
@@ -113,7 +113,7 @@ pub(super) async fn check_data(
             );
             return Ok(None);
         }
-        Err(Error::Refused { why }) => {
+        Err(Error::Refused { why, .. }) => {
             findings.fail(
                 "keys-data",
                 why,
@@ -173,7 +173,7 @@ fn check_downgrade(
 
 async fn check_token(
     ctx: &Context,
-    data: &SealedData<'_>,
+    data: &SealedData,
     keys: &Keys,
     needs_root: bool,
     findings: &mut Findings,

@@ -13,10 +13,11 @@ use crate::attach::{self, Host, Viewer};
 use crate::context::{RepositorySource, SnapshotSource, Source};
 use crate::engine::{StepRange, fact};
 use crate::gitops;
+use crate::operation::RunKind;
 use crate::operation::choose_route;
 use crate::runbook::Loaded;
 use crate::session::{
-    CLUSTER_ID, CommandError, Exit, OpenTarget, OrExit, Result, RunKind, RunOptions, check_range,
+    CLUSTER_ID, CommandError, Exit, OpenTarget, OrExit, Result, RunOptions, check_range,
     load_runbook,
 };
 use crate::ui::{self, Clock, Output};
@@ -287,14 +288,16 @@ impl SnapshotArgs {
         let command = kind.details();
         let (why, next) = match kind {
             RunKind::Restore if snapshot.is_some() => return Ok(loaded),
-            RunKind::Migrate | RunKind::Reseed | RunKind::Scale if snapshot.is_none() => {
+            RunKind::Migrate | RunKind::Reseed | RunKind::Scale | RunKind::Repair
+                if snapshot.is_none() =>
+            {
                 return Ok(loaded);
             }
             RunKind::Restore => (
                 "restores a snapshot: name it with --from-snapshot FILE",
                 "the same command with --from-snapshot FILE, or with another runbook",
             ),
-            RunKind::Migrate | RunKind::Reseed | RunKind::Scale => (
+            RunKind::Migrate | RunKind::Reseed | RunKind::Scale | RunKind::Repair => (
                 "restores no snapshot: leave out --from-snapshot",
                 "the same command without --from-snapshot, or with --runbook restore-snapshot",
             ),

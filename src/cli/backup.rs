@@ -11,14 +11,15 @@ use super::args::{OutputArgs, RepositoryArgs};
 use super::keys::KeysArgs;
 use super::target::TargetArgs;
 use crate::check::{HealthCheck, SnapshotFile};
-use crate::context::{self, Context, DataOrigin, Keys, blocking};
+use crate::context::internal::{Context, blocking};
+use crate::context::{self, DataOrigin, Keys};
 use crate::event::{Event, Level};
 use crate::files::{self, SNAPSHOT_TIME, file_error};
 use crate::journal::Armed;
 use crate::model::{CheckStatus, Mode, SilentMeter, StorageKind, quote};
+use crate::operation::RunKind;
 use crate::session::{
-    CommandError, Exit, OpenTarget, Result, RunKind, RunOptions, RunSession, blocks_new_run,
-    check_no_outage,
+    CommandError, Exit, OpenTarget, Result, RunOptions, RunSession, blocks_new_run, check_no_outage,
 };
 use crate::ui;
 
@@ -114,7 +115,7 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
         replicas,
         kinds: Vec::new(),
         planned_origin: DataOrigin::Cluster,
-        ..session.context(output.observer())
+        ..session.create_context(output.observer())
     };
     ctx.observe_auto_seal().await;
     let health = HealthCheck {
@@ -143,7 +144,7 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
     }
 }
 
-fn describe_error(error: impl Into<context::Error>) -> CommandError {
+fn describe_error(error: impl Into<context::internal::Error>) -> CommandError {
     let error = error.into();
     CommandError::new(Exit::of_status(error.status()), error).hints([
         "the same command, once that is corrected",

@@ -7,12 +7,14 @@ use super::keys::KeysArgs;
 use super::reads::{ReadsChoice, choose_reads};
 use super::target::TargetArgs;
 use crate::check::{AddressTest, HealthCheck};
-use crate::context::{Context, DataOrigin, Keys};
+use crate::context::internal::Context;
+use crate::context::{DataOrigin, Keys};
 use crate::engine::{ExecutionPlan, StepRange};
 use crate::event::{Fanout, Level};
 use crate::model::{CheckStatus, Finding, Mode};
+use crate::operation::RunKind;
 use crate::session::{
-    Chain, ChainRun, CommandError, Exit, OpenTarget, Result, RunKind, RunOptions, RunSession,
+    Chain, ChainRun, CommandError, Exit, OpenTarget, Result, RunOptions, RunSession,
     blocks_new_run, check_no_outage,
 };
 use crate::{check, context};
@@ -81,29 +83,29 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
     let options = args.keys.add_to(options, &target).await?;
     let mut session = RunSession::new(target, runbook.clone(), Mode::DryRun, options);
     session.replace_refused_token().await;
-    let unshown = session.context(Arc::new(Fanout::default()));
+    let unshown = session.create_context(Arc::new(Fanout::default()));
     unshown.observe_auto_seal().await;
     // The preflight checks report what cannot be read.
     if !names_run && Box::pin(check::has_moved(&unshown)).await.unwrap_or(false) {
         let output = args.output.open_in_detail();
-        let ctx = session.context(output.observer());
+        let ctx = session.create_context(output.observer());
         return Box::pin(check_health(&args.target, &session.target, ctx)).await;
     }
     let all = StepRange::default();
     let chosen = args.runbook.choose_route(runbook, &session.target, &all);
     session.runbook = chosen.await?;
     let output = args.output.open();
-    let ctx = session.context(output.observer());
+    let ctx = session.create_context(output.observer());
     ctx.observe_auto_seal().await;
     if let Some(origin) = Keys::find_token_origin(&ctx).await {
         ctx.note(Level::Info, format!("uses the token of {origin}"));
     }
     let plan = ExecutionPlan::new(&session.runbook.runbook);
     let failed = |error| describe_error(&session.target, error);
-    let mut checked = check::run_checks(&ctx).await.map_err(failed)?;
+    let (mut checked, _) = check::run_preflight(&ctx).await.map_err(failed)?;
     for action in plan.steps.iter().flat_map(|step| &step.actions) {
-        if let Some(why) = action.inner.lacks(&ctx).await.map_err(failed)? {
-            check::add_missing_requirement(&ctx, why, &mut checked);
+        if let Some(why) = action.get().lacks(&ctx).await.map_err(failed)? {
+            check::fail_requirement(&ctx, why, &mut checked);
         }
     }
     // Before a restore or a rescue no server has clients.
@@ -169,7 +171,7 @@ async fn check_addresses(ctx: &Context, chain: &Chain, occasion: AddressTest) ->
     tested.0.into_iter().map(|it| it.1).collect()
 }
 
-fn describe_error(target: &OpenTarget, error: context::Error) -> CommandError {
+fn describe_error(target: &OpenTarget, error: context::internal::Error) -> CommandError {
     target.error(Exit::of_status(error.status()), error, &["status"])
 }
 

@@ -5,7 +5,8 @@ use std::path::PathBuf;
 use super::args::{absolute, find_snapshot};
 use super::status::find_lock_holder;
 use super::target::TargetArgs;
-use crate::session::{Exit, Result, RunKind, RunOptions};
+use crate::operation::RunKind;
+use crate::session::{Exit, Result, RunOptions};
 use crate::ui;
 
 /// Flags with which `migrate-raft` does what `restore` and `reseed` do.

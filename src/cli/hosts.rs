@@ -22,7 +22,8 @@ use super::target::PlatformKind;
 use crate::bao::CliToken;
 use crate::context::Keys;
 use crate::model::quote;
-use crate::session::{CommandError, Exit, OrExit, Result, RunKind, join_flags};
+use crate::operation::RunKind;
+use crate::session::{CommandError, Exit, OrExit, Result, join_flags};
 use crate::ui;
 
 /// The flag that names the machines.

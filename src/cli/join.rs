@@ -5,7 +5,8 @@ use std::path::Path;
 use super::args::check_readable;
 use super::run::StartArgs;
 use crate::context::ClusterAddress;
-use crate::session::{Exit, Result, RunKind, RunOptions};
+use crate::operation::RunKind;
+use crate::session::{Exit, Result, RunOptions};
 
 /// Make the server of this machine a member of a cluster on other machines
 ///

@@ -3,7 +3,8 @@
 use super::args::RepositoryArgs;
 use super::earlier::MigrateArgs;
 use super::run::StartArgs;
-use crate::session::{Exit, Result, RunKind, RunOptions};
+use crate::operation::RunKind;
+use crate::session::{Exit, Result, RunOptions};
 
 /// Move a server from file storage to a Raft cluster
 ///

@@ -8,9 +8,10 @@ use super::args::{RepositoryArgs, check_readable};
 use super::run::StartArgs;
 use crate::context::Request;
 use crate::files;
+use crate::operation::RunKind;
 use crate::platform::NewSeal;
 use crate::platform::config::SHAMIR;
-use crate::session::{Exit, OpenTarget, OrExit, Result, RunKind};
+use crate::session::{Exit, OpenTarget, OrExit, Result};
 
 /// Give a cluster on Raft another seal: auto-unseal, or back to unseal shares
 ///

@@ -1,7 +1,8 @@
 //! `baoctl migrate-vault`.
 
 use super::run::StartArgs;
-use crate::session::{Exit, Result, RunKind, RunOptions};
+use crate::operation::RunKind;
+use crate::session::{Exit, Result, RunOptions};
 
 /// Move a HashiCorp Vault to an empty release of OpenBao beside it
 ///

@@ -2,8 +2,7 @@
 
 use super::join::read_address;
 use super::run::StartArgs;
-use crate::context::GONE;
-use crate::operation::REPAIR;
+use crate::operation::RunKind;
 use crate::session::{Exit, Result, RunOptions};
 
 /// Repair a broken member or a lost quorum
@@ -38,7 +37,7 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
         start = start.on_host()?;
         options.cluster_address = Some(read_address(api, args.certificate)?);
     }
-    start.input = (!args.gone.is_empty()).then(|| (GONE.to_owned(), args.gone.join(",")));
-    start.count_members(REPAIR.name).await?;
-    start.start(&REPAIR, options).await
+    start.arguments.gone = args.gone;
+    start.count_members(RunKind::Repair.command()).await?;
+    start.start(RunKind::Repair, options).await
 }

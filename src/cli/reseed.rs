@@ -4,7 +4,8 @@ use std::path::PathBuf;
 
 use super::args::absolute;
 use super::run::StartArgs;
-use crate::session::{Exit, Result, RunKind, RunOptions};
+use crate::operation::RunKind;
+use crate::session::{Exit, Result, RunOptions};
 
 /// Replace a server with an empty Raft cluster that has new keys
 ///

@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 use super::args::check_readable;
 use super::run::StartArgs;
 use crate::context::{CONVERTED_DIRECTORY, SnapshotSource};
-use crate::session::{Exit, OpenTarget, OrExit, Result, RunKind, RunOptions};
+use crate::operation::RunKind;
+use crate::session::{Exit, OpenTarget, OrExit, Result, RunOptions};
 use crate::storage::{self, ConvertOptions, DataCopy, ReadOptions, SourceState};
 use crate::ui::{self, Progress};
 

@@ -6,7 +6,8 @@ use super::args::{RepositoryArgs, absolute, check_readable};
 use super::run::StartArgs;
 use crate::context::{KeyRequest, Request};
 use crate::model::counted;
-use crate::session::{Exit, Result, RunKind};
+use crate::operation::RunKind;
+use crate::session::{Exit, Result};
 
 /// Replace the unseal or recovery keys of a cluster on Raft by new shares
 ///

@@ -8,13 +8,13 @@ use super::interview::{KeysNeed, ask_route, print_command};
 use super::reads::choose_reads;
 use super::target::{PlatformKind, TargetArgs};
 use crate::attach::Host;
-use crate::context::{IMAGE, Request};
+use crate::context::{Request, RunArguments};
 use crate::journal::State;
 use crate::model::Mode;
-use crate::operation::Command;
+use crate::operation::RunKind;
 use crate::session::{
-    CleanupOptions, CommandError, Exit, OpenTarget, OrExit, Result, RunCommand, RunKind,
-    RunOptions, RunSession, blocks_new_run, check_range, show_error,
+    CleanupOptions, CommandError, Exit, OpenTarget, OrExit, Result, RunCommand, RunOptions,
+    RunSession, blocks_new_run, check_range, show_error,
 };
 
 /// Flags of every command that starts a run.
@@ -24,9 +24,8 @@ pub struct StartArgs {
     pub(super) target: TargetArgs,
     #[command(flatten)]
     pub(super) runbook: RunbookArgs,
-    /// An input that only one command has, by its name: `upgrade --image`, `repair --gone`.
     #[arg(skip)]
-    pub(super) input: Option<(String, String)>,
+    pub(super) arguments: RunArguments,
     /// Print each call and change nothing
     #[arg(long)]
     dry_run: bool,
@@ -53,11 +52,7 @@ impl StartArgs {
     }
 
     /// Starts a run of this kind and runs it to its end. `own` has the options of the command itself.
-    pub(super) async fn start(
-        self,
-        kind: impl Into<&'static Command>,
-        own: RunOptions,
-    ) -> Result<Exit> {
+    pub(super) async fn start(self, kind: RunKind, own: RunOptions) -> Result<Exit> {
         // A run is large, and so is a future that holds one.
         Box::pin(self.start_with(kind, |_| Ok(own))).await
     }
@@ -104,10 +99,10 @@ impl StartArgs {
     /// Starts a run with options that depend on the target.
     pub(super) async fn start_with(
         self,
-        kind: impl Into<&'static Command>,
+        kind: RunKind,
         own: impl FnOnce(&OpenTarget) -> Result<RunOptions>,
     ) -> Result<Exit> {
-        let command: &Command = kind.into();
+        let command = kind.details();
         if let (Some(next), PlatformKind::Host) = (command.on_host, self.target.kind()) {
             let why = format!("`baoctl {}` works on Kubernetes only", command.name);
             return Exit::Usage.refuse(why, next);
@@ -122,8 +117,7 @@ impl StartArgs {
             .target
             .open_with(self.dry_run, blocks_new_run, Some(members));
         let (mut target, chain) = opened.await?;
-        target.inputs.remove(IMAGE);
-        target.inputs.extend(self.input);
+        self.arguments.write(&mut target.inputs);
         let mut runbook = self.runbook.choose_route(runbook, &target, &range).await?;
         let mut own = own(&target)?;
         own.range = range;

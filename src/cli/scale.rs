@@ -2,7 +2,8 @@
 
 use super::args::RepositoryArgs;
 use super::run::StartArgs;
-use crate::session::{Exit, Result, RunKind, RunOptions};
+use crate::operation::RunKind;
+use crate::session::{Exit, Result, RunOptions};
 
 /// Add members to a release on Raft, up to three or five voters
 ///

@@ -14,12 +14,13 @@ use super::reads::find_reads;
 use crate::files::FileError;
 use crate::journal::State;
 use crate::model::quote;
+use crate::operation::RunKind;
 use crate::platform::kubernetes::{self, Cluster, DriverKind, KubernetesPlatform};
 use crate::platform::{self, Platform, local::LocalPlatform};
 use crate::runbook::Loaded;
 use crate::session::{
-    Chain, Choice, CommandError, DRIVER, Exit, Inputs, OpenTarget, OrExit, Result, RunKind,
-    TargetFlags, VAULT, blocks_new_run, join_flags,
+    Chain, Choice, CommandError, DRIVER, Exit, Inputs, OpenTarget, OrExit, Result, TargetFlags,
+    VAULT, blocks_new_run, join_flags,
 };
 
 /// Kind of platform that the server runs on.

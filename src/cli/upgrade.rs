@@ -2,8 +2,9 @@
 
 use super::args::RepositoryArgs;
 use super::run::StartArgs;
-use crate::context::{IMAGE, Request};
-use crate::session::{Exit, Result, RunKind};
+use crate::context::Request;
+use crate::operation::RunKind;
+use crate::session::{Exit, Result};
 
 /// Upgrade a cluster on Raft, one member at a time
 ///
@@ -48,7 +49,7 @@ fn parse_image(given: &str) -> std::result::Result<String, &'static str> {
 }
 
 pub(super) async fn run(mut args: Args) -> Result<Exit> {
-    args.start.input = args.image.map(|it| (IMAGE.to_owned(), it));
+    args.start.arguments.image = args.image;
     let request = async |_: &_| Ok(Request::Version(args.to));
     args.start
         .start_request(RunKind::Upgrade, args.repository, request)

@@ -12,16 +12,18 @@ use serde_json::json;
 use super::args::parse_duration;
 use super::keys::KeysArgs;
 use super::target::TargetArgs;
-use crate::action::copy_live_data;
-use crate::context::{self, Context, Timings, TrialResult};
+use crate::action::internal::copy_live_data;
+use crate::context::internal::Context;
+use crate::context::{self, Timings, TrialResult};
 use crate::engine::{ExecutionPlan, fact};
 use crate::files::file_error;
 use crate::journal::State;
 use crate::model::{Mode, StorageKind};
+use crate::operation::RunKind;
 use crate::platform::Release;
 use crate::runbook::Loaded;
 use crate::session::{
-    Exit, OpenTarget, OrExit, Result, RunKind, RunOptions, RunSession, check_no_outage, join_flags,
+    Exit, OpenTarget, OrExit, Result, RunOptions, RunSession, check_no_outage, join_flags,
     load_recorded, load_runbook,
 };
 use crate::storage::{self, DigestReader};
@@ -104,7 +106,7 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
     }
     let output = Output::detect(args.json, true, 0, ui::system_clock());
     let session = RunSession::new(target, runbook, Mode::DryRun, RunOptions::default());
-    let ctx = session.context(output.observer());
+    let ctx = session.create_context(output.observer());
     let target = &session.target;
     loop {
         let round = measure(target, &ctx, &session.runbook).await;
@@ -152,12 +154,16 @@ fn find_runbook(target: &OpenTarget, named: Option<&str>) -> Result<Loaded> {
 }
 
 /// Copies and compares the live data once, and estimates the outage.
-async fn measure(target: &OpenTarget, ctx: &Context, runbook: &Loaded) -> context::Result<Round> {
+async fn measure(
+    target: &OpenTarget,
+    ctx: &Context,
+    runbook: &Loaded,
+) -> context::internal::Result<Round> {
     let backup = copy_live_data(ctx, "watch", true).await?;
     let archive = backup.archive.clone();
-    let since = context::blocking(move || compare_with_last(&archive)).await?;
+    let since = context::internal::blocking(move || compare_with_last(&archive)).await?;
     let state = target.state();
-    let plan = ExecutionPlan::new(&runbook.runbook).for_target(ctx);
+    let plan = ExecutionPlan::new(&runbook.runbook).fit_to(ctx);
     let copied = backup.timings;
     // The server's times hold for any runbook.
     let estimate = state.as_ref().and_then(fact).and_then(|measured: Timings| {
@@ -192,7 +198,7 @@ async fn measure(target: &OpenTarget, ctx: &Context, runbook: &Loaded) -> contex
 }
 
 /// Compares a copy with the last one. Only the digests of its values are kept, for the next round.
-fn compare_with_last(archive: &Path) -> context::Result<Option<Changes>> {
+fn compare_with_last(archive: &Path) -> context::internal::Result<Option<Changes>> {
     let snapshot = archive.with_extension("snap");
     let now = storage::convert::digests_path(&snapshot);
     let kept = archive.with_extension("values");

@@ -3,9 +3,8 @@
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::{
-    Context, EntryComparison, Fact, Keys, MatchingConfiguration, Result, Source, TrialResult, fact,
-};
+use super::internal::{Context, Result};
+use super::{EntryComparison, Fact, Keys, MatchingConfiguration, Source, TrialResult, fact};
 use crate::journal::State;
 use crate::platform::find_auto_seal;
 
@@ -63,7 +62,7 @@ impl Context {
             self.add_facts([(AutoSeal::NAME.to_owned(), seal)].into());
         };
         set(false);
-        set(Keys::find_old(self).await.is_ok_and(|it| !it.has_token()));
+        set(Keys::of_source(self).await.is_ok_and(|it| !it.has_token()));
     }
 
     /// Asks the platform for such a seal, unless the checks have run.
@@ -78,6 +77,6 @@ impl Context {
     /// True if the run continues without a token. One that started with a token asks for it again.
     pub(crate) async fn lacks_token(&self) -> Result<bool> {
         Ok(self.auto_seal().is_some_and(|it| it.lacks_token)
-            && !Keys::find_old(self).await?.has_token())
+            && !Keys::of_source(self).await?.has_token())
     }
 }

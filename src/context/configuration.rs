@@ -7,7 +7,8 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::{Configuration, Error, Namespace, Result, ensure};
+use super::internal::{Error, Result};
+use super::{Configuration, Namespace, ensure};
 use crate::bao::Node;
 
 /// Reads the configuration of the root namespace.

@@ -4,14 +4,15 @@ use std::time::Duration;
 
 use itertools::Itertools;
 
+use super::Remedy;
 use crate::model::Finding;
 
 /// The result of an action or a check.
-pub type Result<T> = std::result::Result<T, Error>;
+pub(crate) type Result<T> = std::result::Result<T, Error>;
 
 /// A failed action. Its text never contains a secret.
 #[derive(Debug, thiserror::Error)]
-pub enum Error {
+pub(crate) enum Error {
     /// An error of the platform.
     #[error(transparent)]
     Platform(#[from] crate::platform::Error),
@@ -32,6 +33,16 @@ pub enum Error {
     Refused {
         /// The reason and the next step.
         why: String,
+        /// The cure.
+        remedy: Remedy,
+    },
+    /// An observation found a state that the action must not change, and knows the cure.
+    #[error("{why}")]
+    Conflict {
+        /// The state and the next step.
+        why: String,
+        /// The cure.
+        remedy: Remedy,
     },
     /// A node refused the unseal shares.
     #[error("{member} refuses the unseal key: {why}")]
@@ -48,6 +59,8 @@ pub enum Error {
         failed: Vec<Finding>,
         /// Number of all checks.
         of: usize,
+        /// The cure.
+        remedy: Remedy,
     },
     /// A condition was not met in time.
     #[error("waited {}s for {what}; last status: {last}", after.as_secs())]
@@ -105,9 +118,46 @@ pub enum Error {
 }
 
 impl Error {
-    /// Creates a [`Error::Refused`].
+    /// Creates a refusal that needs a change by hand.
     pub fn refused(why: impl Into<String>) -> Self {
-        Self::Refused { why: why.into() }
+        Self::with_remedy(Remedy::ByHand, why)
+    }
+
+    /// Creates a refusal with its remedy.
+    pub fn with_remedy(remedy: Remedy, why: impl Into<String>) -> Self {
+        let why = remedy.add_hint(why.into());
+        Self::Refused { why, remedy }
+    }
+
+    /// Creates a [`Error::Conflict`].
+    pub fn conflict(remedy: Remedy, why: impl Into<String>) -> Self {
+        let why = remedy.add_hint(why.into());
+        Self::Conflict { why, remedy }
+    }
+
+    /// Creates a refusal that quotes this error. Keys that have failed stay its cause.
+    pub fn explain(&self, why: String) -> Self {
+        match self.remedy() {
+            Remedy::OtherKeys | Remedy::OtherShares => Self::with_remedy(Remedy::OtherKeys, why),
+            _ => Self::refused(why),
+        }
+    }
+
+    /// Returns what the operator can do about it.
+    pub fn remedy(&self) -> Remedy {
+        let is_denied = matches!(self.status(), Some(401 | 403));
+        match self {
+            Self::Refused { remedy, .. }
+            | Self::Conflict { remedy, .. }
+            | Self::Preflight { remedy, .. } => *remedy,
+            Self::WrongKey { .. } => Remedy::OtherShares,
+            Self::Node(_) if is_denied => Remedy::OtherToken,
+            Self::Platform(_) if is_denied => Remedy::GrantAccess,
+            Self::Node(node) if node.is_outcome_unknown() => Remedy::FindOut,
+            Self::Platform(crate::platform::Error::DidNotStart { .. })
+            | Self::CannotJoin { .. } => Remedy::ByHandOrRollBack,
+            _ => Remedy::Resume,
+        }
     }
 
     /// True if another attempt may succeed: no connection, no response in time, or no leader.
@@ -141,10 +191,16 @@ impl Error {
     }
 }
 
-/// Returns a refusal with this message.
+/// Returns a refusal with this message. Its [`Remedy`] may stand before it.
 macro_rules! bail {
+    (Remedy::$remedy:ident, $($message:tt)+) => {
+        return Err($crate::context::internal::Error::with_remedy(
+            $crate::context::Remedy::$remedy,
+            format!($($message)+),
+        ))
+    };
     ($($message:tt)+) => {
-        return Err($crate::context::Error::refused(format!($($message)+)))
+        return Err($crate::context::internal::Error::refused(format!($($message)+)))
     };
 }
 

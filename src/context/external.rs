@@ -2,7 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Context, Keys, Result, Source, ensure, fact};
+use super::internal::{Context, Result};
+use super::{Keys, Source, ensure, fact};
 use crate::journal::State;
 use crate::model::counted;
 use crate::model::quote;
@@ -85,7 +86,7 @@ impl Context {
     /// Refuses servers of an external storage that the run would not stop: one would take over.
     pub(crate) async fn check_no_other_servers(&self) -> Result<()> {
         let (node, own) = (self.node(&self.first()?)?, self.platform.members().len());
-        let token = Keys::find_old(self).await?.token;
+        let token = Keys::of_source(self).await?.token;
         let read = |path| node.read(&token, path);
         // Without a lock for the leader, servers know nothing of each other.
         if read("sys/leader").await?.unwrap_or_default()["ha_enabled"] != true {

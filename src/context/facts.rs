@@ -9,10 +9,11 @@ use serde_json::Value;
 
 use super::addresses::{TestedAddresses, UsedAddresses};
 use super::external::{ConsulPrefix, ExternalStorage, StorageLock};
+use super::internal::{Error, Result};
 use super::{
-    Achievement, AutoSeal, AwaitedPromotion, CheckedCluster, ChosenStore, Diagnosis, Error,
-    FormerImage, FormerShares, LeaderGap, NewShares, RecoveredIndex, RestartFindings, Result,
-    RetiredShares, ReturnPoint, RolledMembers, SilentMounts, Timings, TriedChange, VerifiedKeys,
+    Achievement, AutoSeal, AwaitedPromotion, CheckedCluster, ChosenStore, Diagnosis, FormerImage,
+    FormerShares, LeaderGap, NewShares, RecoveredIndex, RestartFindings, RetiredShares,
+    ReturnPoint, RolledMembers, SilentMounts, Timings, TriedChange, VerifiedKeys,
 };
 use crate::bao::{AuditDevice, Mount};
 use crate::journal::State;

@@ -1,16 +1,31 @@
 //! The keys of a rollback that keeps writes: those of today, which later runs may have changed.
 
+use std::sync::Arc;
+
 use serde_json::json;
 
-use super::{AutoSeal, Context, Fact};
-use crate::journal::KEEP_WRITES;
+use super::internal::Context;
+use super::{AutoSeal, Fact};
 use crate::platform::config::SHAMIR;
 
+/// The mode of such a rollback.
+#[derive(Clone)]
+pub(crate) struct KeptWrites {
+    /// The type of seal that a later run has set.
+    later_seal: Option<String>,
+}
+
 impl Context {
-    /// Makes this the context of such a rollback. `seal` is the type that a later run has set.
-    pub(crate) fn keep_writes(&self, seal: Option<String>) {
-        self.add_facts([(KEEP_WRITES.to_owned(), json!(true))].into());
-        if let Some(kind) = seal {
+    /// Makes this the context of such a rollback.
+    pub(crate) fn keep_writes(&mut self, later_seal: Option<String>) {
+        self.kept_writes = Some(KeptWrites { later_seal });
+        self.reset_facts();
+    }
+
+    /// Drops the facts that are not in the journal. The seal of a later run overrules the recorded one.
+    pub(crate) fn reset_facts(&mut self) {
+        self.facts = Arc::default();
+        if let Some(kind) = self.kept_writes.clone().and_then(|it| it.later_seal) {
             let lacks_token = false;
             let seal = (kind != SHAMIR).then_some(AutoSeal { kind, lacks_token });
             self.add_facts([(AutoSeal::NAME.to_owned(), json!(seal))].into());
@@ -18,9 +33,8 @@ impl Context {
     }
 
     /// True after [`Self::keep_writes`], also before the journal has the decision.
-    pub(crate) fn keeps_writes(&self) -> bool {
-        let facts = self.facts.lock();
-        facts.is_ok_and(|it| it.contains_key(KEEP_WRITES))
+    pub(crate) const fn keeps_writes(&self) -> bool {
+        self.kept_writes.is_some()
     }
 
     /// True if such a rollback has no stashed key to use or to return.

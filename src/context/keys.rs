@@ -6,13 +6,14 @@ use std::path::Path;
 use secrecy::ExposeSecret;
 use sha2::{Digest, Sha256};
 
-use super::{Context, Error, KeysFingerprint, Result};
+use super::internal::{Context, Error, Result};
+use super::{KeysFingerprint, Remedy};
 pub use crate::bao::{Keys, ROOT_TOKEN, UNSEAL_KEY, decode_share, read_shares};
 use crate::platform::{SecretData, SecretName};
 
 impl Keys {
     /// Finds the source's keys, with the token of the operator's shell if they need it.
-    pub async fn find_old(ctx: &Context) -> Result<Self> {
+    pub(crate) async fn of_source(ctx: &Context) -> Result<Self> {
         if ctx.request.is_some() || ctx.uses_todays_keys() {
             return Self::find_any(ctx).await;
         }
@@ -56,16 +57,19 @@ impl Keys {
                 "host" => "no unseal keys were given",
                 _ => "there is no unseal key in the unseal Secret or its stashed copy",
             };
-            return Err(Error::refused(format!(
-                "{nowhere}: name a file with --keys-file, or repeat --keys-command, --keys-fd or \
+            return Err(Error::with_remedy(
+                Remedy::OtherKeys,
+                format!(
+                    "{nowhere}: name a file with --keys-file, or repeat --keys-command, --keys-fd or \
                  --ask-keys, which store nothing"
-            )));
+                ),
+            ));
         }
         let known = found.iter().position(is_known);
         let keys = found.swap_remove(known.unwrap_or_default())?;
         match keys.find_bad_share(0) {
             None => Ok(keys),
-            Some(why) => Err(Error::refused(why)),
+            Some(why) => Err(Error::with_remedy(Remedy::OtherKeys, why)),
         }
     }
 
@@ -84,14 +88,14 @@ impl Keys {
     /// Returns the keys that the operator gave to this process or in the keys file.
     pub(crate) fn find_given(ctx: &Context) -> Vec<Result<Self>> {
         let given = ctx.keys_given.clone().map(Ok);
-        let file = ctx.keys_file.as_deref().map(Self::from_file);
+        let file = ctx.keys_file.as_deref().map(Self::read_file);
         given.into_iter().chain(file).collect()
     }
 
     /// Returns the operator's keys for a new cluster that stays, without those of the source.
     ///
     /// Its shares and its token may have changed since `init`.
-    pub fn given_for_new_cluster(ctx: &Context) -> Vec<Result<Self>> {
+    pub(crate) fn list_for_new_cluster(ctx: &Context) -> Vec<Result<Self>> {
         let old = ctx.find::<KeysFingerprint>().map(|read| read.fingerprint);
         let mut given = Self::find_given(ctx);
         let is_old = |keys: &Self| Some(keys.fingerprint(ctx.run)) == old;
@@ -100,8 +104,13 @@ impl Keys {
     }
 
     /// Reads the keys of a file. Errors never quote it.
-    pub fn from_file(path: &Path) -> Result<Self> {
-        let fail = |why: String| Error::refused(format!("the keys file {}: {why}", path.display()));
+    pub(crate) fn read_file(path: &Path) -> Result<Self> {
+        let fail = |why: String| {
+            Error::with_remedy(
+                Remedy::OtherKeys,
+                format!("the keys file {}: {why}", path.display()),
+            )
+        };
         // The keys are read again and again, and a pipe could be read only once.
         let metadata = std::fs::metadata(path).map_err(|error| fail(error.to_string()))?;
         if !metadata.is_file() {
@@ -111,19 +120,14 @@ impl Keys {
         Self::read_with(file, false).map_err(fail)
     }
 
-    /// Parses the same output from another `origin`, which the error names.
-    pub fn from_json(text: &str, origin: &str) -> Result<Self> {
-        Self::parse(text).map_err(|why| Error::refused(format!("{origin}: {why}")))
-    }
-
     /// Finds the keys that `init` returned in this run.
-    pub async fn find_temporary(ctx: &Context) -> Result<Option<Self>> {
+    pub(crate) async fn of_temporary_cluster(ctx: &Context) -> Result<Option<Self>> {
         let secret = ctx.platform.secret(SecretName::Temporary).await?;
         Ok(secret.as_ref().and_then(Self::from_secret))
     }
 
     /// The error and the next step if keys do not [match the unseal
-    /// Secret](Self::match_unseal_secret).
+    /// Secret](Self::fit_unseal_secret).
     pub const MISMATCH: [&str; 2] = [
         "the unseal Secret has other shares than the given keys, so its hook could not unseal the servers after the run",
         "find out which keys are right; of several sets of shares give the one that includes the Secret's",
@@ -133,7 +137,7 @@ impl Keys {
     ///
     /// Its hook unseals restarted servers after the run, with a key that the run would not have
     /// tested.
-    pub async fn match_unseal_secret(&self, ctx: &Context) -> Result<bool> {
+    pub(crate) async fn fit_unseal_secret(&self, ctx: &Context) -> Result<bool> {
         Ok(self.match_shares_of_secret(ctx).await? || ctx.auto_seal().is_some())
     }
 

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use secrecy::SecretString;
 
-use super::{Context, Error, Readiness, Result};
+use super::Readiness;
+use super::internal::{Context, Error, Result};
 use crate::bao::{Health, Node};
 
 /// Time for a new leader to learn who is up. Until then it calls all others unhealthy.

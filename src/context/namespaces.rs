@@ -4,7 +4,7 @@
 
 use secrecy::SecretString;
 
-use super::Result;
+use super::internal::Result;
 use crate::bao::{self, Node};
 
 /// The cure of a sealed namespace. Its holders are not those of the cluster's shares.

@@ -1,6 +1,7 @@
 //! What the operation of a run tells its actions and checks.
 
-use super::{Context, Source};
+use super::Source;
+use super::internal::Context;
 use crate::model::StorageKind;
 
 /// The place that the data of a run comes from.

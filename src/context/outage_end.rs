@@ -5,7 +5,8 @@ use std::time::Duration;
 use itertools::Itertools;
 use tokio::time::{sleep, timeout};
 
-use super::{Context, Result, UsedAddresses, ensure};
+use super::internal::{Context, Result};
+use super::{UsedAddresses, ensure};
 use crate::event::Level;
 use crate::journal::Mark;
 use crate::platform::AddressRole;

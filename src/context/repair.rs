@@ -4,15 +4,12 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Context, Result, bail, ensure};
+use super::internal::{Context, Result};
+use super::{bail, ensure};
 use crate::model::quote;
 
 /// The kind of action that marks a repair.
 pub(crate) const EXAMINE_MEMBERS: &str = "examine-members";
-/// The input with the names of `repair --gone`, separated by commas.
-pub(crate) const GONE: &str = "gone";
-/// The end of an error after which the diagnosis no longer holds.
-pub(crate) const REPAIR_AGAIN: &str = "Roll this run back, which loses no write, and repair again";
 
 /// The members, after each had its chance to start and be unsealed. Names are `node_id`s.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -63,6 +60,7 @@ impl Diagnosis {
                 "only a member that --gone names may have a store that can be read: leave that flag out"
             );
             bail!(
+                Remedy::Restore,
                 "no member has a store that can be read. If others run on other machines, name all with --host. \
                  Otherwise restore a snapshot: `baoctl docs restore`"
             );
@@ -106,9 +104,7 @@ impl Context {
 
     /// Lists the members whose data the operator has given up.
     pub(crate) fn list_gone(&self) -> Vec<String> {
-        let named = self.state.header().and_then(|it| it.inputs.get(GONE));
-        let each = named.into_iter().flat_map(|it| it.split(','));
-        each.map(str::to_owned).collect()
+        self.arguments.gone.clone()
     }
 }
 

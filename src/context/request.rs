@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 use secrecy::SecretString;
 use serde::{Deserialize, Serialize};
 
-use super::{
-    Context, Error, Keys, ROOT_TOKEN, Result, Snapshot, Source, decode_share, fact, read_shares,
-};
+use super::internal::{Context, Error, Result};
+use super::{Keys, ROOT_TOKEN, RunArguments, Snapshot, Source, decode_share, fact, read_shares};
 use crate::journal::State;
 use crate::model::quote;
-use crate::platform::{NewSeal, SealStage, SecretName, ServerChange, ServerSettings};
+use crate::platform::internal::{PlatformSettings, ServerChange};
+use crate::platform::{NewSeal, SealStage, SecretName};
 
 /// The arguments of the command that started such a run. The journal records them: none is secret.
 #[doc(hidden)]
@@ -82,33 +82,31 @@ pub(crate) struct CheckedCluster {
     pub(crate) voters: usize,
 }
 
-/// The input with the image of `upgrade --image`.
-pub(crate) const IMAGE: &str = "image";
-
 /// The image that the members had before an upgrade, if its name has their version.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct FormerImage(pub(crate) String);
 
 /// Returns a change as platforms and Git take it: with its version's image, if the run knows that.
-pub(crate) fn name_image(state: &State, change: &ServerChange) -> ServerChange {
+pub(crate) fn name_image(
+    state: &State,
+    given: &RunArguments,
+    change: &ServerChange,
+) -> ServerChange {
     let image = if fact::<Source>(state).map(|it| it.version) == change.version {
         fact::<FormerImage>(state).map(|it| it.0)
     } else {
-        state.header().and_then(|it| it.inputs.get(IMAGE).cloned())
+        given.image.clone()
     };
-    let mut named = change.clone();
-    named.version = named.version.map(|it| image.unwrap_or(it));
-    named
+    ServerChange {
+        image: image.filter(|_| change.version.is_some()),
+        ..change.clone()
+    }
 }
 
 impl Context {
-    /// Calls [`name_image`]. A dry run has no journal, so it has the image among its facts.
+    /// Calls [`name_image`] for this run.
     pub(crate) fn name_image(&self, change: &ServerChange) -> ServerChange {
-        let mut named = name_image(&self.state, change);
-        let facts = self.facts.lock().ok();
-        let given = facts.and_then(|it| Some(it.get(IMAGE)?.as_str()?.to_owned()));
-        named.version = named.version.map(|it| given.unwrap_or(it));
-        named
+        name_image(&self.state, &self.arguments, change)
     }
 }
 
@@ -187,9 +185,9 @@ impl Context {
     }
 
     /// Returns what changes the version and the seal.
-    pub(crate) fn settings(&self) -> Result<&dyn ServerSettings> {
+    pub(crate) fn settings(&self) -> Result<PlatformSettings<'_>> {
         let why = "baoctl cannot change the servers of this platform";
-        self.platform.settings().ok_or_else(|| Error::refused(why))
+        PlatformSettings::of(self.platform.as_ref()).ok_or_else(|| Error::refused(why))
     }
 }
 
@@ -201,7 +199,7 @@ impl Keys {
     /// Lists the keys of this process, then those of the file that the run began with.
     fn list_given(ctx: &Context) -> Result<Vec<Self>> {
         let first = first_keys_file(ctx).filter(|it| it.is_file());
-        let first = first.map(Self::from_file).filter(Result::is_ok);
+        let first = first.map(Self::read_file).filter(Result::is_ok);
         Self::find_given(ctx).into_iter().chain(first).collect()
     }
 
@@ -220,7 +218,7 @@ impl Keys {
         };
         let files = [ctx.keys_file.as_deref(), first_keys_file(ctx)].into_iter();
         let files = files.filter_map(|it| it?.canonicalize().ok().filter(is_own));
-        let keys = files.filter_map(|it| Self::from_file(&it).ok());
+        let keys = files.filter_map(|it| Self::read_file(&it).ok());
         Self::of_shares(keys.flat_map(|it| it.shares).collect())
     }
 

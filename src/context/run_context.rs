@@ -13,8 +13,12 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::facts::decode_fact;
+use super::internal::{Error, Result};
+use super::kept_writes::KeptWrites;
 use super::keys::Keys;
-use super::{CheckGroup, ClusterAddress, DataOrigin, Error, Fact, OtherCluster, Result, Source};
+use super::{
+    CheckGroup, ClusterAddress, DataOrigin, Fact, Interrupt, OtherCluster, RunArguments, Source,
+};
 use crate::bao::Node;
 use crate::event::{Event, Level, Observer};
 use crate::journal::{ActionState, Mark, State};
@@ -63,7 +67,7 @@ pub const JOIN_CLUSTER: &str = "join-cluster";
 /// The context that actions and checks get from their run.
 #[derive(Clone)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of its own")]
-pub struct Context {
+pub(crate) struct Context {
     /// The platform of the target.
     pub platform: Arc<dyn Platform>,
     /// The platform of the source, if its data moves to another release.
@@ -77,7 +81,6 @@ pub struct Context {
     /// Keys that the operator gave to this process only.
     pub keys_given: Option<Keys>,
     /// The token of the operator's shell, for keys that have none.
-    #[doc(hidden)]
     pub cli_token: Option<crate::bao::CliToken>,
     /// The operator's snapshot, which is restored instead of a server's data.
     pub snapshot: Option<SnapshotSource>,
@@ -94,7 +97,6 @@ pub struct Context {
     /// The Git repository with the release, which gets its change.
     pub repository: Option<RepositorySource>,
     /// What the operator wants of a cluster on Raft.
-    #[doc(hidden)]
     pub request: Option<super::Request>,
     /// The directory of the runbook and its programs.
     pub directory: PathBuf,
@@ -109,13 +111,10 @@ pub struct Context {
     /// True if the run adds members to a cluster that has its data.
     pub adds_members: bool,
     /// Where the operation takes the data from, before preflight has observed that.
-    #[doc(hidden)]
     pub planned_origin: DataOrigin,
     /// The preflight checks of the operation.
-    #[doc(hidden)]
     pub checks: &'static [CheckGroup],
     /// The kinds of action in the runbook.
-    #[doc(hidden)]
     pub kinds: Vec<&'static str>,
     /// The state of the run when the action began; empty without a journal.
     pub state: Arc<State>,
@@ -129,6 +128,12 @@ pub struct Context {
     pub marker: Marker,
     /// Waits for the journal copy; `None` for a run without one.
     pub wait_for_copy: Option<CopyWaiter>,
+    /// The arguments that only one command has.
+    pub arguments: RunArguments,
+    /// Set in a rollback that keeps the writes of clients.
+    pub kept_writes: Option<KeptWrites>,
+    /// The signals so far. An action that only watches may end at the first one.
+    pub interrupt: Interrupt,
 }
 
 /// A snapshot that the operator named.
@@ -213,6 +218,9 @@ impl Context {
             observer,
             marker: Arc::new(|_| Ok(())),
             wait_for_copy: None,
+            arguments: RunArguments::default(),
+            kept_writes: None,
+            interrupt: Interrupt::default(),
         }
     }
 

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use super::{Context, Error, Readiness, Result};
+use super::Readiness;
+use super::internal::{Context, Error, Result};
 use crate::bao::SealStatus;
 use crate::platform::Platform;
 

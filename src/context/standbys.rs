@@ -4,7 +4,8 @@ use std::path::Path;
 
 use secrecy::SecretString;
 
-use super::{Context, Result, bail};
+use super::bail;
+use super::internal::{Context, Result};
 use crate::bao::{self, Node};
 use crate::files::file_error;
 use crate::platform::standbys::{forwards_reads, predates_standby_reads};

@@ -1,14 +1,15 @@
 //! The test of the clients' addresses, with which each operation and each rollback ends.
 
-use super::{Engine, Result};
+use super::internal::{Engine, Result};
 use crate::action::Evidence;
 use crate::check::{AddressTest, test_addresses};
-use crate::context::{self, Context, Fact, TestedAddresses, UsedAddresses};
+use crate::context::internal::Context;
+use crate::context::{self, Fact, TestedAddresses, UsedAddresses};
 use crate::journal::Record;
 use crate::model::CheckStatus;
 use crate::operation::Service;
 
-impl Engine {
+impl Engine<'_> {
     /// Records the end of the run. A route that leads nowhere keeps a migration from ending.
     pub(super) async fn finish_run(&self) -> Result<()> {
         let is_operation = self.plan.operation().profile().marker.is_some();
@@ -26,7 +27,7 @@ impl Engine {
                 "{}. The data has moved: correct that, then resume",
                 failed.message
             );
-            return Err(guard.failed(context::Error::refused(why)));
+            return Err(guard.failed(context::internal::Error::refused(why)));
         }
         self.record_with(Record::Finished, &tested)
     }

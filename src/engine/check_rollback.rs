@@ -1,7 +1,8 @@
 //! Makes the checks of a rollback without starting one, for `history`.
 
-use super::{Engine, Error};
-use crate::action::{lost_writes, previous_release};
+use super::internal::{Engine, Error};
+use crate::action::internal::lost_writes;
+use crate::action::previous_release;
 use crate::context::{self, Keys};
 use crate::platform;
 
@@ -13,21 +14,21 @@ pub(crate) enum RollbackVerdict {
     Unchecked(String),
 }
 
-impl From<context::Error> for RollbackVerdict {
-    fn from(error: context::Error) -> Self {
+impl From<context::internal::Error> for RollbackVerdict {
+    fn from(error: context::internal::Error) -> Self {
         match error {
-            context::Error::Refused { .. }
-            | context::Error::WrongKey { .. }
-            | context::Error::Storage(_)
-            | context::Error::Platform(platform::Error::Refused(_) | platform::Error::Storage(_)) => {
-                Self::Refused(error.to_string())
-            }
+            context::internal::Error::Refused { .. }
+            | context::internal::Error::WrongKey { .. }
+            | context::internal::Error::Storage(_)
+            | context::internal::Error::Platform(
+                platform::Error::Refused(_) | platform::Error::Storage(_),
+            ) => Self::Refused(error.to_string()),
             _ => Self::Unchecked(error.to_string()),
         }
     }
 }
 
-impl Engine {
+impl Engine<'_> {
     /// Checks the rollback of a finished run. It needs no lock, and no journal but the context's state.
     pub(crate) async fn check_rollback(&self) -> RollbackVerdict {
         self.pass_checks()
@@ -39,7 +40,7 @@ impl Engine {
     async fn pass_checks(&self) -> Result<(), RollbackVerdict> {
         let ctx = &self.observing_context();
         previous_release::check_revision(ctx).await?;
-        if Keys::find_old(ctx).await.is_err() {
+        if Keys::of_source(ctx).await.is_err() {
             return Err(RollbackVerdict::Unchecked(
                 "give the keys with --keys-file".to_owned(),
             ));

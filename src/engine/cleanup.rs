@@ -1,12 +1,14 @@
 //! The removal of the leftovers of a run that has ended.
 
+use super::RunOutcome;
 use super::execution_plan::{ExecutionPlan, Step, number_actions};
-use super::{Engine, Error, Result, RunOutcome};
+use super::internal::{Engine, Error, Result};
 use crate::action::cleanup::{
     CheckNewCluster, KeepSnapshot, RemoveDataCopies, RemoveEarlierCopies, RemoveLeftovers,
     RemoveMovedRaftFiles, RemoveSourceData,
 };
-use crate::action::{Action, ActionSpec, DeleteRetiredKeys, Observation, RemoveKept};
+use crate::action::internal::{Action, ActionSpec};
+use crate::action::{DeleteRetiredKeys, Observation, RemoveKept};
 use crate::event::{Confirmation, Level, Question};
 use crate::journal::{CLEANUP, KEEP_SNAPSHOT, Record};
 use crate::model::Impact;
@@ -84,7 +86,7 @@ impl ExecutionPlan {
     }
 }
 
-impl Engine {
+impl Engine<'_> {
     /// Lists the leftovers, asks, and removes them.
     ///
     /// Nothing is recorded before the answer, so that a no leaves the run as it was.
@@ -102,7 +104,7 @@ impl Engine {
             let ctx = self.context(action);
             match self.observe_state(action, &ctx, 1).await? {
                 Observation::Pending | Observation::Redo(_) => {
-                    let calls = action.inner.describe(&ctx).await;
+                    let calls = action.get().describe(&ctx).await;
                     for call in calls.map_err(|source| action.failed(source))? {
                         self.note(Level::Info, call);
                     }
@@ -143,7 +145,7 @@ impl Engine {
         for action in remaining {
             self.stop_if_interrupted()?;
             let ctx = self.context(action);
-            self.show_start(action, action.inner.title(&ctx));
+            self.show_start(action, action.get().title(&ctx));
             let outcome = self.run_action(action, ctx).await;
             // The operator has just learnt that the keys fail, and may need the rollback.
             if matches!(outcome, Err(Error::Action { .. })) && self.state().can_cancel_cleanup() {

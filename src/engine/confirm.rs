@@ -3,12 +3,14 @@
 use super::consent::{list_all_warnings, list_fitting_warnings};
 use super::error::{ANSWER_LIMIT, HOPELESS_LIMIT};
 use super::execution_plan::{Step, StepAction};
-use super::interrupt::CTRL_C;
+use super::fact;
+use super::internal::{Error, Result};
 use super::max_outage::{check_estimate, estimate_next_outage, estimate_time_to_serve};
 use super::run::Engine;
-use super::{Error, Result, fact};
 use crate::action::credentials::warn_of_outage;
-use crate::context::{Checks, Context, Source};
+use crate::context::CTRL_C;
+use crate::context::internal::Context;
+use crate::context::{Checks, Source};
 use crate::event::{Answer, ApprovedBy, Confirmation, Question};
 use crate::journal::{self, Record, State};
 use crate::model::Impact;
@@ -21,7 +23,7 @@ pub(super) fn describe_approval(by: ApprovedBy) -> String {
     format!("{} {by}", journal::user_and_host())
 }
 
-impl Engine {
+impl Engine<'_> {
     /// Asks before a step, by the strongest impact of its remaining actions.
     ///
     /// The consent to the outage covers all planned steps after it: no question is open while clients
@@ -33,13 +35,13 @@ impl Engine {
         let state = self.state();
         let consent = self.plan.operation().profile().consent;
         let is_idle =
-            |it: &StepAction| Some(it.kind) == consent && !it.inner.applies(&self.context(it));
+            |it: &StepAction| Some(it.kind) == consent && !it.get().applies(&self.context(it));
         // A repair that finds nothing broken has nothing to ask.
         let has_consent =
             self.plan.has_point_of_consent_passed(&state) || step.actions.iter().any(is_idle);
         let remaining = step.actions.iter().filter(|it| !it.is_done(&state));
         let impact = |action: &StepAction| {
-            let is_covered = has_consent && (state.is_in_outage() || !action.inner.is_foreign());
+            let is_covered = has_consent && (state.is_in_outage() || !action.get().is_foreign());
             if is_covered {
                 Impact::Read
             } else {
@@ -47,7 +49,7 @@ impl Engine {
             }
         };
         let impact = remaining.map(impact).max().unwrap_or(Impact::Read);
-        check_estimate(&self.plan, &state, impact, state.max_outage())?;
+        check_estimate(self.plan, &state, impact, state.max_outage())?;
         let is_down = self.plan.starts_without_clients(&state);
         // Without an outage of the operation itself, only a program of the runbook interrupts clients.
         let needs_consent = !has_consent && consent.is_some();
@@ -63,11 +65,11 @@ impl Engine {
         let steps = &self.plan.steps;
         let (number, of) = (index + 1, steps.len());
         let text = format!("step {number} of {of}, {}: {}", step.id, step.title);
-        let time_to_serve = estimate_time_to_serve(&self.plan, &state);
+        let time_to_serve = estimate_time_to_serve(self.plan, &state);
         let own = step
             .actions
             .iter()
-            .flat_map(|it| it.inner.describe_consequences(&self.context(it)));
+            .flat_map(|it| it.get().describe_consequences(&self.context(it)));
         let mut consequences: Vec<String> = own.collect();
         let (has_outage, is_attended) = (consequences.is_empty(), self.operator.can_wait());
         consequences
@@ -134,7 +136,7 @@ impl Engine {
     /// Says what a step of this impact means for clients.
     fn describe_service(&self, state: &State, impact: Impact, needs_consent: bool) -> String {
         let is_down = self.plan.starts_without_clients(state);
-        let time_to_serve = estimate_time_to_serve(&self.plan, state);
+        let time_to_serve = estimate_time_to_serve(self.plan, state);
         match impact {
             _ if is_down && !state.may_have_client_writes() => match time_to_serve {
                 Some(expected) if impact > Impact::Change => format!(
@@ -145,7 +147,7 @@ impl Engine {
             },
             Impact::Read | Impact::Change => "clients are served as before".to_owned(),
             _ if !needs_consent => "this program may interrupt clients".to_owned(),
-            _ => match estimate_next_outage(&self.plan, state) {
+            _ => match estimate_next_outage(self.plan, state) {
                 None => "clients are not served until the new cluster is ready".to_owned(),
                 Some(expected) => format!(
                     "clients are not served for about {:.0}s, as measured in the trial restore",
@@ -241,7 +243,7 @@ impl Engine {
 
     /// Asks whether to try again after a failure that leaves clients without a server.
     pub(super) async fn confirm_retry(&self, why: &Error) -> Result<()> {
-        let wait = if why.is_hopeless() {
+        let wait = if why.remedy().is_hopeless() {
             format!(
                 "clients are not served until you answer. After {} s without an answer, the run \
                  rolls back",
@@ -280,9 +282,9 @@ impl Engine {
         if ["suspend-automation", "seal-source"].contains(&action.kind) {
             // `prepare-followers` may have added to the estimate since the step started.
             let state = self.state();
-            check_estimate(&self.plan, &state, Impact::Outage, state.max_outage())?;
+            check_estimate(self.plan, &state, Impact::Outage, state.max_outage())?;
         }
-        let Some((text, confirmation)) = action.inner.asks(ctx) else {
+        let Some((text, confirmation)) = action.get().asks(ctx) else {
             return Ok(());
         };
         let state = self.state();

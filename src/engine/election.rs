@@ -6,7 +6,8 @@
 use std::time::Duration;
 
 use crate::action::ask_all;
-use crate::context::{Context, Error, Readiness, Result};
+use crate::context::Readiness;
+use crate::context::internal::{Context, Error, Result};
 use crate::model::StorageKind;
 
 /// Tries of a call on a cluster that has a leader before each.

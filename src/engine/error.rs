@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
-use crate::action::ROLLBACK_HINT;
+use crate::context::{self, Remedy};
 use crate::event::Confirmation;
-use crate::{context, platform};
 
 /// The longest wait for an answer while clients are down. Then the run rolls back.
 pub(super) const ANSWER_LIMIT: Duration = Duration::from_mins(5);
@@ -12,11 +11,11 @@ pub(super) const ANSWER_LIMIT: Duration = Duration::from_mins(5);
 pub(super) const HOPELESS_LIMIT: Duration = Duration::from_secs(30);
 
 /// The result of a run.
-pub type Result<T> = std::result::Result<T, Error>;
+pub(crate) type Result<T> = std::result::Result<T, Error>;
 
 /// The error that ended a run. The journal has what was done until then.
 #[derive(Debug, thiserror::Error)]
-pub enum Error {
+pub(crate) enum Error {
     /// `--from` or `--until` names a step that the runbook does not have.
     #[error("runbook `{runbook}` has no step `{given}`; its steps are {}", steps.join(", "))]
     NoSuchStep {
@@ -87,6 +86,8 @@ pub enum Error {
         kind: String,
         /// The observed state.
         why: String,
+        /// The cure.
+        remedy: Remedy,
     },
     /// An action failed.
     #[error("{step}: {kind}: {source}")]
@@ -96,7 +97,7 @@ pub enum Error {
         /// The action's kind.
         kind: String,
         /// Why.
-        source: context::Error,
+        source: context::internal::Error,
     },
     /// An action succeeded, and its effect cannot be observed.
     #[error("{step}: {kind} succeeded, but its effect is missing: {found}")]
@@ -144,13 +145,13 @@ pub enum Error {
     #[error("cannot roll back: {source}")]
     CannotRollBack {
         /// Why.
-        source: context::Error,
+        source: context::internal::Error,
     },
     /// The writes of clients could not be counted or saved.
     #[error("cannot save the new cluster: {source}. Nothing was changed")]
     ExportFailed {
         /// Why.
-        source: context::Error,
+        source: context::internal::Error,
     },
     /// The leftovers of the run are removed.
     #[error(
@@ -193,11 +194,11 @@ pub enum Error {
     Journal(#[from] crate::journal::Error),
 }
 
-fn describe_subject(step: Option<&str>) -> String {
+pub(super) fn describe_subject(step: Option<&str>) -> String {
     step.map_or("the rollback".to_owned(), |it| format!("the step `{it}`"))
 }
 
-const fn describe_signal(signal: i32) -> &'static str {
+pub(super) const fn describe_signal(signal: i32) -> &'static str {
     match signal {
         1 => "SIGHUP (the terminal is gone)",
         2 => "Ctrl-C",
@@ -212,17 +213,14 @@ impl Error {
         Self::Interrupted { signal, midway }
     }
 
-    /// True if waiting does not cure it: a server cannot start or join, or the source came back.
-    pub(super) fn is_hopeless(&self) -> bool {
+    /// Returns the cure of an action's failure. Any other error has one by its variant alone.
+    pub(crate) fn remedy(&self) -> Remedy {
         match self {
-            Self::Action { source, .. } => match source {
-                context::Error::Platform(platform::Error::DidNotStart { .. })
-                | context::Error::CannotJoin { .. } => true,
-                context::Error::Refused { why } => why.contains(ROLLBACK_HINT),
-                _ => false,
-            },
-            Self::EffectMissing { kind, .. } => kind == "seal-source",
-            _ => false,
+            Self::Action { source, .. } | Self::CannotRollBack { source } => source.remedy(),
+            Self::Conflict { remedy, .. } => *remedy,
+            // Something starts or unseals the source again.
+            Self::EffectMissing { kind, .. } if kind == "seal-source" => Remedy::ByHandOrRollBack,
+            _ => Remedy::Resume,
         }
     }
 

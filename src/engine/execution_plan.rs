@@ -2,9 +2,10 @@
 
 use std::ops::RangeInclusive;
 
-use super::{Error, Result};
-use crate::action::Action;
-use crate::context::{self, Context, EstimateBuilder, Timings};
+use super::internal::{Error, Result};
+use crate::action::internal::Action;
+use crate::context::internal::Context;
+use crate::context::{self, EstimateBuilder, Remedy, Timings};
 use crate::earlier;
 use crate::event::{Confirmation, Question};
 use crate::journal::{ActionId, Record, State};
@@ -50,7 +51,7 @@ pub struct StepAction {
     /// Its impact.
     pub impact: Impact,
     /// Its implementation.
-    pub inner: Box<dyn Action>,
+    pub inner: Box<dyn crate::action::Action>,
 }
 
 impl ExecutionPlan {
@@ -58,11 +59,13 @@ impl ExecutionPlan {
     pub fn new(runbook: &Runbook) -> Self {
         let voters = runbook.replicas;
         let step = |step: &runbook::Step| {
-            let specs = step.actions.iter();
-            let actions = specs.map(|it| (it.kind(), it.impact(), it.build(voters)));
+            let specs = step.list_actions();
+            let actions = specs
+                .iter()
+                .map(|it| (it.kind(), it.impact(), it.build(voters)));
             // The journal counts them as the runbook does.
             let mut actions = number_actions(&step.id, actions);
-            actions.retain(|it| voters > 1 || !step.actions[it.index].needs_followers());
+            actions.retain(|it| voters > 1 || !specs[it.index].needs_followers());
             Step {
                 id: step.id.clone(),
                 title: step.title.clone(),
@@ -75,7 +78,7 @@ impl ExecutionPlan {
         steps.retain(|step| !step.actions.is_empty());
         // Once a member serves, another switch only adds members.
         let actions = steps.iter_mut().flat_map(|step| &mut step.actions);
-        let later = actions.skip_while(|it| !it.inner.serves_clients());
+        let later = actions.skip_while(|it| !it.get().serves_clients());
         for action in later.filter(|it| it.kind == "switch-to-raft") {
             action.impact = Impact::Change;
         }
@@ -88,9 +91,9 @@ impl ExecutionPlan {
     /// Marks actions that do not apply on this platform as harmless. The run does not ask about
     /// them.
     #[must_use]
-    pub fn for_target(mut self, ctx: &Context) -> Self {
+    pub(crate) fn fit_to(mut self, ctx: &Context) -> Self {
         for action in self.steps.iter_mut().flat_map(|step| &mut step.actions) {
-            if !action.inner.applies(ctx) {
+            if !action.get().applies(ctx) {
                 action.impact = Impact::Read;
             }
         }
@@ -120,7 +123,7 @@ impl ExecutionPlan {
             if estimate.is_whole() {
                 break;
             }
-            action.inner.estimate(&mut estimate);
+            action.get().estimate(&mut estimate);
             estimate.add(0.0, PAUSE + READS * timings.read_entry);
         }
         estimate.is_whole().then_some(estimate)
@@ -184,7 +187,7 @@ pub(super) fn number_actions(
         index,
         kind,
         impact,
-        inner,
+        inner: Into::into(inner),
     };
     actions.map(number).collect()
 }
@@ -214,6 +217,14 @@ impl Step {
 }
 
 impl StepAction {
+    /// Returns its implementation in the form that the crate works with.
+    pub(crate) fn get(&self) -> &dyn Action {
+        match (*self.inner).as_internal() {
+            Some(own) => own.0,
+            None => &self.inner,
+        }
+    }
+
     /// True when the action has a result.
     pub fn is_done(&self, state: &State) -> bool {
         state.is_done(&self.step, self.index)
@@ -225,15 +236,22 @@ impl StepAction {
     }
 
     /// Creates the error of a failed call.
-    pub(super) fn failed(&self, source: context::Error) -> Error {
+    pub(super) fn failed(&self, source: context::internal::Error) -> Error {
         let (step, kind) = self.names();
-        Error::Action { step, kind, source }
+        match source {
+            context::internal::Error::Conflict { why, remedy } => Error::Conflict {
+                step,
+                kind,
+                why,
+                remedy,
+            },
+            source => Error::Action { step, kind, source },
+        }
     }
 
     /// Creates the error of a state that the action must not change.
     pub(super) fn conflict(&self, why: String) -> Error {
-        let (step, kind) = self.names();
-        Error::Conflict { step, kind, why }
+        self.failed(context::internal::Error::conflict(Remedy::ByHand, why))
     }
 
     /// Creates a question about the action, with one consequence.
@@ -270,7 +288,11 @@ pub struct StepRange {
 
 impl StepRange {
     /// Resolves the range to indexes. Every step before it must be done.
-    pub fn resolve(&self, plan: &ExecutionPlan, state: &State) -> Result<RangeInclusive<usize>> {
+    pub(crate) fn find_steps(
+        &self,
+        plan: &ExecutionPlan,
+        state: &State,
+    ) -> Result<RangeInclusive<usize>> {
         let find = |id: &Option<String>, default: usize| match id {
             None => Ok(default),
             Some(id) => plan.find_step(id),

@@ -1,17 +1,19 @@
 //! The rollback that takes the new cluster's data back to the source.
 
 use super::execution_plan::StepAction;
-use super::{Engine, Error, Result, RollbackOptions, RunOutcome};
+use super::internal::{Engine, Error, Result};
+use super::{RollbackOptions, RunOutcome};
 use crate::action::KeepWrites;
-use crate::action::lost_writes::check_no_other_members;
-use crate::context::{Context, DATA_ACTIONS};
+use crate::action::internal::lost_writes::check_no_other_members;
+use crate::context::DATA_ACTIONS;
+use crate::context::internal::Context;
 use crate::journal::{KEEP_WRITES, LostWrites};
 use crate::model::Impact;
 
 /// The other kinds of action whose undo stops the members.
 const STOPPING: [&str; 3] = ["switch-to-raft", "init", "replace-source"];
 
-impl Engine {
+impl Engine<'_> {
     /// Returns the command that keeps the writes, if this run's rollback can.
     pub(crate) fn suggest_keeping(&self) -> Option<&'static str> {
         match KeepWrites::check_run(&self.observing_context()) {
@@ -52,7 +54,7 @@ impl Engine {
             }
             let stops = |kind| STOPPING.contains(&kind) || DATA_ACTIONS.contains(&kind);
             let at = actions.iter().position(|it| stops(it.0.kind));
-            let calls = own.inner.describe_undo(&ctx).map_err(fails)?;
+            let calls = own.get().describe_undo(&ctx).map_err(fails)?;
             actions.insert(at.unwrap_or(0), (&own, calls));
         }
         if serves {

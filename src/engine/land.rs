@@ -1,32 +1,19 @@
 //! The return of a migrated release to Flux or Argo CD.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::RunOutcome;
 use super::execution_plan::{ExecutionPlan, Step, StepAction, number_actions};
+use super::internal::{Engine, Error, Result};
 use super::replicate::IntentKind;
-use super::{Engine, Error, Interrupt, Result, RunOutcome};
-use crate::action::{Action, Evidence, Observation, Outcome, ReturnToSource};
-use crate::context::Context;
+use crate::action::internal::Action;
+use crate::action::{Evidence, Observation, Outcome, ReturnToSource};
+use crate::context::internal::Context;
 use crate::event::Level;
 use crate::journal::{LAND, RETURN_TO_SOURCE, Record};
-use crate::model::{ActionStatus, Impact, Meter, SharedMeter, Unit};
-
-/// Shows the waits of a landing, which counts nothing, and ends them at the first signal.
-struct InterruptibleMeter(SharedMeter, Interrupt);
-
-impl Meter for InterruptibleMeter {
-    fn total(&self, _: Unit, _: u64) {}
-    fn advance(&self, _: Unit, _: u64) {}
-    fn waiting(&self, what: &str) {
-        self.0.waiting(what);
-    }
-    fn is_interrupted(&self) -> bool {
-        self.1.raised(1).is_some()
-    }
-}
+use crate::model::{ActionStatus, Impact};
 
 impl ExecutionPlan {
     /// Creates the plan that returns a release to its source.
@@ -46,7 +33,7 @@ impl ExecutionPlan {
     }
 }
 
-impl Engine {
+impl Engine<'_> {
     /// Returns the release to its source. Nothing is recorded if no reconciler waits for that.
     pub async fn land(&mut self) -> Result<RunOutcome> {
         self.run_replicated(Box::pin(self.return_release())).await
@@ -54,7 +41,7 @@ impl Engine {
 
     async fn return_release(&self) -> Result<RunOutcome> {
         for action in self.plan.actions() {
-            let mut ctx = self.context(action);
+            let ctx = self.context(action);
             match self.observe_state(action, &ctx, 1).await? {
                 Observation::Pending => {}
                 Observation::Done(Evidence { summary: why, .. })
@@ -66,8 +53,7 @@ impl Engine {
                 }
             }
             self.record(Record::resumed(None, None, false))?;
-            ctx.meter = Arc::new(InterruptibleMeter(ctx.meter, self.interrupt.clone()));
-            self.show_start(action, action.inner.title(&ctx));
+            self.show_start(action, action.get().title(&ctx));
             let state = self.state();
             let mut end = Record::Finished;
             let result = if state.is_rolling_back() && !state.is_cleaning_up() {
@@ -96,10 +82,10 @@ impl Engine {
     /// Records the return as an undo, that of the suspension: a run that rolls back does nothing else.
     async fn return_after_rollback(&self, action: &StepAction, ctx: &Context) -> Result<()> {
         let (started, failed) = (Instant::now(), |source| action.failed(source));
-        let calls = action.inner.describe(ctx).await.map_err(failed)?;
+        let calls = action.get().describe(ctx).await.map_err(failed)?;
         let armed = self.arm(action, calls, IntentKind::Undo).await?;
         let outcome = tokio::select! {
-            returned = action.inner.apply(ctx, armed) => returned.map_err(failed)?,
+            returned = action.get().apply(ctx, armed) => returned.map_err(failed)?,
             signal = self.interrupt.wait(2) => return Err(Error::interrupted(signal, true)),
         };
         let (Outcome::Done(Evidence { summary, .. }) | Outcome::Rewind { why: summary, .. }) =

@@ -8,7 +8,8 @@ use tokio::time::Instant;
 
 use super::error::HOPELESS_LIMIT;
 use super::execution_plan::{ExecutionPlan, Step, StepAction, StepRange};
-use super::{Engine, Error, Result, RollbackOptions, RunOutcome};
+use super::internal::{Engine, Error, Result};
+use super::{RollbackOptions, RunOutcome};
 use crate::context::{AttachTime, Timings, fact};
 use crate::event::{Confirmation, Level, OutageEstimate};
 use crate::journal::State;
@@ -76,12 +77,12 @@ pub fn check_max_outage(
     range: &StepRange,
     limit: Duration,
 ) -> Option<Error> {
-    let steps = &plan.steps[range.resolve(plan, state).ok()?];
+    let steps = &plan.steps[range.find_steps(plan, state).ok()?];
     let impact = steps.iter().map(Step::impact).max()?;
     check_estimate(plan, state, impact, Some(limit)).err()
 }
 
-impl Engine {
+impl Engine<'_> {
     /// Runs the steps. Rolls back as the operator agreed to: when the outage exceeds the limit, when an action fails in it,
     /// or when a question in it gets no answer.
     pub(super) async fn run_within_limit(&self) -> Result<RunOutcome> {
@@ -93,7 +94,7 @@ impl Engine {
             };
             let answer = tokio::select! {
                 answer = self.run_until_limit(self.confirm_retry(&why)) => answer,
-                () = tokio::time::sleep(HOPELESS_LIMIT), if why.is_hopeless() => break why,
+                () = tokio::time::sleep(HOPELESS_LIMIT), if why.remedy().is_hopeless() => break why,
             };
             match answer {
                 Ok(()) => {}
@@ -153,7 +154,7 @@ impl Engine {
             Error::OutageTooLong { .. } | Error::NoAnswer { .. } => true,
             Error::Action { .. } | Error::EffectMissing { .. } | Error::CopyUnavailable { .. } => {
                 let is_agreed = self.state().max_outage().is_some()
-                    || why.is_hopeless() && self.is_unattended_on_host();
+                    || why.remedy().is_hopeless() && self.is_unattended_on_host();
                 is_agreed && self.can_roll_back_unasked()
             }
             _ => false,

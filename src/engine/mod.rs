@@ -10,30 +10,36 @@ mod describe_plan;
 mod election;
 mod error;
 mod execution_plan;
-mod interrupt;
 mod keep_writes;
 mod land;
 mod max_outage;
 mod meter;
 mod previous_release;
+mod released;
 mod replicate;
 mod rollback;
 mod run;
 mod undo;
 mod verify_keys;
 
-pub use crate::context::fact;
+pub use crate::context::{fact, interrupt::Interrupt};
 pub use crate::operation::{had_no_clients, has_joined, has_other_cluster};
 pub(crate) use check_rollback::RollbackVerdict;
 pub(crate) use cleanup::{CleanupScope, RunSecrets};
 pub(crate) use confirm::EARLIER_ROLLBACKS;
-pub use describe_plan::describe_plan;
-pub use error::{Error, Result};
 pub use execution_plan::{ExecutionPlan, Step, StepAction, StepRange};
-pub use interrupt::Interrupt;
-pub use max_outage::{check_max_outage, estimate_outage};
+pub use max_outage::estimate_outage;
 pub use meter::ActionMeter;
+pub use released::{Engine, Error, Result, check_max_outage, describe_plan};
 pub use replicate::JournalReplicator;
 pub use rollback::{RollbackOptions, describe_lost_writes};
 pub(crate) use run::lock_journal;
-pub use run::{Engine, RunOutcome, SharedJournal};
+pub use run::{RunOutcome, SharedJournal};
+
+/// The crate's own forms of the items in `released`.
+pub(crate) mod internal {
+    pub(crate) use super::describe_plan::describe_plan;
+    pub(crate) use super::error::{Error, Result};
+    pub(crate) use super::max_outage::check_max_outage;
+    pub(crate) use super::run::Engine;
+}

@@ -1,16 +1,16 @@
 //! The actions outside the runbook that keep a rollback possible, and that take it to Git.
 
 use super::execution_plan::StepAction;
-use super::{Engine, Result};
+use super::internal::{Engine, Result};
 use crate::action::{KEEP_REVISIONS, KeepRevisions, RETURN_REPOSITORY, ReturnRepository};
 
-impl Engine {
+impl Engine<'_> {
     /// Copies the revisions that the rollback needs, where another tool may remove them.
     pub(super) async fn keep_revisions(&self) -> Result<()> {
         let action = self.action_at_end(3, KEEP_REVISIONS, Box::new(KeepRevisions));
         let ctx = self.context(&action);
         if self.journal.is_some() && !action.is_done(&ctx.state) && KeepRevisions::applies(&ctx) {
-            self.show_start(&action, action.inner.title(&ctx));
+            self.show_start(&action, action.get().title(&ctx));
             self.run_action(&action, ctx).await?;
         }
         Ok(())

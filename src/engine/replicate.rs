@@ -17,10 +17,12 @@ use serde_json::Value;
 use tokio::sync::{Mutex, Notify};
 use tokio::time::{Instant, interval, sleep, timeout};
 
+use super::RunOutcome;
 use super::execution_plan::StepAction;
+use super::internal::{Engine, Error, Result};
 use super::run::{SharedJournal, lock_journal};
-use super::{Engine, Error, Result, RunOutcome};
-use crate::context::{API_LIMIT, Context};
+use crate::context::API_LIMIT;
+use crate::context::internal::Context;
 use crate::event::Level;
 use crate::journal::{Armed, JournalCopy, JournalCopyError, Phase, Record};
 use crate::model::{Failure, Impact};
@@ -139,7 +141,7 @@ pub(super) enum IntentKind {
     Undo,
 }
 
-impl Engine {
+impl Engine<'_> {
     /// Does the work while the journal is replicated. Stops it when another process takes over.
     pub(super) async fn run_replicated(
         &self,
@@ -177,9 +179,13 @@ impl Engine {
 
     /// Records the failure of this process, unless another process has taken over the run.
     pub async fn record_end(&self, error: &Error, failure: &Failure) {
-        if matches!(error, Error::TakenOver { .. } | Error::Diverged { .. })
-            || self.record(Record::Stopped(failure.clone())).is_err()
-        {
+        if !matches!(error, Error::TakenOver { .. } | Error::Diverged { .. }) {
+            self.record_stop(failure).await;
+        }
+    }
+
+    pub(super) async fn record_stop(&self, failure: &Failure) {
+        if self.record(Record::Stopped(failure.clone())).is_err() {
             return;
         }
         if let (Some(replicator), Some(journal)) = (&self.replicator, &self.journal) {
@@ -213,7 +219,7 @@ impl Engine {
             let check = || limit_time(replicator.copy.check());
             retry_call(check).await.map_err(failed)?;
         }
-        let serves_clients = action.inner.serves_clients_in(&self.context(action));
+        let serves_clients = action.get().serves_clients_in(&self.context(action));
         let armed = {
             let mut journal = lock_journal(journal);
             let (step, index, kind) = (&action.step, action.index, action.kind);

@@ -2,14 +2,17 @@
 
 use std::path::PathBuf;
 
+use super::RunOutcome;
 use super::confirm::describe_approval;
 use super::execution_plan::StepAction;
+use super::internal::{Engine, Error, Result};
 use super::undo::Undo;
-use super::{Engine, Error, Result, RunOutcome};
+use crate::action::internal::lost_writes;
 use crate::action::{
-    credentials, last_writes, lost_writes, mounts, new_cluster, previous_release, rollback_trial,
+    credentials, last_writes, mounts, new_cluster, previous_release, rollback_trial,
 };
-use crate::context::{self, Context, DATA_ACTIONS, Timings, fact};
+use crate::context::internal::Context;
+use crate::context::{self, DATA_ACTIONS, Timings, fact};
 use crate::event::{ApprovedBy, Confirmation, Level, Question};
 use crate::journal::{self, Armed, LostWrites, Mark, Record};
 use crate::model::{Impact, ParityCounts};
@@ -33,7 +36,7 @@ fn describe_reason(options: &RollbackOptions, by: &str) -> String {
     overrun.unwrap_or_else(|| format!("requested by {by}"))
 }
 
-impl Engine {
+impl Engine<'_> {
     /// Undoes the actions of the run, the last one first.
     ///
     /// Writes of clients to the new cluster are lost: they are counted first, and the operator must
@@ -156,7 +159,7 @@ impl Engine {
         &self,
         what: &str,
         by: ApprovedBy,
-        trial: impl AsyncFnOnce(&Context, &Armed) -> context::Result<()>,
+        trial: impl AsyncFnOnce(&Context, &Armed) -> context::internal::Result<()>,
     ) -> Result<()> {
         let ctx = &self.observing_context();
         let has_ended = self.state().ended_at().is_some();
@@ -213,7 +216,7 @@ impl Engine {
                 && let Some(file) = files.iter().find(|it| it.exists())
             {
                 let why = format!("{} already exists; name a new file", file.display());
-                let source = context::Error::refused(why);
+                let source = context::internal::Error::refused(why);
                 return Err(Error::ExportFailed { source });
             }
         }
@@ -265,7 +268,7 @@ impl Engine {
             return Ok(Some(why.to_owned()));
         }
         for (action, _) in self.actions_to_undo() {
-            let found = action.inner.check_undo(&self.context(action)).await;
+            let found = action.get().check_undo(&self.context(action)).await;
             if let Some(why) = found.map_err(|source| Error::CannotRollBack { source })? {
                 return Ok(Some(why));
             }

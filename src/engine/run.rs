@@ -6,10 +6,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::time::Instant;
 
 use super::execution_plan::{ExecutionPlan, Step, StepAction, StepRange};
+use super::internal::{Error, Result};
 use super::meter::ActionMeter;
 use super::replicate::JournalReplicator;
-use super::{Error, Interrupt, Result, RollbackOptions};
-use crate::context::Context;
+use super::{Interrupt, RollbackOptions};
+use crate::context::internal::Context;
 use crate::event::{Event, Level, Observer, Operator};
 use crate::journal::{Journal, Record, State};
 use crate::model::{Impact, StepStatus};
@@ -24,9 +25,9 @@ pub(crate) fn lock_journal(journal: &SharedJournal) -> MutexGuard<'_, Journal> {
 }
 
 /// Runs a plan.
-pub struct Engine {
+pub(crate) struct Engine<'plan> {
     /// The plan.
-    pub plan: ExecutionPlan,
+    pub plan: &'plan ExecutionPlan,
     /// The steps to run.
     pub range: StepRange,
     /// The context of the actions, without the state of the run.
@@ -69,7 +70,7 @@ pub(super) enum StepOutcome {
     RewindTo(usize),
 }
 
-impl Engine {
+impl Engine<'_> {
     /// Runs the steps of the range that are not done.
     pub async fn run(&mut self) -> Result<RunOutcome> {
         self.run_replicated(Box::pin(async {
@@ -116,13 +117,13 @@ impl Engine {
     /// It is done before the first action acts, not during an outage.
     pub async fn check_requirements(&self) -> Result<RangeInclusive<usize>> {
         let state = self.state();
-        let range = self.range.resolve(&self.plan, &state)?;
+        let range = self.range.find_steps(self.plan, &state)?;
         let steps = &self.plan.steps[range.clone()];
         for action in steps.iter().flat_map(|step| &step.actions) {
             if action.is_done(&state) {
                 continue;
             }
-            let missing = action.inner.lacks(&self.context(action)).await;
+            let missing = action.get().lacks(&self.context(action)).await;
             if let Some(why) = missing.map_err(|source| action.failed(source))? {
                 return Err(action.conflict(why));
             }
@@ -166,7 +167,7 @@ impl Engine {
             self.stop_if_interrupted()?;
             self.enforce_max_outage(action).await?;
             let ctx = self.context(action);
-            self.show_start(action, action.inner.title(&ctx));
+            self.show_start(action, action.get().title(&ctx));
             let outcome = match &self.journal {
                 None => self.preview_action(action, &ctx, is_observing).await?,
                 Some(_) => self.run_action(action, ctx).await?,
@@ -190,7 +191,7 @@ impl Engine {
     /// Returns the impact of a step, as far as the run knows by now.
     pub(super) fn label_step(&self, step: &Step) -> Impact {
         let label = |action: &StepAction| {
-            if action.inner.keeps_clients_served(&self.context(action)) {
+            if action.get().keeps_clients_served(&self.context(action)) {
                 return action.impact.min(Impact::Change);
             }
             action.impact
@@ -220,11 +221,10 @@ impl Engine {
         ctx.action_index = action.index;
         let meter = ActionMeter::new(&action.step, action.kind, self.observer.clone());
         ctx.meter = Arc::new(meter);
+        ctx.interrupt = self.interrupt.clone();
         if self.journal.is_some() {
             ctx.state = self.state();
-            if !ctx.keeps_writes() {
-                ctx.facts = Arc::default();
-            }
+            ctx.reset_facts();
         }
         ctx
     }

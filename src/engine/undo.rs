@@ -2,9 +2,10 @@
 
 use tokio::time::Instant;
 
+use super::RunOutcome;
 use super::execution_plan::StepAction;
+use super::internal::{Engine, Error, Result};
 use super::replicate::IntentKind;
-use super::{Engine, Error, Result, RunOutcome};
 use crate::action::{UndoRole, new_cluster, previous_release};
 use crate::event::Level;
 use crate::journal::{KEEP_WRITES, Record, VERIFY_KEYS};
@@ -14,7 +15,7 @@ use crate::operation::Service;
 /// An action, with the calls that undo it.
 pub(super) type Undo<'a> = (&'a StepAction, Vec<String>);
 
-impl Engine {
+impl Engine<'_> {
     /// Shows the calls of a dry run.
     pub(super) async fn show_undos(&self, actions: Vec<Undo<'_>>) -> RunOutcome {
         let ctx = self.observing_context();
@@ -25,7 +26,7 @@ impl Engine {
         if let Some(action) = self.find_repository_undo() {
             self.show_calls(
                 &action,
-                action.inner.describe_undo(&ctx).unwrap_or_default(),
+                action.get().describe_undo(&ctx).unwrap_or_default(),
             );
         }
         RunOutcome::Planned
@@ -46,7 +47,7 @@ impl Engine {
             if known.intents == 0 || known.undone || is_ordered && is_past_undone {
                 continue;
             }
-            let calls = action.inner.describe_undo(&self.context(action)).ok();
+            let calls = action.get().describe_undo(&self.context(action)).ok();
             left.extend(calls.filter(|it| !it.is_empty()).map(|it| (action, it)));
         }
         left.reverse();
@@ -114,15 +115,15 @@ impl Engine {
         } else {
             "undo: "
         };
-        self.show_start(action, format!("{lead}{}", action.inner.title(&ctx)));
-        let calls = action.inner.describe_undo(&ctx);
+        self.show_start(action, format!("{lead}{}", action.get().title(&ctx)));
+        let calls = action.get().describe_undo(&ctx);
         let calls = calls.map_err(|source| action.failed(source))?;
         self.show_calls(action, calls.clone());
         // An undo may be repeated: a source that the migration lock keeps from starting has a
         // container only now and then.
         let undo = async || {
             let armed = self.arm(action, calls.clone(), IntentKind::Undo).await?;
-            let undone = action.inner.undo(&ctx, armed).await;
+            let undone = action.get().undo(&ctx, armed).await;
             undone.map_err(|source| action.failed(source))
         };
         let summary = self.retry(action, 2, undo).await?;

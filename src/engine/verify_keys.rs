@@ -1,8 +1,9 @@
 //! The action that ends each operation, after the last step of its runbook.
 
 use super::execution_plan::StepAction;
-use super::{Engine, Result};
-use crate::action::{Action, VerifyKeys};
+use super::internal::{Engine, Result};
+use crate::action::VerifyKeys;
+use crate::action::internal::Action;
 use crate::event::Level;
 use crate::journal::VERIFY_KEYS;
 use crate::model::Impact;
@@ -10,7 +11,7 @@ use crate::model::Impact;
 /// The step of that action. A step of the runbook may have the same id.
 const END: &str = "end";
 
-impl Engine {
+impl Engine<'_> {
     pub(super) fn closing_action(&self) -> StepAction {
         let own = self.plan.actions().filter(|it| it.step == END);
         StepAction {
@@ -18,7 +19,7 @@ impl Engine {
             index: own.map(|it| it.index + 1).max().unwrap_or_default(),
             kind: VERIFY_KEYS,
             impact: Impact::Change,
-            inner: Box::new(VerifyKeys),
+            inner: (Box::new(VerifyKeys) as Box<dyn Action>).into(),
         }
     }
 
@@ -33,7 +34,7 @@ impl Engine {
         StepAction {
             index: closing.index + offset,
             kind,
-            inner,
+            inner: inner.into(),
             ..closing
         }
     }
@@ -48,7 +49,7 @@ impl Engine {
         self.stop_if_interrupted()?;
         self.keep_revisions().await?;
         let ctx = self.context(&action);
-        self.show_start(&action, action.inner.title(&ctx));
+        self.show_start(&action, action.get().title(&ctx));
         match &self.journal {
             None => self.preview_action(&action, &ctx, &mut false).await?,
             Some(_) => self.run_action(&action, ctx).await?,

@@ -10,7 +10,7 @@ use super::find::{choice, foreign};
 use super::render::compare::compare;
 use super::render::secrets::EncryptedField;
 use super::{Change, Error, Release, Result, ensure};
-use crate::platform::ServerChange;
+use crate::platform::internal::ServerChange;
 
 /// What a run has changed in a release on Raft.
 #[derive(Clone)]

@@ -20,15 +20,14 @@ mod vault;
 
 pub(crate) use migrate::faster_runbook;
 pub(crate) use progress::{Progress, Started};
-pub(crate) use repair::REPAIR;
 pub(crate) use reseed::is_cluster_of_run;
 pub(crate) use route::{choose_route, list_routes};
 pub use {join::has_joined, source::had_no_clients, source::has_other_cluster};
 
-use crate::action::ActionSpec;
-use crate::context::{CheckGroup, ChildNamespaces, Context, DataOrigin};
+use crate::context::internal::Context;
+use crate::context::{CheckGroup, ChildNamespaces, DataOrigin};
 use crate::journal::State;
-use crate::runbook::{Loaded, Runbook};
+use crate::runbook::{Loaded, Runbook, Step};
 
 /// The meaning of a run. No method has a default: a new operation has to answer each.
 pub(crate) trait Operation: Sync {
@@ -106,7 +105,7 @@ impl Profile {
 
     /// True if it leaves the release as it is, so that Git needs nothing of it.
     pub(crate) fn keeps_release(&self) -> bool {
-        *self.command == REPAIR
+        self.command.kind == RunKind::Repair
     }
 
     /// True if the target has other data afterwards.
@@ -131,7 +130,8 @@ impl Profile {
             | RunKind::Scale
             | RunKind::Join
             | RunKind::MigrateSeal
-            | RunKind::Upgrade => None,
+            | RunKind::Upgrade
+            | RunKind::Repair => None,
         }
     }
 }
@@ -197,7 +197,7 @@ pub(crate) enum Service {
 
 /// Kind of a run. Each has its own command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum RunKind {
+pub(crate) enum RunKind {
     /// Moves the data of a server to Raft, or follows a runbook without a migration.
     Migrate,
     /// Moves the data of a HashiCorp Vault to an empty release beside it.
@@ -216,6 +216,8 @@ pub enum RunKind {
     RotateKeys,
     /// Gives a cluster a newer version.
     Upgrade,
+    /// Repairs a broken member or a lost quorum.
+    Repair,
 }
 
 impl RunKind {
@@ -235,6 +237,7 @@ impl RunKind {
             Self::MigrateSeal => &seal::COMMAND,
             Self::RotateKeys => &keys::COMMAND,
             Self::Upgrade => &upgrade::COMMAND,
+            Self::Repair => &repair::COMMAND,
         }
     }
 
@@ -246,12 +249,6 @@ impl RunKind {
     /// Returns the name of the runbook that the command follows by default.
     pub const fn default_runbook(self) -> &'static str {
         self.details().runbook
-    }
-}
-
-impl From<RunKind> for &'static Command {
-    fn from(kind: RunKind) -> Self {
-        kind.details()
     }
 }
 
@@ -277,7 +274,8 @@ pub(crate) fn find(has: impl Fn(&str) -> bool) -> &'static dyn Operation {
 
 /// Returns the operation of a runbook.
 pub(crate) fn of(runbook: &Runbook) -> &'static dyn Operation {
-    find(|kind| has(runbook, kind))
+    let kinds: Vec<&str> = list_kinds(runbook).collect();
+    find(|kind| kinds.contains(&kind))
 }
 
 /// Returns the operation of a recorded run; by its actions if its runbook cannot be read.
@@ -293,8 +291,8 @@ fn has(runbook: &Runbook, kind: &str) -> bool {
 }
 
 fn list_kinds(runbook: &Runbook) -> impl Iterator<Item = &'static str> {
-    let actions = runbook.steps.iter().flat_map(|step| &step.actions);
-    actions.map(ActionSpec::kind)
+    let actions = runbook.steps.iter().flat_map(Step::list_actions);
+    actions.map(|it| it.kind())
 }
 
 /// Tells the actions and checks of a run what its runbook means.

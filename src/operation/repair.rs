@@ -4,8 +4,7 @@ use super::{Command, Operation, Profile, Progress, RunKind, Service};
 use crate::context::{Achievement, CheckGroup, ChosenStore, EXAMINE_MEMBERS, MemberStore, fact};
 use crate::journal::State;
 
-/// The released kinds cannot grow. Of them, a repair is nearest to the one that adds members.
-pub(crate) const REPAIR: Command = Command::of_request(RunKind::Scale, "repair", "");
+pub(super) const COMMAND: Command = Command::of_request(RunKind::Repair, "repair", "");
 
 pub(super) struct Repair;
 
@@ -15,7 +14,7 @@ impl Operation for Repair {
             &Profile {
                 checks: &[CheckGroup::Server],
                 consent: Some("save-stores"),
-                ..Profile::of_request("repairs a cluster", &REPAIR, EXAMINE_MEMBERS)
+                ..Profile::of_request("repairs a cluster", &COMMAND, EXAMINE_MEMBERS)
             }
         }
     }

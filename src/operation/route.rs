@@ -2,7 +2,8 @@
 
 use super::{migrate, restore};
 use crate::check::{NAMESPACE_RUNBOOK, TESTED_VERSION};
-use crate::context::{Context, Keys};
+use crate::context::Keys;
+use crate::context::internal::Context;
 use crate::model::{StorageKind, parse_version};
 use crate::platform::{Platform, find_auto_seal};
 
@@ -46,7 +47,7 @@ pub(crate) async fn list_routes(ctx: &Context) -> Vec<(&'static str, &'static st
 }
 
 async fn has_child_namespaces(ctx: &Context) -> Option<bool> {
-    let token = Keys::find_old(ctx).await.ok()?.token;
+    let token = Keys::of_source(ctx).await.ok()?.token;
     let node = ctx.node(&ctx.first().ok()?).ok()?;
     Some(!node.list(&token, "sys/namespaces").await.ok()?.is_empty())
 }

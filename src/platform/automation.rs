@@ -90,6 +90,17 @@ pub trait AutomationControl: Send + Sync {
     async fn return_to_source(&self, _watch: Duration, _: &dyn Meter, _: &Armed) -> Result<String> {
         Ok(String::new())
     }
+    /// Does the same, and ends its waits once `must_stop` holds.
+    #[doc(hidden)]
+    async fn return_to_source_until(
+        &self,
+        watch: Duration,
+        meter: &dyn Meter,
+        _must_stop: &(dyn Fn() -> bool + Sync),
+        armed: &Armed,
+    ) -> Result<String> {
+        self.return_to_source(watch, meter, armed).await
+    }
     /// Suspends automation, or resumes what is suspended. Repeating it changes nothing.
     async fn toggle(&self, _: &Automation, _: &Armed) -> Result<()> {
         Ok(())

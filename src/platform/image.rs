@@ -1,5 +1,7 @@
 //! The names of container images.
 
+use super::internal::ServerChange;
+
 /// Returns the image with a version in place of its tag and digest; unchanged for `None`.
 pub(crate) fn image_of_version(image: &str, version: Option<&str>) -> String {
     version.map_or_else(
@@ -22,20 +24,11 @@ pub(crate) fn tag_of_version(image: &str, version: &str) -> String {
     format!("{}{version}{suffix}", &tag[..tag.len() - number.len()])
 }
 
-/// True if the version of a [`super::ServerChange`] is a whole image, as `--image` names it.
-pub(crate) fn is_image(version: &str) -> bool {
-    version.contains(':')
-}
-
-/// Returns the image after a change to this version.
-pub(crate) fn change_image(image: &str, version: Option<&str>) -> String {
-    match version {
-        Some(named) if is_image(named) => named.to_owned(),
-        _ => image_of_version(
-            image,
-            version.map(|it| tag_of_version(image, it)).as_deref(),
-        ),
-    }
+/// Returns the image after a change.
+pub(crate) fn change_image(image: &str, change: &ServerChange) -> String {
+    let tag = change.version.as_ref().map(|it| tag_of_version(image, it));
+    let named = change.image.clone();
+    named.unwrap_or_else(|| image_of_version(image, tag.as_deref()))
 }
 
 /// Splits an image into its name, and its tag with the digest.

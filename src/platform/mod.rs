@@ -16,6 +16,7 @@ mod network;
 mod next_start;
 mod pebbledb;
 mod release;
+mod released;
 mod rollback;
 pub(crate) mod schedule;
 mod scratch;
@@ -47,6 +48,8 @@ pub use release::{
 };
 pub(crate) use release::{describe_unseal, find_auto_seal};
 #[doc(hidden)]
+pub use released::{ServerChange, ServerSettings};
+#[doc(hidden)]
 pub use rollback::RollbackKeeper;
 pub(crate) use scratch::start_trial;
 #[doc(hidden)]
@@ -56,12 +59,18 @@ pub use secrets::{SecretData, SecretName, Secrets, UNSEAL_KEY};
 pub use servers::{Instance, Servers};
 pub(crate) use settings::KEPT_SETTINGS;
 #[doc(hidden)]
-pub use settings::{NewSeal, SealStage, ServerChange, ServerSettings, TransitAccess};
+pub use settings::{NewSeal, SealStage, TransitAccess};
 pub(crate) use volumes::StagedData;
 pub use volumes::{Volume, Volumes};
 
 use crate::journal::Armed;
 use crate::model::{ClusterAddress, Finding, Target};
+
+/// The crate's own forms of the items in `released`.
+pub(crate) mod internal {
+    pub(crate) use super::released::PlatformSettings;
+    pub(crate) use super::settings::{ServerChange, ServerSettings};
+}
 
 /// The traits of a platform, for code that calls a certain kind of platform.
 ///

@@ -7,8 +7,9 @@ use std::time::Instant;
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 
+use super::internal::ServerChange;
 use super::volumes::NO_WRITTEN_STORE;
-use super::{Error, Platform, RaftSwitch, Result, ServerChange, refused};
+use super::{Error, Platform, RaftSwitch, Result, refused};
 use crate::bao::{Keys, Node};
 use crate::journal::Armed;
 use crate::model::Meter;
@@ -86,9 +87,10 @@ pub(crate) async fn start_trial(
     let version = options.version;
     let (node, seconds) = match (options.snapshot, options.change.zip(platform.settings())) {
         (None, _) => (platform.start_scratch(version, armed).await?, 0.0),
-        (Some(file), Some((change, it))) => {
-            (it.start_scratch_with(file, change, armed).await?, 0.0)
-        }
+        (Some(file), Some((change, it))) => (
+            it.start_scratch_with(file, &change.into(), armed).await?,
+            0.0,
+        ),
         (Some(file), None) if options.needs_seal => {
             let started = platform.start_scratch_with_seal(file, version, options.is_remote, armed);
             started.await?

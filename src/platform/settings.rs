@@ -20,11 +20,11 @@ use crate::model::{Finding, Meter};
 pub(crate) const KEPT_SETTINGS: &str = "settings-before";
 
 /// The difference to the settings from before the run. The default returns to those.
-#[doc(hidden)]
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct ServerChange {
-    /// A version, or for a platform also a whole image with its tag.
+pub(crate) struct ServerChange {
     pub version: Option<String>,
+    /// The image of that version, unless it is the present one with another tag.
+    pub image: Option<String>,
     pub seal: Option<(NewSeal, SealStage)>,
 }
 
@@ -55,6 +55,15 @@ pub enum SealStage {
 }
 
 impl ServerChange {
+    /// Creates a change that names no image.
+    pub(crate) const fn new(version: Option<String>, seal: Option<(NewSeal, SealStage)>) -> Self {
+        Self {
+            version,
+            image: None,
+            seal,
+        }
+    }
+
     /// True while standbys answer their probes with 500.
     pub(crate) fn is_migrating(&self) -> bool {
         self.seal.as_ref().is_some_and(|it| it.1 != SealStage::Done)
@@ -73,9 +82,8 @@ pub struct TransitAccess {
 }
 
 /// Changes what the members start with. `before` names the settings from before the run.
-#[doc(hidden)]
 #[async_trait]
-pub trait ServerSettings: Send + Sync {
+pub(crate) trait ServerSettings: Send + Sync {
     /// Returns the name of the settings as they are now.
     async fn name_settings(&self) -> Result<String>;
     /// Makes the checks of the platform. `writes_key` is true if the unseal Secret may change.

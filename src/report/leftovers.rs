@@ -5,7 +5,8 @@ use std::path::Path;
 use itertools::Itertools;
 
 use crate::action::{
-    IN_REPOSITORY, OUTPUT_DIRECTORY, RETURN_POINT, cleanup::COPIES, last_writes::last_export,
+    IN_REPOSITORY, OUTPUT_DIRECTORY, RETURN_POINT, RETURN_REPOSITORY, cleanup::COPIES,
+    last_writes::last_export,
 };
 use crate::context::{
     BackupJobs, KeptSnapshot, LostData, Source, StoppedCluster, SuspendedReconcilers,
@@ -59,16 +60,7 @@ pub(super) fn list_leftovers(state: &State, journal: &Path) -> Vec<String> {
         // It removes its servers with their data.
         return Vec::new();
     }
-    // Git is undone last, and its task comes before those that need the merge.
-    let mut leftovers: Vec<String> = state
-        .undo_summaries()
-        .iter()
-        .rev()
-        .unique()
-        .cloned()
-        .collect();
-    let has_landed = leftovers.join("").contains("manage the release again");
-    leftovers.retain(|it| it.starts_with("to do: ") && !(has_landed && it.contains("baoctl land")));
+    let mut leftovers = list_tasks_of_undos(state);
     let operation = operation::of_run(state);
     // No server ran on Raft before the release was switched to it. Lost writes are in such files.
     let starts_raft = operation.profile().starts_raft;
@@ -123,6 +115,22 @@ pub(super) fn list_leftovers(state: &State, journal: &Path) -> Vec<String> {
         leftovers.extend(state.lost_writes().map(|_| values.to_owned()));
     }
     leftovers
+}
+
+/// Lists the tasks that a rollback has left, but for those that `land` has done since.
+fn list_tasks_of_undos(state: &State) -> Vec<String> {
+    let undos = state.undo_summaries();
+    let has_landed = undos.iter().any(|it| it.0 == RETURN_TO_SOURCE);
+    let of_git = ["suspend-automation", RETURN_REPOSITORY];
+    let open = undos
+        .iter()
+        .filter(|it| !has_landed || !of_git.contains(&&*it.0));
+    // Git is undone last, and its task comes before those that need the merge.
+    let summaries = open.rev().map(|it| it.1.clone());
+    summaries
+        .filter(|it| it.starts_with(TASK))
+        .unique()
+        .collect()
 }
 
 /// Returns the result of the run's commit to Git, if it had a repository.

@@ -21,7 +21,10 @@ impl Runbook {
         let mut lines = Vec::new();
         for ((step, index), it) in state.actions() {
             let was = &it.kind;
-            let now = match self.step(step).and_then(|its| its.actions.get(*index)) {
+            let now = match self
+                .step(step)
+                .and_then(|its| its.list_actions().into_iter().nth(*index))
+            {
                 _ if was == VERIFY_KEYS || it.intents == 0 && it.result.is_none() => continue,
                 Some(action) if action.kind() == was => continue,
                 Some(action) => format!("now `{}`", action.kind()),

@@ -9,7 +9,8 @@ use serde_saphyr::Location;
 use super::error::Findings;
 use super::validate::LocatedAction;
 use crate::action::Rule::{self, Deadline, FollowUp, Prerequisite, SafeData};
-use crate::action::{ActionSpec, Key, Property, RollTo};
+use crate::action::internal::ActionSpec;
+use crate::action::{Key, Property, RollTo};
 use crate::context::DATA_ACTIONS;
 use crate::model::StorageKind;
 
@@ -140,7 +141,7 @@ mod tests {
         let storage = StorageKind::File;
         let books = list_embedded().map(|(name, _)| Loaded::named(name).unwrap().runbook);
         let steps = books.flat_map(|book| book.steps);
-        let actions = steps.flat_map(|step| step.actions);
+        let actions = steps.flat_map(|step| step.list_actions());
         let actions = actions.chain([ActionSpec::AwaitStorage { storage }]);
         actions.map(|it| (it.rule_name(), it)).collect()
     }

@@ -10,7 +10,7 @@ use serde_saphyr::Spanned;
 
 use super::manual::ManualStep;
 use super::model::{Runbook, Step};
-use crate::action::{ActionSpec, Property};
+use crate::action::internal::ActionSpec;
 
 /// The version, which is read first: a later format may have any other fields.
 #[derive(Deserialize)]
@@ -70,7 +70,7 @@ impl From<RawRunbook> for Runbook {
                 title: raw.title.value,
                 rollback: raw.rollback.value,
                 manual: raw.manual,
-                actions,
+                actions: actions.into_iter().map(Into::into).collect(),
             }
         };
         Self {
@@ -88,7 +88,9 @@ pub(super) struct RawAction(pub ActionSpec);
 
 impl<'de> Deserialize<'de> for RawAction {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(ActionVisitor).map(Self)
+        let action = deserializer.deserialize_any(ActionVisitor)?;
+        // A `part` that names an action is that action.
+        Ok(Self(crate::action::ActionSpec::from(action).into()))
     }
 }
 
@@ -102,9 +104,6 @@ impl<'de> Visitor<'de> for ActionVisitor {
     }
 
     fn visit_str<E: de::Error>(self, kind: &str) -> Result<ActionSpec, E> {
-        if Property::Unlisted.is_of(kind) {
-            return Ok(ActionSpec::Part { part: kind.into() });
-        }
         let nothing = BTreeMap::<&str, u32>::new();
         let map = BTreeMap::from([(kind, nothing)]).into_deserializer();
         ActionSpec::deserialize(MapAccessDeserializer::new(map))

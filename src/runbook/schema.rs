@@ -3,7 +3,6 @@
 use serde_json::{Value, json};
 
 use super::model::{Runbook, VERSION};
-use crate::action::Property;
 
 const ID: &str = "urn:baoctl:runbook:1";
 
@@ -15,8 +14,7 @@ pub fn schema() -> Value {
     schema.insert("title".to_owned(), title.into());
     let mut schema = schema.to_value();
     if let Some(Value::Array(forms)) = schema.pointer_mut("/$defs/ActionSpec/oneOf") {
-        let unlisted = Property::Unlisted.list_kinds().map(Value::from);
-        let plain: Vec<Value> = forms.iter().filter_map(plain).chain(unlisted).collect();
+        let plain: Vec<Value> = forms.iter().filter_map(plain).collect();
         forms.push(json!({
             "description": "An action without parameters.",
             "type": "string",

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::{ChainRun, OpenTarget, Result, RunIo, RunOptions, RunSession, load_recorded};
+use crate::context::RunArguments;
 use crate::engine::{Interrupt, RollbackVerdict};
 use crate::event::{AutoApprove, Fanout};
 use crate::model::Mode;
@@ -27,11 +28,16 @@ impl ChainRun {
         options.add_recorded(header, &target)?;
         let mut session = RunSession::new(target, load_recorded(runbook)?, Mode::DryRun, options);
         session.run = self.id;
-        let mut engine = session.engine(&RunIo {
-            observer: Arc::new(Fanout::default()),
-            operator: Arc::new(AutoApprove),
-            interrupt: Interrupt::default(),
-        });
+        let plan = session.create_plan();
+        let mut engine = session.create_engine(
+            &plan,
+            &RunIo {
+                observer: Arc::new(Fanout::default()),
+                operator: Arc::new(AutoApprove),
+                interrupt: Interrupt::default(),
+            },
+        );
+        engine.ctx.arguments = RunArguments::of_run(&self.state);
         engine.ctx.state = Arc::new(self.state.clone());
         Ok(Box::pin(engine.check_rollback()).await)
     }

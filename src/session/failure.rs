@@ -1,5 +1,7 @@
 //! Describes a failed run: the error, the changes, the next commands and the exit code.
 
+use itertools::Itertools;
+
 use super::Exit;
 use super::inputs::{FROM_SNAPSHOT, KEYS_FILE, KEYS_ONCE, LOSE_DATA, SOPS_FILE};
 use super::next_command::{
@@ -7,10 +9,9 @@ use super::next_command::{
 };
 use super::serving::describe_changes;
 use super::{Inputs, RunCommand, RunSession, join_flags};
-use crate::action::{Property, ROLLBACK_HINT};
-use crate::check;
-use crate::context;
-use crate::engine::{Engine, Error};
+use crate::action::Property;
+use crate::context::{self, Remedy};
+use crate::engine::internal::{Engine, Error};
 use crate::event::Confirmation;
 use crate::journal::{self, Phase, State};
 use crate::model::{Failure, Finding, Impact, Mode, quote};
@@ -24,7 +25,7 @@ const ABANDON_DATA: &str = "abandon-data";
 /// Describes why the run failed and what to do next. `state` is the journal's; `None` before there is one.
 pub(super) fn describe_failure(
     session: &RunSession,
-    engine: &Engine,
+    engine: &Engine<'_>,
     state: Option<&State>,
     error: &Error,
 ) -> (Failure, Exit) {
@@ -42,28 +43,16 @@ pub(super) fn describe_failure(
 }
 
 /// Returns the error of the action that failed, if one did.
-fn action_error(error: &Error) -> Option<&context::Error> {
+fn action_error(error: &Error) -> Option<&context::internal::Error> {
     match error {
         Error::Action { source, .. } => Some(source),
         _ => None,
     }
 }
 
-/// True for a message about keys that are missing or wrong: it names their file, or their flag.
-fn names_keys(why: &str) -> bool {
-    why.contains("the keys file ") || why.contains("--keys-file")
-}
-
-fn needs_other_keys(error: &Error) -> bool {
-    let (Error::CannotRollBack { source } | Error::Action { source, .. }) = error else {
-        return false;
-    };
-    matches!(source, context::Error::Refused { why } if names_keys(why))
-}
-
 fn failed_checks(error: &Error) -> &[Finding] {
     match action_error(error) {
-        Some(context::Error::Preflight { failed, .. }) => failed,
+        Some(context::internal::Error::Preflight { failed, .. }) => failed,
         _ => &[],
     }
 }
@@ -71,7 +60,7 @@ fn failed_checks(error: &Error) -> &[Finding] {
 /// Returns the commands to type next, the most useful first.
 fn next_commands(
     session: &RunSession,
-    engine: &Engine,
+    engine: &Engine<'_>,
     state: Option<&State>,
     error: &Error,
     exit: Exit,
@@ -92,7 +81,7 @@ fn next_commands(
     let resume_with = |flags: &str| vec![format!("{resume} {flags}")];
     let lose_writes = || LOSE_WRITES.map(on_run).to_vec();
     let keep_writes = || Vec::from_iter(engine.suggest_keeping().map(on_run));
-    let mut next: Vec<String> = match (error, exit) {
+    let mut next: Vec<String> = match (error, error.remedy()) {
         (Error::NoSuchStep { .. }, _) => vec![format!("baoctl runbook show {}", engine.plan.name)],
         (Error::OutOfOrder { missing, .. }, _) => resume_with(&format!("--from {missing}")),
         (Error::Unanswered { step, confirmation }, _) => {
@@ -115,10 +104,17 @@ fn next_commands(
             [keep_writes(), lose_writes(), vec![command("report")]].concat()
         }
         (Error::ExportFailed { .. }, _) => lose_writes(),
+        (_, Remedy::Restore) => vec!["baoctl docs restore".to_owned(), start()],
         (Error::Action { kind, .. }, _) if Property::Diagnosis.is_of(kind) => vec![start()],
-        // The same keys would fail again.
-        _ if needs_other_keys(error) => vec![other_keys],
-        _ if error.to_string().ends_with("--seal-key-file") => keep_writes(),
+        _ if !failed_checks(error).is_empty() => cure_commands(session, state, error.remedy()),
+        (_, Remedy::OtherKeys) => vec![other_keys],
+        (_, Remedy::SealKey) => keep_writes(),
+        // No repair starts beside a rollback that has begun.
+        (_, Remedy::Repair) if !is_rolling_back => [
+            vec![command(&continue_command("repair", &inputs)), again],
+            lose_writes(),
+        ]
+        .concat(),
         (Error::CannotRollBack { .. }, _) if engine.ctx.keeps_writes() => {
             itertools::chain(engine.suggest_keeping().map(|_| again), lose_writes()).collect()
         }
@@ -134,7 +130,6 @@ fn next_commands(
             next.extend(migrate.map(|runbook| command(&start_command(&runbook, &kept))));
             next
         }
-        (Error::Conflict { why, .. }, _) if names_keys(why) => vec![other_keys],
         // The operator adds what is missing, then repeats the command.
         (Error::Conflict { kind, .. }, _) if Property::Unchecked.is_of(kind) => {
             state.map(|_| resume).into_iter().collect()
@@ -142,32 +137,23 @@ fn next_commands(
         (Error::Conflict { kind, .. }, _) if kind == STILL_SERVES => {
             vec![format!("{resume}    # when all members serve again")]
         }
-        (_, Exit::Preflight) => check_commands(session, &inputs, error),
-        (_, Exit::Locked) => vec![command("status")],
-        _ => match action_error(error) {
-            Some(context::Error::WrongKey { .. }) if is_rolling_back => vec![format!(
-                "{other_keys}    # with the shares of the data that returns, not newer ones"
-            )],
-            Some(context::Error::WrongKey { .. }) => vec![
-                format!("{other_keys}    # with the right shares"),
-                format!("{resume}    # after you correct the keys where they are stored"),
-            ],
-            // The server refuses the token. A refusal of the Kubernetes API is not about the keys.
-            Some(context::Error::Node(_)) if exit == Exit::NotAuthorised => vec![format!(
-                "{other_keys}    # with the same shares and a token that may make the call ({})",
-                context::token::POLICY
-            )],
-            // The copy is out of date: only the rollback below helps.
-            Some(context::Error::Refused { why })
-                if why.contains(ROLLBACK_HINT) && in_outage && !is_rolling_back =>
-            {
-                Vec::new()
-            }
-            Some(context::Error::Refused { why }) if why.ends_with(context::REPAIR_AGAIN) => {
-                vec![on_run("rollback"), start()]
-            }
-            _ => vec![resume],
-        },
+        _ if exit == Exit::Preflight => vec![check_command(session, &inputs)],
+        _ if exit == Exit::Locked => vec![command("status")],
+        (_, Remedy::OtherShares) if is_rolling_back => vec![format!(
+            "{other_keys}    # with the shares of the data that returns, not newer ones"
+        )],
+        (_, Remedy::OtherShares) => vec![
+            format!("{other_keys}    # with the right shares"),
+            format!("{resume}    # after you correct the keys where they are stored"),
+        ],
+        (_, Remedy::OtherToken) => vec![format!(
+            "{other_keys}    # with the same shares and a token that may make the call ({})",
+            context::token::POLICY
+        )],
+        // Only the rollback below helps.
+        (_, Remedy::RollBack) if in_outage && !is_rolling_back => Vec::new(),
+        (_, Remedy::RepairAgain) => vec![on_run("rollback"), start()],
+        _ => vec![resume],
     };
     if in_outage && !is_rolling_back && !matches!(session.command, RunCommand::RollBack(_)) {
         next.push(on_run("rollback"));
@@ -236,28 +222,47 @@ fn answer_command(resume: &str, until: Option<String>, confirmation: &Confirmati
     }
 }
 
-/// Returns the commands that repeat the failed checks, or that avoid the problem.
-fn check_commands(session: &RunSession, inputs: &Inputs, error: &Error) -> Vec<String> {
-    let (target, failed) = (&session.target, failed_checks(error));
-    if failed.iter().any(|check| check.hint == check::NOT_MOVED)
-        && let Some(runbook) = replace_runbook(&session.runbook, check::NAMESPACE_RUNBOOK)
-    {
-        let next = [
-            trial_command("check", &runbook, inputs),
-            start_command(&runbook, inputs),
-        ];
-        return next.map(|words| target.command(&words)).into();
+/// Returns the cure of failed checks or the operator's command again, and the checks alone.
+fn cure_commands(session: &RunSession, state: Option<&State>, remedy: Remedy) -> Vec<String> {
+    let (target, mut inputs) = (&session.target, session.current_inputs(state));
+    let until = join_flags([("until", session.options.range.until.clone())]);
+    let dry_run = if session.mode == Mode::DryRun {
+        " --dry-run"
+    } else {
+        ""
+    };
+    let limit = limit_flag(session, state);
+    let first = |kind: RunKind| {
+        let words = format!("{}{}{dry_run}", kind.command(), kind.details().arguments);
+        vec![target.command(&continue_command(&words, &inputs))]
+    };
+    match remedy {
+        Remedy::Migrate => return first(RunKind::Migrate),
+        Remedy::RotateKeys => return first(RunKind::RotateKeys),
+        Remedy::OtherRunbook(name) if let Some(other) = replace_runbook(&session.runbook, name) => {
+            // The step of --until may have another name there.
+            let start = format!("{}{limit}{dry_run}", start_command(&other, &inputs));
+            let mut next = [start, trial_command("check", &other, &inputs)];
+            next.rotate_left(usize::from(!until.is_empty()));
+            return next.iter().dedup().map(|it| target.command(it)).collect();
+        }
+        Remedy::OtherKeys => inputs = with_other_keys(&inputs),
+        _ => {}
     }
-    if failed.iter().any(|check| check.id == check::KEYS_SNAPSHOT) {
-        let cure = RunKind::RotateKeys.details();
-        let words = format!("{}{}", cure.name, cure.arguments);
-        return vec![target.command(&continue_command(&words, inputs))];
+    let check = check_command(session, &inputs);
+    if session.mode == Mode::Rehearsal {
+        return vec![check];
     }
+    let start = start_command(&session.runbook, &inputs);
+    let again = target.command(&format!("{start}{limit}{until}{dry_run}"));
+    [again, check].into_iter().dedup().collect()
+}
+
+/// Returns the command that repeats the checks alone.
+fn check_command(session: &RunSession, inputs: &Inputs) -> String {
     let has_snapshot = inputs.contains_key(FROM_SNAPSHOT);
     let has_keys = inputs.contains_key(KEYS_FILE) || inputs.contains_key(KEYS_ONCE);
-    // The same keys would fail again.
-    let are_wrong = failed.iter().any(|check| check.id.starts_with("keys-"));
-    let inputs = if are_wrong || has_snapshot && !has_keys {
+    let inputs = if has_snapshot && !has_keys {
         &with_other_keys(inputs)
     } else {
         inputs
@@ -268,7 +273,7 @@ fn check_commands(session: &RunSession, inputs: &Inputs, error: &Error) -> Vec<S
     } else {
         trial_command("check", &session.runbook, inputs)
     };
-    vec![target.command(&command)]
+    session.target.command(&command)
 }
 
 /// Returns the exit code of an error. `has_changes` is true if the run may have changed something.
@@ -282,9 +287,7 @@ fn exit_of(error: &Error, has_changes: bool) -> Exit {
         }
         Error::Interrupted { signal, .. } => Exit::Signal(u8::try_from(*signal).unwrap_or(2)),
         Error::TakenOver { .. } | Error::Journal(journal::Error::Locked { .. }) => Exit::Locked,
-        Error::Action { source, .. } | Error::CannotRollBack { source }
-            if Exit::of_status(source.status()) == Exit::NotAuthorised =>
-        {
+        _ if matches!(error.remedy(), Remedy::OtherToken | Remedy::GrantAccess) => {
             Exit::NotAuthorised
         }
         Error::CannotRollBack { .. }
@@ -298,9 +301,7 @@ fn exit_of(error: &Error, has_changes: bool) -> Exit {
             Exit::Preflight
         }
         Error::Conflict { .. } if !has_changes => Exit::Preflight,
-        _ => match action_error(error) {
-            Some(context::Error::Node(node)) if node.is_outcome_unknown() => Exit::Unknown,
-            _ => Exit::Failed,
-        },
+        _ if error.remedy() == Remedy::FindOut => Exit::Unknown,
+        _ => Exit::Failed,
     }
 }

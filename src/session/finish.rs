@@ -8,13 +8,14 @@ use jiff::Timestamp;
 use super::failure::describe_failure;
 use super::last_keys;
 use super::members::{MemberStatus, contradict_journal, describe_service, observe_service};
-use super::next_command::{OTHER_KEYS, continue_command};
+use super::next_command::continue_command;
 use super::rehearsal::finish_rehearsal;
 use super::signals::count_signals;
 use super::{ChainRun, CommandError, Exit, OrExit, Result, RunCommand, RunIo, RunSession};
 use crate::attach::{self, FlagAnswers, Host};
 use crate::context::{Marker, RestartFindings};
-use crate::engine::{self, Engine, Error, RunOutcome, SharedJournal, lock_journal};
+use crate::engine::internal::{Engine, Error};
+use crate::engine::{self, RunOutcome, SharedJournal, lock_journal};
 use crate::event::{AutoApprove, Banner, Event, Level, Observer, Operator};
 use crate::journal::State;
 use crate::model::{Failure, Mode};
@@ -61,11 +62,15 @@ impl RunSession {
                 confirm_outage: self.options.confirm_outage.clone(),
             })
         };
-        let mut engine = self.engine(&RunIo {
-            interrupt: host.interrupt(),
-            observer: observer.clone(),
-            operator,
-        });
+        let plan = self.create_plan();
+        let mut engine = self.create_engine(
+            &plan,
+            &RunIo {
+                interrupt: host.interrupt(),
+                observer: observer.clone(),
+                operator,
+            },
+        );
         if let Some(journal) = &self.journal {
             engine.ctx.marker = show_marks(engine.ctx.marker, journal.clone(), observer.clone());
         }
@@ -73,7 +78,7 @@ impl RunSession {
         if let Some(message) = self.describe_chain() {
             host.note(Level::Warn, message);
         }
-        let outcome = self.execute(&mut engine).await;
+        let outcome = self.carry_out(&mut engine).await;
         let is_cleaned_up = matches!(outcome, Ok(RunOutcome::CleanedUp));
         let exit = match outcome {
             Ok(outcome) => self.show_outcome(&engine, &outcome).await,
@@ -121,7 +126,7 @@ impl RunSession {
         }
     }
 
-    fn show_plan(&self, engine: &Engine, keys: String) {
+    fn show_plan(&self, engine: &Engine<'_>, keys: String) {
         let (target, is_dry_run) = (&self.target, self.command.is_dry_run());
         let path = |_: &SharedJournal| target.journal.display().to_string();
         engine.observer.observe(&Event::Banner(Banner {
@@ -142,7 +147,7 @@ impl RunSession {
         }
         let state = self.state();
         let state = state.as_deref();
-        let estimate = state.and_then(|state| engine::estimate_outage(&engine.plan, state));
+        let estimate = state.and_then(|state| engine::estimate_outage(engine.plan, state));
         let mut notes = if self.is_resumed {
             state.and_then(describe_max_outage).into_iter().collect()
         } else {
@@ -153,7 +158,7 @@ impl RunSession {
         if let Some(trial) =
             trial.filter(|it| will_estimate && !state.is_some_and(|state| it.is_done(state)))
         {
-            let end = engine.plan.actions().find(|it| it.inner.serves_clients());
+            let end = engine.plan.actions().find(|it| it.get().serves_clients());
             let end = end.map_or_else(String::new, |it| format!(". It ends in step {}", it.step));
             let step = &trial.step;
             notes.insert(
@@ -162,11 +167,11 @@ impl RunSession {
             );
         }
         let seconds = estimate.map(|estimate| estimate.seconds);
-        let plan = engine::describe_plan(&engine.plan, &engine.ctx, state, seconds, notes);
+        let plan = engine::internal::describe_plan(engine.plan, &engine.ctx, state, seconds, notes);
         engine.observer.observe(&Event::Plan(plan));
     }
 
-    async fn show_outcome(&self, engine: &Engine, outcome: &RunOutcome) -> Result<Exit> {
+    async fn show_outcome(&self, engine: &Engine<'_>, outcome: &RunOutcome) -> Result<Exit> {
         let path = &self.target.journal;
         let show = |event: &Event| engine.observer.observe(event);
         let note = |level, message| show(&Event::Note { level, message });
@@ -175,13 +180,13 @@ impl RunSession {
                 let facts = match &self.target.local {
                     Some(local) if self.mode == Mode::Rehearsal => {
                         let status = self.target.command("status");
-                        finish_rehearsal(local, &engine.observer, &engine.plan, self.run)
+                        finish_rehearsal(local, &engine.observer, engine.plan, self.run)
                             .await
                             .or_exit(Exit::Failed, &[&status])?
                     }
                     _ => BTreeMap::new(),
                 };
-                let summarize = |state: &State| summarize(&engine.plan, state, path, facts);
+                let summarize = |state: &State| summarize(engine.plan, state, path, facts);
                 self.read_state(|state| show(&Event::Summary(summarize(state))));
                 let found = self.read_state(engine::fact::<RestartFindings>);
                 if found.is_some_and(|it| it.has_lost_mounts) {
@@ -191,7 +196,7 @@ impl RunSession {
             RunOutcome::RolledBack => {
                 let members = self.observe_service(engine).await;
                 let contradiction =
-                    self.read_state(|state| contradict_journal(&engine.plan, state, &members));
+                    self.read_state(|state| contradict_journal(engine.plan, state, &members));
                 let exit = contradiction.as_ref().map_or(Exit::Done, |_| Exit::Failed);
                 let describe = |state: &State| describe_rollback(state, path, contradiction);
                 self.read_state(|state| show(&Event::RolledBack(describe(state))));
@@ -234,7 +239,7 @@ impl RunSession {
     }
 
     /// Shows the failure and records it, unless the command changes nothing.
-    async fn show_failure(&self, engine: &Engine, error: &Error) -> Exit {
+    async fn show_failure(&self, engine: &Engine<'_>, error: &Error) -> Exit {
         let members = self.observe_service(engine).await;
         let (mut failure, exit) = describe_failure(self, engine, self.state().as_deref(), error);
         let is_followed = self.chain.list_finished_after(self.run).next().is_some();
@@ -249,7 +254,7 @@ impl RunSession {
         engine.observer.observe(&Event::Failed(failure.clone()));
         if !self.command.is_dry_run() {
             engine.record_end(error, &failure).await;
-            if failure.next.iter().any(|it| it.contains(OTHER_KEYS)) {
+            if error.remedy().needs_other_keys() {
                 last_keys::forget(&self.target.journal);
             }
         }
@@ -257,7 +262,7 @@ impl RunSession {
     }
 
     /// Asks the members who serves clients.
-    async fn observe_service(&self, engine: &Engine) -> Vec<MemberStatus> {
+    async fn observe_service(&self, engine: &Engine<'_>) -> Vec<MemberStatus> {
         let (plan, state) = (self.plan_of_run(engine), self.state().unwrap_or_default());
         observe_service(&plan, &state, engine.ctx.platform.as_ref()).await
     }

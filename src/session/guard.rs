@@ -21,11 +21,11 @@ pub const DRIVER: &str = "driver";
 /// Refuses steps that the runbook does not have, or that the run cannot start with.
 pub fn check_range(runbook: &Loaded, range: &StepRange, state: Option<&State>) -> Result<()> {
     let plan = ExecutionPlan::new(&runbook.runbook);
-    let Err(error) = range.resolve(&plan, state.unwrap_or(&State::default())) else {
+    let Err(error) = range.find_steps(&plan, state.unwrap_or(&State::default())) else {
         return Ok(());
     };
     let next = match (&error, &runbook.file) {
-        (engine::Error::OutOfOrder { missing, .. }, _) => {
+        (engine::internal::Error::OutOfOrder { missing, .. }, _) => {
             format!("the same command with --from {missing}, or without --from")
         }
         (_, Some(file)) => format!("baoctl runbook validate {}", quote(&file.to_string_lossy())),
@@ -41,7 +41,7 @@ pub(super) fn check_max_outage(
     options: &RunOptions,
     target: &OpenTarget,
 ) -> Result<()> {
-    let exceeds = |limit| engine::check_max_outage(plan, state, &options.range, limit);
+    let exceeds = |limit| engine::internal::check_max_outage(plan, state, &options.range, limit);
     let next = ["resume --max-outage TIME    # with a longer time", "status"];
     match options.max_outage.and_then(exceeds) {
         Some(error) => Err(target.error(Exit::Preflight, error, &next)),
@@ -202,7 +202,7 @@ pub(crate) fn check_command(
     let rolling_back = state.is_rolling_back();
     match (command, state.ended_at()) {
         (RunCommand::RollBack(_), _) if state.is_cleaning_up() => {
-            refuse(&engine::Error::CleanedUp.to_string(), "report")
+            refuse(&engine::internal::Error::CleanedUp.to_string(), "report")
         }
         (RunCommand::CleanUp { .. }, _) if state.is_cleaning_up() => Ok(()),
         (RunCommand::CleanUp { .. }, None) => refuse(
@@ -235,9 +235,10 @@ pub(crate) fn check_command(
             "the run has ended, and a cleanup has started: finish that",
             "cleanup",
         ),
-        (RunCommand::Resume, None) if rolling_back => {
-            refuse(&engine::Error::RollingBack.to_string(), "rollback")
-        }
+        (RunCommand::Resume, None) if rolling_back => refuse(
+            &engine::internal::Error::RollingBack.to_string(),
+            "rollback",
+        ),
         (RunCommand::Resume | RunCommand::RollBack(_), Some(_)) if rolling_back => {
             let runbook = state.runbook().map(load_recorded).transpose()?;
             let again = runbook.zip(state.header());

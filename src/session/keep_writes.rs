@@ -3,14 +3,15 @@
 use super::RunSession;
 use crate::attach::is_run_process;
 use crate::context::Request;
-use crate::engine::{Engine, Error, Result, RollbackOptions, RunOutcome};
+use crate::engine::internal::{Engine, Error, Result};
+use crate::engine::{RollbackOptions, RunOutcome};
 use crate::event::Level;
 
 impl RunSession {
     /// Rolls back. At a terminal, one that would lose writes asks whether to keep them.
     pub(super) async fn roll_back(
         &self,
-        engine: &mut Engine,
+        engine: &mut Engine<'_>,
         options: &RollbackOptions,
     ) -> Result<RunOutcome> {
         let is_answered = self.options.yes || self.options.confirm_outage.is_some();

@@ -17,6 +17,7 @@ mod last_keys;
 mod members;
 mod next_command;
 mod rehearsal;
+mod released;
 mod run;
 mod runbook;
 mod serving;
@@ -25,7 +26,6 @@ mod start;
 mod target;
 mod token;
 
-pub use crate::operation::RunKind;
 pub(crate) use chain::{Chain, ChainRun, Choice, Purpose, RollbackObstacle};
 pub(crate) use cleanup::CleanupOptions;
 pub use error::{CommandError, Exit, OrExit, Result};
@@ -39,6 +39,7 @@ pub use members::{MemberStatus, STOPPED, contradict_journal, find_leader, observ
 pub(crate) use members::{describe_service, find_serving};
 pub use next_command::keys_flag;
 pub use rehearsal::{KEEP, show_action};
+pub use released::RunKind;
 pub use run::{RunCommand, RunIo, RunOptions, RunSession};
 pub use runbook::{load as load_runbook, load_recorded, recorded_voters};
 pub use serving::{blocks_new_run, describe_changes};

@@ -9,12 +9,12 @@ use super::inputs::{
 use super::{DRIVER, Inputs, RunCommand, RunSession, join_flags};
 use crate::journal::State;
 use crate::model::quote;
-use crate::operation::{self, REPAIR};
+use crate::operation::{self, RunKind};
 use crate::platform::standbys::{CONSISTENT_READS, ConsistentReads};
 use crate::runbook::Loaded;
 
 /// Stands in a command for keys other than those that failed.
-pub(super) const OTHER_KEYS: &str = "--keys-file FILE";
+const OTHER_KEYS: &str = "--keys-file FILE";
 const FORCE_CONFLICTS: &str = "force-conflicts";
 /// Inputs whose flag has no value.
 const SWITCHES: [&str; 5] = [
@@ -90,7 +90,7 @@ fn runbook_flags(runbook: &Loaded, default: &str, inputs: &Inputs) -> String {
     };
     let has_other_voters = own.is_ok_and(|own| own.runbook.replicas != voters)
         && super::find_request(inputs).is_none()
-        && default != REPAIR.runbook;
+        && default != RunKind::Repair.default_runbook();
     join_flags([
         ("runbook", Some(named).filter(|it| it != default)),
         ("voters", has_other_voters.then(|| voters.to_string())),

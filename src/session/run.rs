@@ -9,12 +9,16 @@ use uuid::Uuid;
 
 use super::cluster_lock::ClusterLock;
 use super::{Chain, CleanupOptions, OpenTarget};
-use crate::context::{ClusterAddress, Context, Keys, Marker, RepositorySource, SnapshotSource};
-use crate::engine::{
-    self, Engine, ExecutionPlan, Interrupt, JournalReplicator, RollbackOptions, RunOutcome,
-    SharedJournal, StepRange, lock_journal,
+use crate::context::internal::Context;
+use crate::context::{
+    ClusterAddress, Keys, Marker, RepositorySource, RunArguments, SnapshotSource,
 };
-use crate::event::{Observer, Operator};
+use crate::engine::internal::Engine;
+use crate::engine::{
+    self, ExecutionPlan, Interrupt, JournalReplicator, RollbackOptions, RunOutcome, SharedJournal,
+    StepRange, lock_journal,
+};
+use crate::event::{Fanout, Observer, Operator};
 use crate::journal::{self, Header, Journal, Record, RunbookText, State};
 use crate::model::Mode;
 use crate::operation;
@@ -205,7 +209,7 @@ impl RunSession {
     }
 
     /// Creates the context for the actions and checks of the run.
-    pub fn context(&self, observer: Arc<dyn Observer>) -> Context {
+    pub(crate) fn create_context(&self, observer: Arc<dyn Observer>) -> Context {
         let (options, platform) = (&self.options, self.target.platform.clone());
         let ctx = Context {
             keys_file: options.keys_file.clone(),
@@ -221,13 +225,13 @@ impl RunSession {
             request: options.request.clone(),
             directory: self.runbook.directory(),
             marker: self.marker(),
+            arguments: match self.state() {
+                Some(state) => RunArguments::of_run(&state),
+                None => RunArguments::read(&self.target.inputs),
+            },
             source: self.target.source.clone(),
             ..Context::new(platform, observer, self.run, self.count_voters())
         };
-        let image = self.target.inputs.get_key_value(crate::context::IMAGE);
-        if let Some((name, image)) = image.filter(|_| self.journal.is_none()) {
-            ctx.add_facts([(name.clone(), image.as_str().into())].into());
-        }
         operation::inform(&self.runbook.runbook, ctx)
     }
 
@@ -242,9 +246,8 @@ impl RunSession {
         })
     }
 
-    /// Creates the engine of this process.
-    pub fn engine(&self, io: &RunIo) -> Engine {
-        let ctx = self.context(io.observer.clone());
+    /// Creates the plan of the command.
+    pub(super) fn create_plan(&self) -> ExecutionPlan {
         let plan = match self.command {
             RunCommand::CleanUp { .. } => self.plan_cleanup(),
             RunCommand::Land(watch) => {
@@ -256,10 +259,19 @@ impl RunSession {
             }
             _ => ExecutionPlan::new(&self.runbook.runbook),
         };
+        plan.fit_to(&self.create_context(Arc::new(Fanout::default())))
+    }
+
+    /// Creates the engine of this process.
+    pub(super) fn create_engine<'plan>(
+        &self,
+        plan: &'plan ExecutionPlan,
+        io: &RunIo,
+    ) -> Engine<'plan> {
         Engine {
-            plan: plan.for_target(&ctx),
+            plan,
             range: self.options.range.clone(),
-            ctx,
+            ctx: self.create_context(io.observer.clone()),
             journal: self.journal.clone(),
             replicator: self.replicator.clone(),
             observer: io.observer.clone(),
@@ -270,12 +282,15 @@ impl RunSession {
     }
 
     /// Returns the plan of the runbook. The engine of a cleanup or a landing has another one.
-    pub(super) fn plan_of_run(&self, engine: &Engine) -> ExecutionPlan {
-        ExecutionPlan::new(&self.runbook.runbook).for_target(&engine.ctx)
+    pub(super) fn plan_of_run(&self, engine: &Engine<'_>) -> ExecutionPlan {
+        ExecutionPlan::new(&self.runbook.runbook).fit_to(&engine.ctx)
     }
 
     /// Carries out the command.
-    pub async fn execute(&self, engine: &mut Engine) -> engine::Result<RunOutcome> {
+    pub(super) async fn carry_out(
+        &self,
+        engine: &mut Engine<'_>,
+    ) -> engine::internal::Result<RunOutcome> {
         match &self.command {
             RunCommand::Resume => engine.run().await,
             RunCommand::RollBack(options) => Box::pin(self.roll_back(engine, options)).await,

@@ -110,11 +110,15 @@ impl RunSession {
     ///
     /// It is called before the run replaces one that could be resumed.
     async fn check_requirements(&self) -> Result<()> {
-        let engine = self.engine(&RunIo {
-            observer: Arc::new(Fanout::default()),
-            operator: Arc::new(AutoApprove),
-            interrupt: Interrupt::default(),
-        });
+        let plan = self.create_plan();
+        let engine = self.create_engine(
+            &plan,
+            &RunIo {
+                observer: Arc::new(Fanout::default()),
+                operator: Arc::new(AutoApprove),
+                interrupt: Interrupt::default(),
+            },
+        );
         let ready = engine.check_requirements().await;
         ready.map(drop).map_err(|error| {
             let (failure, exit) = describe_failure(self, &engine, None, &error);

@@ -14,7 +14,7 @@ impl RunSession {
     ///
     /// The root token of `init` stays in people's files after it was revoked.
     pub(crate) async fn replace_refused_token(&mut self) {
-        let ctx = self.context(Arc::new(Fanout::default())).of_source();
+        let ctx = self.create_context(Arc::new(Fanout::default())).of_source();
         let Some(other) = &mut self.options.cli_token else {
             return;
         };
@@ -43,7 +43,7 @@ impl RunSession {
             (None, None, Some(platform)) => format!("Secret {}", platform.unseal_secret()),
             (None, None, None) => "the work directory".to_owned(),
         };
-        let ctx = self.context(Arc::new(Fanout::default()));
+        let ctx = self.create_context(Arc::new(Fanout::default()));
         ctx.observe_auto_seal().await;
         let shares = match ctx.auto_seal() {
             Some(seal) => match Keys::find_stored(&ctx).await {

@@ -17,7 +17,7 @@ use crate::action::support::run_files::BACKUP_SNAPSHOT;
 use crate::check::SnapshotFile;
 use crate::files::{remove_file, rename};
 use crate::journal::State;
-use crate::platform::ServerChange;
+use crate::platform::internal::ServerChange;
 
 /// The snapshot that outlasts the runs of a target.
 const LATEST: &str = "latest.snap";

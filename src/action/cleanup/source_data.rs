@@ -46,9 +46,9 @@ struct SourceFiles {
 impl SourceFiles {
     async fn find(ctx: &Context) -> Result<Self> {
         let first = ctx.first()?;
-        let own = migration_lock::encode_lock(ctx);
+        let own = own_lock::encode_lock(ctx);
         // Without the source's own lock, any other is that of a copy.
-        let lock = ctx.platform.read_entry(&first, migration_lock::KEY).await?;
+        let lock = ctx.platform.read_entry(&first, own_lock::KEY).await?;
         let lock = lock.filter(|it| *it == own).map(|it| Digest::of(&it));
         let meter = ctx.meter.as_ref();
         let found = ctx.platform.volume_files(&first, meter).await?;
@@ -56,7 +56,7 @@ impl SourceFiles {
             return Ok(Self::in_store(found, lock));
         }
         let sealed = sealed_manifest(ctx).await?;
-        let path = key_to_path(migration_lock::KEY)?;
+        let path = key_to_path(own_lock::KEY)?;
         let has_lock = lock.is_some_and(|lock| found.get(&path) == Some(&lock));
         let lock = has_lock.then_some(path);
         let is_known = |path: &str, digest: &Digest| {

@@ -33,6 +33,7 @@ impl KeepWrites {
     pub(crate) async fn check_servers(&self, ctx: &Context) -> Result<bool> {
         ensure!(
             !Self::check_run(ctx)? || self.seal_key.is_some(),
+            Remedy::SealKey,
             "--keep-writes needs the `current_key` of the static seal: name it with --seal-key-file"
         );
         let (release, source) = (ctx.platform.release().await?, ctx.fact::<Source>()?);

@@ -73,14 +73,17 @@ impl KeepWrites {
     pub(super) async fn convert(&self, ctx: &Context, base: DigestList) -> Result<DigestList> {
         let copy = StoredCopy::Snapshot(ctx.file(CLUSTER_SNAPSHOT));
         let seal_key = self.seal_key.iter().map(|it| it.1.expose_secret().to_vec());
-        let (keys, flag) = match ctx.auto_seal() {
-            Some(_) => (seal_key.map(Secret::new).collect(), "--seal-key-file"),
-            None => (Keys::find_old(ctx).await?.decode_shares(), "--keys-file"),
+        let (keys, remedy) = match ctx.auto_seal() {
+            Some(_) => (seal_key.map(Secret::new).collect(), Remedy::SealKey),
+            None => (
+                Keys::of_source(ctx).await?.decode_shares(),
+                Remedy::OtherKeys,
+            ),
         };
         let (source, to) = (ctx.fact::<Source>()?, ctx.file(RETURNED_FILES));
         blocking(move || -> Result<_> {
             let edits = match source.storage {
-                StorageKind::File => join_tables(&copy, &keys, flag)?,
+                StorageKind::File => join_tables(&copy, &keys, remedy)?,
                 _ => EntryEdits::new(),
             };
             let has_children = edits.keys().any(|it| it.starts_with("namespaces/"));
@@ -94,13 +97,22 @@ impl KeepWrites {
     }
 }
 
-/// Joins the mount tables. `flag` is the one that gives the keys.
-fn join_tables(copy: &StoredCopy, keys: &[Secret], flag: &str) -> Result<EntryEdits> {
+/// Joins the mount tables. `remedy` is that of wrong keys.
+fn join_tables(copy: &StoredCopy, keys: &[Secret], remedy: Remedy) -> Result<EntryEdits> {
     match copy.open(keys) {
         Err(OfflineError::Barrier(BarrierError::WrongShares(key))) if key == UNSEAL_KEYS => {
-            bail!("the keys at hand do not open the new cluster: give today's with {flag}")
+            let flag = if remedy == Remedy::SealKey {
+                "--seal-key-file"
+            } else {
+                "--keys-file"
+            };
+            let why =
+                format!("the keys at hand do not open the new cluster: give today's with {flag}");
+            Err(Error::with_remedy(remedy, why))
         }
-        Err(OfflineError::Barrier(error)) if error.to_string().contains("namespaces/") => {
+        Err(OfflineError::Barrier(
+            ref error @ (BarrierError::WrongShares(ref key) | BarrierError::UnknownFormat(ref key)),
+        )) if key.contains("namespaces/") => {
             bail!("cannot rewrite the mounts of a namespace with a seal of its own: {error}")
         }
         open => Ok(open?.join_tables()?),

@@ -12,7 +12,7 @@ use crate::action::support::cluster::{list_unsealed_members, rollback_label};
 use crate::action::support::new_cluster::is_serving;
 use crate::action::support::run_files::SealedCopyFiles;
 use crate::action::support::source::read_manifest;
-use crate::context::sealed_data::CLUSTER;
+use crate::context::sealed_source::CLUSTER;
 use crate::files::{remove_file, rename};
 use crate::platform::Error::Storage;
 use crate::storage::data_dir::encode;
@@ -105,6 +105,7 @@ impl StoreSurvey {
         missing.retain(|member| copies.iter().all(|it| it.member != *member));
         ensure!(
             missing.is_empty(),
+            Remedy::Repair,
             "the last writes may have been on {}, where the Raft store is missing, empty, damaged or of another \
              cluster: start and unseal the other members, or run `baoctl repair`",
             missing.join(" and ")

@@ -31,7 +31,7 @@ pub(super) async fn find_leader(ctx: &Context) -> Result<Option<Arc<dyn Node>>> 
         (None, None) if ctx.running().await? == [ctx.first()?] => ctx.node(&ctx.first()?)?,
         (None, None) => return Ok(None),
     };
-    let token = Keys::find_old(ctx).await?.token;
+    let token = Keys::of_source(ctx).await?.token;
     // A standby forwards calls only a moment after the election.
     let state = node.autopilot_state(&token).await;
     let is_reached = !matches!(state, Err(bao::Error::Redirected { .. }));
@@ -54,7 +54,7 @@ pub(super) async fn open_members(
     gone: &[String],
     armed: &Armed,
 ) -> Result<BTreeMap<String, String>> {
-    let (platform, keys) = (&ctx.platform, Keys::find_old(ctx).await?);
+    let (platform, keys) = (&ctx.platform, Keys::of_source(ctx).await?);
     let (is_ordered, mut broken) = (platform.has_ordered_start().await?, BTreeMap::new());
     for member in platform.members() {
         let open = async {
@@ -103,7 +103,7 @@ fn check_gone(ctx: &Context, found: &Diagnosis, is_peer: impl Fn(&String) -> boo
 ///
 /// A Job may have initialised an empty member, or machines that were given up have returned.
 async fn check_peers(ctx: &Context, leader: &dyn Node) -> Result<()> {
-    let (keys, gone) = (Keys::find_old(ctx).await?, ctx.list_gone());
+    let (keys, gone) = (Keys::of_source(ctx).await?, ctx.list_gone());
     let peers = leader.raft_configuration(&keys.token).await?.servers;
     for member in &ctx.platform.members() {
         let id = read_raft_id(ctx, member).await?;
@@ -123,7 +123,7 @@ async fn check_peers(ctx: &Context, leader: &dyn Node) -> Result<()> {
 
 /// Adds the members that run, and yet do not follow the leader or have damaged entries.
 async fn examine_followers(ctx: &Context, leader: &dyn Node, found: &mut Diagnosis) -> Result<()> {
-    let keys = Keys::find_old(ctx).await?;
+    let keys = Keys::of_source(ctx).await?;
     let known: Vec<_> = found.broken.keys().cloned().collect();
     let health = observe_member_health(ctx, leader, &keys.token, &known).await?;
     let is_peer = |it: &String| health.up.contains(it) || health.down.contains(it);
@@ -184,7 +184,7 @@ pub(super) async fn examine_members(ctx: &Context, armed: &Armed) -> Result<Outc
         None if may_elect => await_leader(ctx).await.ok(),
         leader => leader,
     };
-    let keys = Keys::find_old(ctx).await?;
+    let keys = Keys::of_source(ctx).await?;
     for member in &members {
         let name = ctx.platform.node_id(member)?;
         if found.broken.contains_key(&name) {

@@ -22,10 +22,11 @@ pub(super) async fn save_stores(ctx: &Context, armed: &Armed) -> Result<Outcome>
     let (mut found, leader) = (ctx.fact::<Diagnosis>()?, find_leader(ctx).await?);
     ensure!(
         found.has_leader == leader.is_some(),
-        "the cluster has lost or elected a leader since its diagnosis. {REPAIR_AGAIN}"
+        Remedy::RepairAgain,
+        "the cluster has lost or elected a leader since its diagnosis"
     );
     if let Some(leader) = leader {
-        let (keys, file) = (Keys::find_old(ctx).await?, ctx.file(BACKUP_SNAPSHOT));
+        let (keys, file) = (Keys::of_source(ctx).await?, ctx.file(BACKUP_SNAPSHOT));
         ctx.save_cluster(leader.as_ref(), &keys.token, &file)
             .await?;
         let summary = format!("the leader's snapshot is {}", file.display());
@@ -39,7 +40,8 @@ pub(super) async fn save_stores(ctx: &Context, armed: &Armed) -> Result<Outcome>
     found.stores = read_stores(ctx).await?;
     ensure!(
         found.find_newest().map(|it| it.index) >= agreed,
-        "the most advanced store is gone. {REPAIR_AGAIN}"
+        Remedy::RepairAgain,
+        "the most advanced store is gone"
     );
     let chosen = is_recovery(ctx, &found).then(|| found.choose_store(&ctx.list_gone()).cloned());
     let evidence = Evidence::new(describe_stores(&found.stores)).with(&found);
@@ -77,7 +79,8 @@ pub(super) async fn place_store(ctx: &Context, armed: &Armed) -> Result<Outcome>
     if ctx.state.was_done_earlier("save-stores") || ctx.earlier_intents() > 0 {
         ensure!(
             find_leader(ctx).await?.is_none(),
-            "a member was started meanwhile, and leads. {REPAIR_AGAIN}"
+            Remedy::RepairAgain,
+            "a member was started meanwhile, and leads"
         );
         ctx.stop_members(armed).await?;
         for member in platform.members() {
@@ -87,13 +90,14 @@ pub(super) async fn place_store(ctx: &Context, armed: &Armed) -> Result<Outcome>
             }
             ensure!(
                 found <= chosen.index || found < index && ctx.list_gone().contains(&name),
-                "{name} has applied more writes since its store was saved. {REPAIR_AGAIN}"
+                Remedy::RepairAgain,
+                "{name} has applied more writes since its store was saved"
             );
         }
     }
     let (snapshot, store) = (ctx.file(&chosen.file), ctx.file(WRITTEN_STORE));
     let (exists, path) = (snapshot.is_file(), snapshot.display());
-    ensure!(exists, "this machine lacks {path}. {REPAIR_AGAIN}");
+    ensure!(exists, Remedy::RepairAgain, "this machine lacks {path}");
     let (voter, out) = (platform.identify_voter(&first).await?, store.clone());
     blocking(move || write_recovered_store(&snapshot, voter, index, &out)).await?;
     let (members, label) = (platform.members(), broken_label(ctx));

@@ -59,7 +59,7 @@ async fn replace_member(
     was_emptied: bool,
     armed: &Armed,
 ) -> Result<()> {
-    let (keys, label) = (&Keys::find_old(ctx).await?, broken_label(ctx));
+    let (keys, label) = (&Keys::of_source(ctx).await?, broken_label(ctx));
     let aside = async || ctx.platform.volume(member).await.map(|it| it.raft_aside);
     let is_empty = was_emptied || aside().await?.iter().any(|it| it.contains(&label));
     // A join that was interrupted cannot be completed, and starts again.
@@ -74,7 +74,7 @@ async fn replace_member(
 }
 
 pub(super) async fn rejoin_members(ctx: &Context, armed: &Armed) -> Result<Outcome> {
-    let (found, keys) = (ctx.fact::<Diagnosis>()?, Keys::find_old(ctx).await?);
+    let (found, keys) = (ctx.fact::<Diagnosis>()?, Keys::of_source(ctx).await?);
     let (members, was_emptied) = (ctx.platform.members(), is_recovery(ctx, &found));
     if was_emptied {
         ctx.platform.start_server(&members[0], armed).await?;

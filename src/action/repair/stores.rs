@@ -41,7 +41,7 @@ pub(super) async fn read_store(
         file: file.to_owned(),
         index: saved.index,
         peers: saved.members,
-        flaw: snapshot.find_flaw(&Keys::find_old(ctx).await?)?,
+        flaw: snapshot.find_flaw(&Keys::of_source(ctx).await?)?,
     }))
 }
 

@@ -9,7 +9,7 @@ use crate::action::support::cluster::{
     active_member, await_active_member, call_each, outage_end_mark, start_majority,
 };
 use crate::action::support::sealed_copy::copy_before_seal;
-use crate::check::find_source_reconcilers;
+use crate::check::internal::find_source_reconcilers;
 
 pub(super) struct StopCluster;
 
@@ -94,7 +94,7 @@ async fn check_source_can_stop(ctx: &Context) -> Result<()> {
     }
     let (leader, token) = (
         await_active_member(ctx).await?,
-        Keys::find_old(ctx).await?.token,
+        Keys::of_source(ctx).await?.token,
     );
     let configuration = ctx.node(&leader)?.raft_configuration(&token).await?;
     let (peers, members) = (configuration.servers.len(), ctx.platform.members().len());

@@ -71,7 +71,8 @@ impl Action for SealServer {
                 copy_and_test_seal(ctx, &armed).await?;
             }
             check_source_is_still_empty(ctx).await?;
-            let (token, lacks_token) = (Keys::find_old(ctx).await?.token, ctx.lacks_token().await?);
+            let (token, lacks_token) =
+                (Keys::of_source(ctx).await?.token, ctx.lacks_token().await?);
             ctx.mark(Mark::OutageStarted).await?;
             if lacks_token {
                 ctx.platform.stop_server(&first, &armed).await?;
@@ -133,7 +134,7 @@ impl Action for SealServer {
         }
         // A container gets another address with each start.
         let node = ctx.node(&first)?;
-        let old = Keys::find_old(ctx).await?;
+        let old = Keys::of_source(ctx).await?;
         unseal_node(ctx, node.as_ref(), &old, &armed).await?;
         await_active_member(ctx).await?;
         end_outage(ctx, &first, end, &armed).await?;

@@ -63,7 +63,7 @@ pub(super) async fn read_member(ctx: &Context, member: Option<String>) -> Result
         return Ok(Evidence::default());
     };
     let (node, source) = (ctx.node(&member)?, ctx.fact::<Source>()?);
-    let token = Keys::find_old(ctx).await?.token;
+    let token = Keys::of_source(ctx).await?.token;
     check_token(node.as_ref(), &token).await?;
     let mut found = read_configuration(node.as_ref(), &token, source.namespaces > 0).await?;
     if source.without_audit {
@@ -152,11 +152,12 @@ async fn check_token(node: &dyn Node, token: &SecretString) -> Result<()> {
     let details = node.lookup_self(token).await?;
     let resume = "then resume, with --keys-file FILE for another token (nothing was sealed)";
     if let Some((why, next)) = token::check_lifetime(&details, token::FOR_THE_OUTAGE) {
-        bail!("{why}; {next}; {resume}");
+        bail!(Remedy::OtherKeys, "{why}; {next}; {resume}");
     }
     let denied = token::find_denied_calls(node, token, &[]).await?;
     ensure!(
         denied.is_empty(),
+        Remedy::OtherKeys,
         "the token lacks capabilities: {}; give it the policy in {}, {resume}",
         denied.join("; "),
         token::POLICY

@@ -3,7 +3,7 @@
 use super::shared::{check_can_seal, evidence, observe_unsealed, with_stop};
 use crate::action::prelude::*;
 use crate::action::support::cluster::clear_followers;
-use crate::context::sealed_data::SealedData;
+use crate::context::sealed_source::SealedData;
 
 const AS_BEFORE: &str = "does not serve, as before the run";
 
@@ -29,7 +29,7 @@ impl Action for KeepStopped {
         if ctx.auto_seal().is_some() {
             return Ok(Evidence::default());
         }
-        let (keys, source) = (Keys::find_old(ctx).await?, ctx.fact::<Source>()?);
+        let (keys, source) = (Keys::of_source(ctx).await?, ctx.fact::<Source>()?);
         let data = SealedData::open(ctx, &keys, source.threshold).await?;
         Ok(Evidence::default().with(&data.read_configuration().await?))
     }

@@ -10,7 +10,7 @@ use crate::storage::SourceState;
 
 /// Lists what the source holds and a freshly initialised server does not.
 pub async fn list_data(ctx: &Context) -> Result<Vec<String>> {
-    let token = Keys::find_old(ctx).await?.token;
+    let token = Keys::of_source(ctx).await?.token;
     let node = ctx.node(&ctx.first()?)?;
     let manifest = read_manifest(ctx, SourceState::Live).await?;
     let has_children = manifest.keys().any(|key| key.starts_with("namespaces/"));

@@ -6,7 +6,8 @@ use super::trial::{
     TrialData, await_scratch_leader, check_cluster_id, convert_copy, remove_scratch,
 };
 use crate::action::prelude::*;
-use crate::platform::{self, ScratchOptions, ServerChange, StartedScratch};
+use crate::platform::internal::ServerChange;
+use crate::platform::{self, ScratchOptions, StartedScratch};
 use crate::storage::EntryFilter;
 
 /// Starts the scratch node on the copy in [`STORE_SNAPSHOT`].
@@ -35,7 +36,7 @@ pub async fn open_on_scratch(
     ctx.meter
         .waiting("the scratch node to get its image and start");
     let started = start_on_copy(ctx, change, needs_seal, armed).await?;
-    let (node, keys) = (&started.node, Keys::find_old(ctx).await?);
+    let (node, keys) = (&started.node, Keys::of_source(ctx).await?);
     open_server(ctx, node.as_ref(), &keys, change.is_migrating(), armed).await?;
     await_scratch_leader(ctx, node.as_ref()).await?;
     check_cluster_id(node.as_ref(), &ctx.fact()?).await?;

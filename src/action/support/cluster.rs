@@ -11,7 +11,7 @@ use super::auto_unseal::await_own_unseal;
 use super::majority::ask_all;
 use crate::action::prelude::*;
 use crate::bao::{self, Health, Node, SealStatus, Tunnel};
-use crate::context::migration_lock::remove_own_lock;
+use crate::context::own_lock::remove_own_lock;
 
 /// Time for a member to find its leader, or to take its shares.
 const JOIN_LIMIT: Duration = Duration::from_mins(2);
@@ -229,7 +229,7 @@ pub async fn start_cluster(ctx: &Context, keys: &Keys, armed: &Armed) -> Result<
 ///
 /// One on a dead node does not keep the others from serving.
 pub async fn start_majority(ctx: &Context, armed: &Armed) -> Result<String> {
-    let (keys, members) = (Keys::find_old(ctx).await?, ctx.platform.members());
+    let (keys, members) = (Keys::of_source(ctx).await?, ctx.platform.members());
     let start = async |member: &String| {
         // One that runs may be about to end, because it was scaled away.
         ctx.platform.start_server(member, armed).await?;

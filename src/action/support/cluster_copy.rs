@@ -33,7 +33,7 @@ pub async fn back_up_cluster(ctx: &Context) -> Result<Backup> {
     } else {
         await_active_member(ctx).await?
     };
-    let keys = Keys::find_old(ctx).await?;
+    let keys = Keys::of_source(ctx).await?;
     let archive = ctx.file(BACKUP_SNAPSHOT);
     let mut watch = Stopwatch::start();
     let (entries, bytes) = save_verified_snapshot(ctx, &leader, &keys.token, &archive).await?;

@@ -31,7 +31,7 @@ async fn read_credentials(ctx: &Context, copy: StoredCopy) -> Result<Credentials
         ctx.auto_seal().is_none(),
         "only the server's seal opens them"
     );
-    let shares = Keys::find_old(ctx).await?.decode_shares();
+    let shares = Keys::of_source(ctx).await?.decode_shares();
     blocking(move || Credentials::read(&copy, &shares)).await
 }
 

@@ -50,7 +50,7 @@ pub(in crate::action) async fn split_mount_tables(
     if ctx.fact::<Source>()?.namespaces == 0 || ctx.find::<Snapshot>().is_some() {
         return Ok(EntryEdits::new());
     }
-    let shares = Keys::find_old(ctx).await?.decode_shares();
+    let shares = Keys::of_source(ctx).await?.decode_shares();
     blocking(move || copy.open(&shares)?.split_tables()).await
 }
 

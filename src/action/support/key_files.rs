@@ -83,7 +83,7 @@ impl KeyFiles {
         };
         // A run that began without the list knows its plain shares by their fingerprints.
         if let Some(made) = ctx.find::<NewShares>()
-            && let Ok(found) = Keys::from_file(&it.request.out)
+            && let Ok(found) = Keys::read_file(&it.request.out)
         {
             let own = Keys::of_shares(found.select(&made.fingerprints, ctx.run).shares);
             if own.shares.len() == made.fingerprints.len() {

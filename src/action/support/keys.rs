@@ -31,7 +31,7 @@ pub async fn has_rotated_key(ctx: &Context) -> Result<bool> {
     let live = Keys::of_hook(ctx).await?.shares;
     let live: Option<Vec<_>> = live.iter().map(decode_share).collect();
     let live = live.filter(|live| !live.is_empty());
-    let mut given = Keys::given_for_new_cluster(ctx).into_iter().flatten();
+    let mut given = Keys::list_for_new_cluster(ctx).into_iter().flatten();
     Ok(live.is_some_and(|live| given.any(|keys| keys.decode_shares() == live)))
 }
 
@@ -56,9 +56,9 @@ pub async fn check_old_key_is_stashed(ctx: &Context) -> Result<()> {
 /// Until a restore is sent those of `init`, afterwards the old ones.
 pub async fn current_keys(ctx: &Context) -> Result<Keys> {
     if ctx.has_sent_data() {
-        return Keys::find_old(ctx).await;
+        return Keys::of_source(ctx).await;
     }
-    let own = Keys::find_temporary(ctx).await?;
+    let own = Keys::of_temporary_cluster(ctx).await?;
     if ctx.has_stored_keys() {
         return permanent_keys(ctx, own).await;
     }
@@ -71,7 +71,7 @@ pub async fn current_keys(ctx: &Context) -> Result<Keys> {
 /// shares may have been rotated and the root token revoked. An old key that was written back into
 /// the Secret is no candidate: a follower that gets it never joins.
 async fn permanent_keys(ctx: &Context, own: Option<Keys>) -> Result<Keys> {
-    let mut found = Keys::given_for_new_cluster(ctx);
+    let mut found = Keys::list_for_new_cluster(ctx);
     let unseal = ctx.platform.secret(SecretName::Unseal).await?;
     let stashed = ctx.platform.secret(SecretName::Stash).await?;
     let unseal = unseal.filter(|it| unseal_key_of(Some(it)) != unseal_key_of(stashed.as_ref()));
@@ -103,10 +103,11 @@ pub async fn has_foreign_stash(ctx: &Context, stashed: &SecretData) -> Result<bo
     if ctx.other_cluster().is_none() {
         return Ok(false);
     }
-    let keys = Keys::find_old(ctx).await?;
+    let keys = Keys::of_source(ctx).await?;
     let read = ctx.find::<KeysFingerprint>();
     ensure!(
         read.is_none_or(|read| read.fingerprint == keys.fingerprint(ctx.run)),
+        Remedy::OtherKeys,
         "the old unseal keys are needed to restore the unseal Secret: give those that the run \
          started with, for example with --keys-file"
     );

@@ -22,7 +22,7 @@ pub async fn copy_live_data(ctx: &Context, name: &str, write_values: bool) -> Re
     }
     let mut timings = Timings::default();
     let mut watch = Stopwatch::start();
-    platform.read_entry(&first, migration_lock::KEY).await?;
+    platform.read_entry(&first, own_lock::KEY).await?;
     timings.read_entry = watch.lap();
     // It comes first: the outage finds the files in the page cache too.
     platform.archive_data(&first, &tar, meter.as_ref()).await?;

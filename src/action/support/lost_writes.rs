@@ -23,7 +23,7 @@ use crate::platform::PreviousRelease;
 /// Returns the member that leads the new cluster.
 async fn find_leader(ctx: &Context) -> Result<String> {
     ensure!(
-        ctx.auto_seal().is_none() || Keys::find_old(ctx).await?.has_token(),
+        ctx.auto_seal().is_none() || Keys::of_source(ctx).await?.has_token(),
         "there is no token: set BAO_TOKEN"
     );
     ensure!(
@@ -55,7 +55,7 @@ pub async fn count_lost_writes(ctx: &Context) -> Result<Option<ParityCounts>> {
         return Ok(Some(return_point::count_lost_writes(ctx, &leader).await?));
     }
     ensure_sealed_copy(ctx).await?;
-    let token = Keys::find_old(ctx).await?.token;
+    let token = Keys::of_source(ctx).await?.token;
     let configuration = source_configuration(ctx, &leader, &token).await?;
     let compare = async {
         let store = StoreDigests::read(ctx, ctx.node(&leader)?.as_ref(), &token).await?;
@@ -182,7 +182,7 @@ pub async fn check_source_is_intact(ctx: &Context) -> Result<()> {
     // A rescue returns to a server that did not run.
     if was_served {
         check_program_opens_source(ctx).await?;
-        Keys::find_old(ctx).await?;
+        Keys::of_source(ctx).await?;
     }
     if let Some(before) = ctx.find::<PreviousRelease>() {
         ctx.platform.check_previous(&before).await?;
@@ -202,6 +202,7 @@ pub async fn check_source_is_intact(ctx: &Context) -> Result<()> {
     ensure_sealed_copy(ctx).await?;
     ensure!(
         can_old_keys_open(ctx, &ctx.fact::<TrialResult>()?).await? != Some(false),
+        Remedy::OtherKeys,
         "the available keys do not open the source: they were changed on the new cluster. Give \
          the old shares and a token with --keys-file FILE, and write them into the unseal Secret \
          afterwards"

@@ -25,7 +25,7 @@ pub struct Answers {
 /// Reads the namespaces from the leader, or from this machine's member.
 async fn read_seals(ctx: &Context) -> Result<(Namespaces, String, SecretString)> {
     let member = find_leader_or_first(ctx).await?;
-    let token = Keys::find_old(ctx).await?.token;
+    let token = Keys::of_source(ctx).await?.token;
     let children = ctx.fact::<Source>()?.namespaces;
     let found = Namespaces::read(ctx.node(&member)?.as_ref(), &token, children).await?;
     Ok((found, member, token))

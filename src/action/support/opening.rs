@@ -63,6 +63,7 @@ pub async fn check_shares_are_valid(ctx: &Context, member: &str, keys: &Keys) ->
     let snapshot = read_member(ctx, member, keys).await;
     ensure!(
         !snapshot.is_ok_and(|it| is_closed_to(&it, keys)),
+        Remedy::OtherKeys,
         "the shares do not open the snapshot of {member}, so a member would stay sealed after its restart. No member \
          was stopped: give today's shares with --keys-file"
     );

@@ -41,7 +41,7 @@ pub async fn remove_follower(
     id: &str,
     armed: &Armed,
 ) -> Result<()> {
-    let token = Keys::find_old(ctx).await?.token;
+    let token = Keys::of_source(ctx).await?.token;
     let observe = async || remove_next_peer(node, |it| it.node_id == id, &token, armed).await;
     let what = format!("{id} to leave the cluster");
     let (limit, pause) = (Duration::from_mins(1), Duration::from_millis(500));

@@ -69,7 +69,8 @@ pub async fn check_shares_open(ctx: &Context) -> Result<()> {
     let path = find_snapshot(ctx).await?.path;
     let snapshot = read_file(ctx, path.clone()).await?;
     ensure!(
-        !is_closed_to(&snapshot, &Keys::find_old(ctx).await?),
+        !is_closed_to(&snapshot, &Keys::of_source(ctx).await?),
+        Remedy::OtherKeys,
         "the available shares do not open {}: they were changed since the upgrade, and the members would stay sealed. \
          Nothing was stopped. Give the shares from before the upgrade with --keys-file",
         path.display()
@@ -95,7 +96,7 @@ pub async fn renew_if_outdated(ctx: &Context) -> Result<Option<Outcome>> {
 /// Counts what the cluster has and that snapshot lacks.
 pub async fn count_lost_writes(ctx: &Context, leader: &str) -> Result<ParityCounts> {
     let (before, now) = (find_snapshot(ctx).await?.path, ctx.file(CLUSTER_SNAPSHOT));
-    let token = Keys::find_old(ctx).await?.token;
+    let token = Keys::of_source(ctx).await?.token;
     ctx.node(leader)?
         .save_snapshot(&token, &now, ctx.meter.as_ref())
         .await?;

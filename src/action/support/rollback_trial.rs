@@ -8,8 +8,9 @@ use super::rolling::{find_leader, find_leader_or_first};
 use super::settings::read_seal_of_data;
 use crate::action::prelude::*;
 use crate::files::remove_file;
+use crate::platform::SealStage;
 use crate::platform::config::SHAMIR;
-use crate::platform::{SealStage, ServerChange};
+use crate::platform::internal::ServerChange;
 
 /// True if only a scratch node can show that the rollback opens the data. Shares are tested without one.
 ///
@@ -35,7 +36,7 @@ pub(crate) async fn run(ctx: &Context, armed: &Armed) -> Result<()> {
         Some(Request::Seal(..)) => try_old_seal(ctx, armed).await,
         Some(_) => {
             let (version, seal) = (Some(ctx.fact::<Source>()?.version), None);
-            let change = ServerChange { version, seal };
+            let change = ServerChange::new(version, seal);
             test_start(ctx, find_snapshot(ctx).await?, &change, armed).await
         }
     };
@@ -44,7 +45,7 @@ pub(crate) async fn run(ctx: &Context, armed: &Armed) -> Result<()> {
             Error::WrongKey { .. } => "give today's shares with --keys-file",
             _ => "repair that, then roll back",
         };
-        Error::refused(format!(
+error.explain(format!(
             "a server does not open the data as the rollback would start it ({error}). No member was stopped: {next}"
         ))
     })
@@ -62,10 +63,11 @@ async fn try_old_seal(ctx: &Context, armed: &Armed) -> Result<()> {
     let seal = Some((ctx.settings()?.recall_seal(&settings).await?, stage));
     let change = ServerChange {
         version: None,
+        image: None,
         seal,
     };
     let leader = find_leader_or_first(ctx).await?;
-    let saved = save_member(ctx, &leader, &Keys::find_old(ctx).await?).await?;
+    let saved = save_member(ctx, &leader, &Keys::of_source(ctx).await?).await?;
     let tried = test_start(ctx, saved.to_snapshot(), &change, armed).await;
     remove_file(&ctx.file(CLUSTER_SNAPSHOT))?;
     tried

@@ -17,7 +17,7 @@ use crate::action::prelude::*;
 use crate::action::{JOIN_CLUSTER, RollTo};
 use crate::bao::Node;
 use crate::files::{read_if_exists, remove_file, write_private};
-use crate::platform::ServerChange;
+use crate::platform::internal::ServerChange;
 
 /// The file with the name of a pass, and the servers that ran when it began.
 pub const OUTDATED: &str = "outdated.json";
@@ -126,7 +126,7 @@ pub async fn await_spokesman(ctx: &Context) -> Result<String> {
 
 /// Returns what the leader knows of each voter: `status`, `version`, `healthy`, `last_index`.
 pub async fn read_voters(ctx: &Context, node: &dyn Node) -> Result<Vec<Value>> {
-    let token = Keys::find_old(ctx).await?.token;
+    let token = Keys::of_source(ctx).await?.token;
     let observe = async || {
         let state = match node.read(&token, "sys/storage/raft/autopilot/state").await {
             Err(error) if error.is_between_leaders() => {
@@ -174,7 +174,7 @@ pub async fn await_write(
 ///
 /// On a follower's machine that is the leader's last write.
 pub async fn await_caught_up(ctx: &Context, members: &[String], armed: &Armed) -> Result<()> {
-    let token = Keys::find_old(ctx).await?.token;
+    let token = Keys::of_source(ctx).await?.token;
     let (node, index) = await_write(ctx, members, &token, armed).await?;
     if !has_remote_voters(ctx) {
         return Ok(());
@@ -336,7 +336,7 @@ impl<'a> Pass<'a> {
     pub async fn run(&self, to: RollTo, armed: &Armed) -> Result<Restarts> {
         let (ctx, mut restarted) = (self.ctx, Restarts::default());
         let mut without_leader: Option<Instant> = None;
-        let keys = Keys::find_old(ctx).await?;
+        let keys = Keys::of_source(ctx).await?;
         let voters = ctx.fact::<CheckedCluster>()?.voters;
         let mut has_stepped_down = false;
         // The trial has tested the shares, but they may have changed since its process ended.
@@ -387,7 +387,7 @@ impl<'a> Pass<'a> {
 
     /// Opens members that are down or sealed, but only as many as a leader needs.
     pub async fn open_for_leader(&self, armed: &Armed) -> Result<()> {
-        let keys = Keys::find_old(self.ctx).await?;
+        let keys = Keys::of_source(self.ctx).await?;
         for _ in self.ctx.platform.members() {
             // Others may have unsealed themselves meanwhile, and must not restart.
             let members = self.observe().await?;

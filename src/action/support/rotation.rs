@@ -25,7 +25,7 @@ pub fn key_request(ctx: &Context) -> Result<&KeyRequest> {
 pub async fn find_new_shares(ctx: &Context) -> Result<Keys> {
     let (request, made) = (key_request(ctx)?, ctx.fact::<NewShares>()?);
     let mut sets = Keys::list_all(ctx).await?;
-    sets.extend(Keys::from_file(&request.out));
+    sets.extend(Keys::read_file(&request.out));
     let keys = Keys::of_shares(sets.into_iter().flat_map(|it| it.shares).collect());
     let keys = keys.select(&made.fingerprints, ctx.run);
     let (out, needed, found) = (request.out.display(), request.threshold, keys.shares.len());
@@ -34,9 +34,11 @@ pub async fn find_new_shares(ctx: &Context) -> Result<Keys> {
     }
     ensure!(
         !request.holders.is_empty(),
+        Remedy::OtherKeys,
         "{out} no longer has the new shares: put it back, or give {needed} of them with --keys-file"
     );
     bail!(
+        Remedy::OtherKeys,
         "the new shares are in {out}, and {needed} holders must show that they can read theirs ({found} did). Hand the \
          files out; `gpg --decrypt` or `age --decrypt` prints a share. Then resume with the decrypted shares: --ask-keys, or \
          --keys-file"
@@ -54,7 +56,7 @@ impl Rotator {
         );
         Ok(Self {
             node: ctx.node(&leader)?,
-            token: Keys::find_old(ctx).await?.token,
+            token: Keys::of_source(ctx).await?.token,
             is_recovery: ctx.auto_seal().is_some(),
         })
     }

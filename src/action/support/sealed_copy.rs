@@ -6,11 +6,11 @@ use std::sync::Arc;
 use super::data_keys::data_key_fingerprints;
 use super::run_files::{SealedCopyFiles, convert_options, hash_run_file, open_run_file};
 use super::snapshot::prepare_snapshot;
-use super::source::{ROLLBACK_HINT, read_manifest};
+use super::source::read_manifest;
 use super::source_cluster::copy_newest_store;
 use super::trial::raft_tls_of;
 use crate::action::prelude::*;
-use crate::context::migration_lock::find_own_lock;
+use crate::context::own_lock::find_own_lock;
 use crate::storage::{self, ConvertOptions, DataSource, DigestList, SourceState};
 
 /// Returns the sealed copy; makes it again if its files are gone or damaged.
@@ -34,7 +34,8 @@ pub async fn ensure_sealed_copy(ctx: &Context) -> Result<SealedCopy> {
     let changed = changed_entries(&trial.seal_material, &seal_material);
     ensure!(
         changed.is_empty(),
-        "the trial restore is no longer valid: {} changed since. {ROLLBACK_HINT}",
+        Remedy::RollBack,
+        "the trial restore is no longer valid: {} changed since",
         changed.join(", ")
     );
     Ok(copied)
@@ -47,7 +48,7 @@ pub async fn can_old_keys_open(ctx: &Context, trial: &TrialResult) -> Result<Opt
     if trial.data_keys.is_empty() {
         return Ok(None);
     }
-    let old = Keys::find_old(ctx).await?;
+    let old = Keys::of_source(ctx).await?;
     let now = data_key_fingerprints(ctx, &old, SealedCopyFiles::of(ctx).snapshot).await?;
     let is_same = |(term, key): (&u32, &String)| now.get(term) == Some(key);
     Ok(Some(trial.data_keys.iter().all(is_same)))
@@ -87,7 +88,7 @@ pub async fn make_sealed_copy(
         archive_again(ctx, SourceState::Sealed).await
     };
     // Clients wait. The copy of another storage runs a program on it, which needs the lock in place.
-    let (migration_lock, manifest) = if ctx.source_storage()? == StorageKind::File.name() {
+    let (own_lock, manifest) = if ctx.source_storage()? == StorageKind::File.name() {
         let (lock, manifest) = tokio::join!(require_lock(ctx), copy);
         (lock?, manifest?)
     } else {
@@ -98,7 +99,7 @@ pub async fn make_sealed_copy(
 
     let filter = ctx.fact::<Source>()?.entry_filter();
     let mut options = convert_options(ctx, SourceState::Sealed);
-    options.data.migration_lock = migration_lock;
+    options.data.migration_lock = own_lock;
     let (conversion, manifest_digest) = blocking(move || -> Result<_> {
         let digest = manifest.save(&files.manifest)?;
         let data = DataSource::Tar(Box::new(open_run_file(&files.archive)?));
@@ -120,8 +121,9 @@ pub async fn make_sealed_copy(
     .await?;
     ensure!(
         ctx.fact::<Source>()?.namespaces > 0 || conversion.data.child_namespaces.is_empty(),
+        Remedy::RollBack,
         "child namespaces were created after the preflight checks, and this run cannot migrate \
-         them. {ROLLBACK_HINT}"
+         them"
     );
     let copied = SealedCopy::of(&conversion, manifest_digest);
     Ok((copied, conversion.seal_material))

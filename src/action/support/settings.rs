@@ -4,7 +4,8 @@ use super::release::keep_reconcilers_suspended;
 use super::rolling::{Pass, await_spokesman, find_leader};
 use super::run_files::open_and_remove;
 use crate::action::prelude::*;
-use crate::platform::{ServerChange, SwitchPlan};
+use crate::platform::SwitchPlan;
+use crate::platform::internal::ServerChange;
 
 /// Lists the calls of a change, and its difference.
 pub async fn describe_change(ctx: &Context, change: &ServerChange) -> Result<Vec<String>> {
@@ -59,7 +60,10 @@ pub async fn read_seal_of_data(ctx: &Context) -> Result<String> {
     {
         return Ok(status.kind);
     }
-    let (file, token) = (ctx.file(CLUSTER_SNAPSHOT), Keys::find_old(ctx).await?.token);
+    let (file, token) = (
+        ctx.file(CLUSTER_SNAPSHOT),
+        Keys::of_source(ctx).await?.token,
+    );
     ctx.save_cluster(node.as_ref(), &token, &file).await?;
     blocking(move || -> Result<String> {
         let mut snapshot = open_and_remove(&file)?;

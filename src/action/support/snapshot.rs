@@ -20,7 +20,7 @@ use crate::storage::{
 pub async fn prepare_snapshot(ctx: &Context) -> Result<SealedCopy> {
     let snapshot = ctx.fact::<Snapshot>()?.with_current_path(ctx);
     let raft_tls = raft_tls_of(&ctx.fact::<TrialResult>()?)?;
-    let keys = Keys::find_old(ctx).await?;
+    let keys = Keys::of_source(ctx).await?;
     let mut edits = match ctx.auto_seal() {
         Some(_) => EntryEdits::new(),
         None => ctx.platform.protect_copy(&snapshot.path, &keys).await?,

@@ -5,10 +5,6 @@ use super::source_cluster::{check_source_is_stopped, list_source_entries};
 use crate::action::prelude::*;
 use crate::storage::{DigestList, SourceState};
 
-/// The next step if a run fails before the restore: the source still has all data.
-pub const ROLLBACK_HINT: &str = "Nothing is lost: `baoctl rollback` returns to the old storage \
-                                 with its current data. Then start a new run";
-
 /// Returns why the source is not in the state that the preflight checks found.
 ///
 /// It serves until this run seals it, or it was down from the start.
@@ -51,11 +47,13 @@ pub async fn check_source_is_sealed(ctx: &Context) -> Result<()> {
         }
         ensure!(
             now == sealed.instance,
-            "{member} was restarted after it was sealed, and may have changed its data. {ROLLBACK_HINT}"
+            Remedy::RollBack,
+            "{member} was restarted after it was sealed, and may have changed its data"
         );
         ensure!(
             ctx.node(&member)?.seal_status().await?.sealed,
-            "{member} was unsealed during the run: stop the program that did it. {ROLLBACK_HINT}"
+            Remedy::RollBack,
+            "{member} was unsealed during the run: stop the program that did it"
         );
     }
     Ok(())
@@ -98,8 +96,8 @@ pub async fn check_copy_is_newest(ctx: &Context) -> Result<()> {
     check_source_is_stopped(ctx).await?;
     ensure!(
         !ctx.state.was_done_earlier("copy-sealed-data") || is_data_as_copied(ctx).await?,
-        "the source ran after its data was copied, and changed it. Nothing is lost: `baoctl rollback` returns \
-         to it"
+        Remedy::RollBack,
+        "the source ran after its data was copied, and changed it"
     );
     Ok(())
 }
@@ -109,8 +107,8 @@ pub async fn check_source_is_unchanged(ctx: &Context) -> Result<()> {
     check_source_is_sealed(ctx).await?;
     ensure!(
         is_data_as_copied(ctx).await?,
-        "the data directory of {} changed after it was copied: find out what writes to it. \
-         {ROLLBACK_HINT}",
+        Remedy::RollBack,
+        "the data directory of {} changed after it was copied: find out what writes to it",
         ctx.of_source().first()?
     );
     Ok(())

@@ -117,7 +117,7 @@ async fn open_on_scratch_node(
     armed: &Armed,
 ) -> Result<FinishedTrial> {
     let mut source: Source = ctx.fact()?;
-    let old = Keys::find_old(ctx).await?;
+    let old = Keys::of_source(ctx).await?;
     let inert = ctx.file("trial-inert.snap");
     let seal_material = convert_copy(ctx, data, raft_tls, EntryFilter::Inert, &inert).await?;
     let has_shares = ctx.auto_seal().is_none();
@@ -258,7 +258,7 @@ pub async fn start_on_store(
         }
         let status = node.seal_status().await?;
         ensure!(status.initialized, "the server finds no data in it");
-        unseal_node(ctx, node.as_ref(), &Keys::find_old(ctx).await?, armed).await?;
+        unseal_node(ctx, node.as_ref(), &Keys::of_source(ctx).await?, armed).await?;
         await_scratch_leader(ctx, node.as_ref()).await?;
         timings.lead = watch.lap();
         Ok::<_, Error>(node)

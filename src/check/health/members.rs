@@ -8,10 +8,8 @@ use super::HealthCheck;
 use crate::bao::{SealStatus, VoterState};
 use crate::check::Findings;
 use crate::check::reachable::NO_LEADER;
-use crate::context::{
-    FALSE_LEADER, Keys, RaftLog, Result, UNSEALED_TWICE, has_quorum, is_false_leader,
-    observe_member_health,
-};
+use crate::context::internal::{Result, observe_member_health};
+use crate::context::{FALSE_LEADER, Keys, RaftLog, UNSEALED_TWICE, has_quorum, is_false_leader};
 use crate::model::counted;
 use crate::model::{Finding, parse_version, quote};
 use crate::platform::describe_unseal;

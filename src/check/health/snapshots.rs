@@ -7,7 +7,9 @@ use crate::bao::{self, SealStatus, read_shares};
 use crate::check::keys::{OTHER_TOKEN, TOKEN};
 use crate::check::reads::ObservedReads;
 use crate::check::{Findings, KEYS_SNAPSHOT, RETIRED_KEY, SealedSums, SnapshotFile};
-use crate::context::{Error, Keys, Result, blocking};
+use crate::context::Keys;
+use crate::context::Remedy;
+use crate::context::internal::{Error, Result, blocking};
 use crate::event::Fanout;
 use crate::files::file_error;
 use crate::model::counted;
@@ -99,6 +101,9 @@ impl HealthCheck<'_> {
             return Ok(0);
         };
         found.add(judge_snapshot(member, &file, keys, &hint));
+        if file.open(keys).is_ok_and(|it| it.has_retired_key) {
+            found.remedy = Some(Remedy::RotateKeys);
+        }
         let secret = self.ctx.platform.secret(SecretName::Unseal).await?;
         let mut of_secret = keys.clone();
         let shares = read_shares(&secret.unwrap_or_default());

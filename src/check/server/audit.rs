@@ -9,8 +9,9 @@ use std::collections::BTreeMap;
 use super::AUDIT_HINT;
 use crate::bao::{AuditDevice, SealStatus};
 use crate::check::Findings;
-use crate::context::sealed_data::SealedData;
-use crate::context::{Context, Keys, Result};
+use crate::context::Keys;
+use crate::context::internal::{Context, Result};
+use crate::context::sealed_source::SealedData;
 use crate::model::counted;
 use crate::model::{StorageKind, parse_version};
 
@@ -74,7 +75,7 @@ async fn list_api_devices(ctx: &Context, status: &SealStatus) -> Result<Vec<Stri
     if status.storage_type != StorageKind::File.name() {
         return Ok(Vec::new());
     }
-    let data = SealedData::open(ctx, &Keys::find_old(ctx).await?, status.t).await?;
+    let data = SealedData::open(ctx, &Keys::of_source(ctx).await?, status.t).await?;
     data.list_api_audit_devices().await
 }
 

@@ -6,7 +6,7 @@ use std::io::IsTerminal;
 use serde_json::json;
 
 use super::{Args, BackupSource, DRY_RUN, create_staging, describe_error};
-use crate::check::wanted_release;
+use crate::check::internal::wanted_release;
 use crate::cli::args::absolute;
 use crate::event::{Answer, Confirmation, Level, Question};
 use crate::gitops::{self, Change};

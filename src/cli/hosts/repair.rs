@@ -6,7 +6,7 @@ use super::flags::OF_FIRST;
 use super::ssh::Machine;
 use super::status::{Next, Status};
 use super::{Hosts, Outcome, join_command};
-use crate::context::{Diagnosis, GONE, REPAIR_AGAIN};
+use crate::context::{Diagnosis, GONE, Remedy};
 use crate::session::{Exit, OrExit, Result};
 use crate::ui;
 
@@ -65,7 +65,7 @@ impl Hosts<'_> {
         if !has_leader {
             others().try_for_each(|it| self.repair_one(it, address, &gone, Some("save")))?;
             if self.find_source(&gone)?.0 != source {
-                let why = format!("another store has got ahead. {REPAIR_AGAIN}");
+                let why = Remedy::RepairAgain.add_hint("another store has got ahead".to_owned());
                 return self.refuse(&why, "rollback");
             }
         }

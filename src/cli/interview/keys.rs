@@ -80,7 +80,7 @@ async fn describe_missing_keys(target: &OpenTarget) -> Option<String> {
         cli_token: crate::bao::CliToken::find(),
         ..RunOptions::default()
     };
-    let keys = Keys::find_old(&target.observe(&options)).await.ok();
+    let keys = Keys::of_source(&target.observe(&options)).await.ok();
     let shares = keys.as_ref().map_or(0, Keys::count_distinct_shares);
     let Some(status) = status else {
         return (shares == 0).then(|| "baoctl needs the unseal shares.".to_owned());

@@ -12,10 +12,11 @@ use crate::gitops::text::style;
 use crate::gitops::text::value::fields_of;
 use crate::gitops::text::yaml::{Change, Key, Node, Yaml, get, indent, is_plain, keys};
 use crate::gitops::{Error, Part, Result};
+use crate::platform;
 use crate::platform::config::have_same_seals;
+use crate::platform::internal::ServerChange;
 use crate::platform::kubernetes::change::{IMAGE_TAG, find_config};
 use crate::platform::kubernetes::change_values;
-use crate::platform::{self, ServerChange};
 
 const HOOK: &str = "postStart";
 const VARIABLES: &str = "extraSecretEnvironmentVars";
@@ -92,6 +93,9 @@ pub(in crate::gitops) fn check_rendered(server: &Value, wanted: &ServerChange) -
 /// Says how to make a change by hand. It quotes nothing of the repository.
 pub(in crate::gitops) fn describe(wanted: &ServerChange) -> String {
     let Some((seal, _)) = &wanted.seal else {
+        if let Some(image) = &wanted.image {
+            return format!("set server.image to {image} by hand");
+        }
         let version = wanted.version.as_deref().unwrap_or_default();
         return format!("set the version in server.{IMAGE_TAG} to {version} by hand");
     };

@@ -134,9 +134,16 @@ impl Repository {
 fn update(version: Option<&str>, seal: Option<NewSeal>) -> Update {
     let servers = ServerChange {
         version: version.map(str::to_owned),
+        image: None,
         seal: seal.map(|it| (it, SealStage::Done)),
     };
     Update { servers, key: None }
+}
+
+fn upgrade_to_image(image: &str) -> Update {
+    let mut update = upgrade();
+    update.servers.image = Some(image.to_owned());
+    update
 }
 
 fn upgrade() -> Update {
@@ -188,9 +195,9 @@ fn upgrade_changes_the_tag_alone() {
 fn named_image_is_written_in_its_three_parts() {
     with_tools("named_image_is_written", || {
         let repository = Repository::on_raft("platform", "openbao");
-        let lines = repository.land(&update(Some("images/team/bao:2.7.2"), None));
+        let lines = repository.land(&upgrade_to_image("images/team/bao:2.7.2"));
         assert!(lines.ends_with("image:\n+        registry: images\n+        repository: team/bao\n+        tag: 2.7.2\n"), "{lines}");
-        let lines = repository.land(&update(Some("images/ubi:2.7.2"), None));
+        let lines = repository.land(&upgrade_to_image("images/ubi:2.7.2"));
         assert!(
             lines.ends_with("team/bao\n+        repository: ubi\n"),
             "{lines}"

@@ -201,7 +201,8 @@ impl State {
             Record::Undoing { .. } => self.undo_started = true,
             Record::Stopped(failure) => self.stop(failure.exit_code),
             Record::Undone { action, summary } => {
-                self.undo_summaries.push(summary.clone());
+                self.undo_summaries
+                    .push((action.kind.clone(), summary.clone()));
                 self.confirm_outage();
                 let state = self.entry(action);
                 state.undone = true;

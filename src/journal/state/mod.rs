@@ -64,7 +64,7 @@ pub struct State {
     undo_started: bool,
     lost_writes: Option<LostWrites>,
     rollback_reason: String,
-    undo_summaries: Vec<String>,
+    undo_summaries: Vec<(String, String)>,
     /// The outage ended during the rollback: the source serves.
     source_serves_again: bool,
     cleaning_up: bool,
@@ -228,7 +228,9 @@ impl State {
     }
 
     /// The results of the undone actions, in their order.
-    pub(crate) fn undo_summaries(&self) -> &[String] {
+    ///
+    /// Each follows the kind of its action.
+    pub(crate) fn undo_summaries(&self) -> &[(String, String)] {
         &self.undo_summaries
     }
 

@@ -10,7 +10,8 @@ use super::installation::Runner;
 use super::platform::HostPlatform;
 use crate::files;
 use crate::platform::image::change_image;
-use crate::platform::{Platform, Result, ServerChange, refused};
+use crate::platform::internal::ServerChange;
+use crate::platform::{Platform, Result, refused};
 
 /// The file of the [`Replacement`] in the run's directory.
 pub(super) const REPLACEMENT: &str = "next-container";
@@ -39,9 +40,10 @@ impl HostPlatform {
         let Some(version) = change.version.as_deref() else {
             return Ok(None);
         };
-        let mut observed = self.observe_image(Some(version))?;
+        let mut observed = self.observe_image(change)?;
         // A container with that version stays, whatever its image is called.
         if let Some(it) = &mut observed
+            && change.image.is_none()
             && self.version().await? == version
         {
             it.container.image().clone_into(&mut it.image);
@@ -49,17 +51,17 @@ impl HostPlatform {
         Ok(observed)
     }
 
-    fn observe_image(&self, version: Option<&str>) -> Result<Option<ImageChange>> {
+    fn observe_image(&self, change: &ServerChange) -> Result<Option<ImageChange>> {
         let file = self.run_dir().join(REPLACEMENT);
         let planned = files::read_if_exists(&file)?;
-        let is_needed = version.is_some() || planned.is_some();
+        let is_needed = change.version.is_some() || planned.is_some();
         let (Runner::Container(known), true) = (&self.installation.runner, is_needed) else {
             return Ok(None);
         };
         let container = known.find_twin(known.name())?;
         let planned = planned.and_then(|it| serde_json::from_slice::<Replacement>(&it).ok());
         Ok(Some(ImageChange {
-            image: change_image(container.image(), version),
+            image: change_image(container.image(), change),
             planned: planned.filter(|it| it.container == container.id()),
             container,
             file,
@@ -68,7 +70,7 @@ impl HostPlatform {
 
     /// Returns the service that has to create the container again. Refuses if the operator has to.
     pub(super) fn find_replacement(&self) -> Result<Option<ComposeService>> {
-        let observed = self.observe_image(None)?;
+        let observed = self.observe_image(&ServerChange::default())?;
         let Some((container, Some(planned))) = observed.map(|it| (it.container, it.planned)) else {
             return Ok(None);
         };

@@ -16,18 +16,15 @@ use crate::files;
 use crate::journal::Armed;
 use crate::model::{Finding, Meter};
 use crate::platform::config::{change_seals, list_seals};
-use crate::platform::image::is_image;
+use crate::platform::internal::{ServerChange, ServerSettings};
 use crate::platform::next_start::read_audit;
 use crate::platform::settings::{PlannedText, keep, name_of};
-use crate::platform::{
-    NewSeal, Platform, Result, ScratchOptions, ServerChange, ServerSettings, SwitchPlan,
-    TransitAccess, bail,
-};
+use crate::platform::{NewSeal, Platform, Result, ScratchOptions, SwitchPlan, TransitAccess, bail};
 
 /// Returns a configuration with this seal alone.
 pub(super) fn set_seal(text: &str, seal: &NewSeal) -> Result<String> {
     let (version, seal) = (None, Some((seal.clone(), crate::platform::SealStage::Done)));
-    change_seals(text, text, &ServerChange { version, seal })
+    change_seals(text, text, &ServerChange::new(version, seal))
 }
 
 impl HostPlatform {
@@ -124,7 +121,7 @@ impl ServerSettings for HostPlatform {
         let mut plan = text.describe(&path, &file);
         match self.plan_image(change).await? {
             Some(image) => plan.calls.extend(image.describe()),
-            None if change.version.as_deref().is_some_and(is_image) => {
+            None if change.image.is_some() => {
                 bail!("a systemd unit has no image: leave out --image");
             }
             None => {}

@@ -10,11 +10,9 @@ use super::platform::LocalPlatform;
 use crate::bao::Node;
 use crate::journal::Armed;
 use crate::model::{Finding, Meter};
+use crate::platform::internal::{ServerChange, ServerSettings};
 use crate::platform::settings::{PlannedText, keep, name_of};
-use crate::platform::{
-    NewSeal, Platform, Result, ScratchOptions, ServerChange, ServerSettings, SwitchPlan,
-    TransitAccess,
-};
+use crate::platform::{NewSeal, Platform, Result, ScratchOptions, SwitchPlan, TransitAccess};
 
 impl LocalPlatform {
     /// Returns the stanzas of the seal before the run, now, and after a change.

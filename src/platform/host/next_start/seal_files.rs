@@ -7,11 +7,12 @@ use zeroize::Zeroizing;
 use super::hooks::{find_all, has_match, read_named};
 use crate::files::is_volatile;
 use crate::model::Finding;
+use crate::platform::Result;
 use crate::platform::config::hcl::Object;
 use crate::platform::host::installation::{Installation, Runner};
 use crate::platform::host::text_files::read_short_file;
 use crate::platform::host::unit::{Unit, find_property, systemctl};
-use crate::platform::{Result, ServerChange};
+use crate::platform::internal::ServerChange;
 
 const ID: &str = "host-seal-file";
 const KEEP: &str = "make it once, and keep it where it lasts: on a disk, for a container in a named \

@@ -53,6 +53,7 @@ impl KubernetesPlatform {
         &self,
         watch: Duration,
         meter: &dyn Meter,
+        must_stop: &(dyn Fn() -> bool + Sync),
         armed: &Armed,
     ) -> Result<String> {
         let (set, metadata) = self.set_id().await?;
@@ -92,7 +93,10 @@ impl KubernetesPlatform {
         for it in last.iter().filter(|it| it.kind == APPLICATION) {
             self.annotate(it, json!({REFRESH: "normal"}), armed).await?;
         }
-        if let Err(error) = self.await_source(&before.spec, first, meter).await {
+        if let Err(error) = self
+            .await_source(&before.spec, first, meter, must_stop)
+            .await
+        {
             for it in &makers {
                 self.annotate(it, json!({EXEMPT: "disabled"}), armed)
                     .await?;
@@ -108,13 +112,13 @@ impl KubernetesPlatform {
             self.annotate(it, json!({REQUEST: now()}), armed).await?;
         }
         let all: Vec<Automation> = others.into_iter().chain(makers).collect();
-        self.watch_release(&before, &all, watch, meter, armed)
+        self.watch_release(&before, &all, watch, meter, must_stop, armed)
             .await?;
         // Git may have the rules of the run's own policy by now.
         self.remove_needless_policy(armed).await?;
         let mut restarted = self.servers().await?;
         restarted.retain(|member, it| before.servers.get(member) != Some(it));
-        let servers = if meter.is_interrupted() {
+        let servers = if must_stop() {
             "a signal has ended the watch for changes".to_owned()
         } else if restarted.is_empty() {
             "no server restarted".to_owned()
@@ -217,10 +221,11 @@ impl KubernetesPlatform {
         now: &ReleaseSpec,
         above: &[Automation],
         meter: &dyn Meter,
+        must_stop: &(dyn Fn() -> bool + Sync),
     ) -> Result<()> {
         let observe = || async {
             ensure!(
-                !meter.is_interrupted(),
+                !must_stop(),
                 "stopped before Git had what runs: Flux or Argo CD stays suspended. Repeat the command"
             );
             let found = match self.find_changes(now).await {
@@ -284,10 +289,11 @@ impl KubernetesPlatform {
         resumed: &[Automation],
         watch: Duration,
         meter: &dyn Meter,
+        must_stop: &(dyn Fn() -> bool + Sync),
         armed: &Armed,
     ) -> Result<()> {
         let (began, mut ready) = (Instant::now(), None);
-        while !meter.is_interrupted() {
+        while !must_stop() {
             let spec = self.release_spec().await;
             if spec.as_ref().is_ok_and(|it| *it != before.spec)
                 && !self.is_as_before(before).await?

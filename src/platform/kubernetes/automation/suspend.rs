@@ -173,7 +173,18 @@ impl AutomationControl for KubernetesPlatform {
         meter: &dyn Meter,
         armed: &Armed,
     ) -> Result<String> {
-        self.return_release(watch, meter, armed).await
+        self.return_to_source_until(watch, meter, &|| meter.is_interrupted(), armed)
+            .await
+    }
+
+    async fn return_to_source_until(
+        &self,
+        watch: Duration,
+        meter: &dyn Meter,
+        must_stop: &(dyn Fn() -> bool + Sync),
+        armed: &Armed,
+    ) -> Result<String> {
+        self.return_release(watch, meter, must_stop, armed).await
     }
 
     async fn toggle(&self, automation: &Automation, armed: &Armed) -> Result<()> {

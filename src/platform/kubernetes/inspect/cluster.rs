@@ -14,6 +14,7 @@ use serde_json::{Value, json};
 use super::{fail, pass, warn};
 use crate::model::Finding;
 use crate::platform::kubernetes::KubernetesPlatform;
+use crate::platform::kubernetes::api::client::missing_permission;
 use crate::platform::kubernetes::api::client::{Cluster, call, unless_forbidden};
 use crate::platform::kubernetes::api::fields::{list, pod_labels, pod_of};
 use crate::platform::kubernetes::network::policy::selects;
@@ -210,7 +211,7 @@ pub(crate) async fn check_admission(
             why,
             status: Some(400..=499),
             ..
-        }) if !why.contains("grant the right") => Ok(fail(
+        }) if missing_permission(&why).is_none() => Ok(fail(
             format!("the namespace refuses a pod that the run needs: {why}"),
             format!(
                 "change the quota, limit or policy that the message names. `{} describe quota,limits` shows quotas and limits",

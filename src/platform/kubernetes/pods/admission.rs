@@ -7,6 +7,7 @@ use kube::ResourceExt;
 use kube::api::PostParams;
 
 use super::builder::containers_of;
+use crate::platform::kubernetes::api::client::missing_permission;
 use crate::platform::kubernetes::api::client::{Cluster, call};
 use crate::platform::kubernetes::api::fields::pod_labels;
 use crate::platform::kubernetes::api::labels::OURS;
@@ -25,7 +26,7 @@ pub(crate) fn is_over_quota(error: &Error) -> bool {
 /// True if a rule of the namespace has refused an object, and no missing right.
 fn is_refusal(error: &Error) -> bool {
     matches!(error.status(), Some(400 | 403 | 422))
-        && !error.to_string().contains("grant the right")
+        && missing_permission(&error.to_string()).is_none()
 }
 
 impl Cluster {

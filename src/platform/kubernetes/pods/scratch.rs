@@ -89,7 +89,7 @@ impl ScratchServer for KubernetesPlatform {
         if let Some(change) = options.change {
             let now = release.settings();
             release = release.with_settings(now.change(&now, change)?);
-            new_image = change_image(&image, change.version.as_deref());
+            new_image = change_image(&image, change);
         }
         let (mut data, mut container) = (DATA.to_owned(), CONTAINER);
         let effect = "the trial runs only the program of its members";

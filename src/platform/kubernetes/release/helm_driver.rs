@@ -17,11 +17,10 @@ use super::spec::ReleaseSpec;
 use super::target::ReleaseState;
 use crate::journal::Armed;
 use crate::platform::config::ServerConfig;
+use crate::platform::internal::ServerChange;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::pods::members::spec_replicas;
-use crate::platform::{
-    AutomationControl, RaftSwitch, Result, ServerChange, Servers, bail, refused,
-};
+use crate::platform::{AutomationControl, RaftSwitch, Result, Servers, bail, refused};
 
 /// An upgrade of the installed chart to other values, with the objects that it makes.
 pub(crate) struct UpgradePlan {

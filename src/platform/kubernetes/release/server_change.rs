@@ -9,10 +9,11 @@ use super::change::{CONFIG, IMAGE_TAG, config_value, find_config, is_on, set_val
 use super::record::RevisionValues;
 use super::undo::copy_value;
 use crate::platform::config::{ServerConfig, change_seals, has_raw_endpoint, list_seals};
-use crate::platform::image::{change_image, is_image, split_image, tag_of_version};
+use crate::platform::image::{change_image, split_image, tag_of_version};
+use crate::platform::internal::ServerChange;
 use crate::platform::kubernetes::api::fields::list;
 use crate::platform::kubernetes::pods::builder::secret_variable;
-use crate::platform::{Result, ServerChange, refused};
+use crate::platform::{Result, refused};
 
 /// Answers 200 on every unsealed member, while `sys/health` and `bao status` fail in a migration.
 const UNSEALED: &str = "/v1/sys/leader";
@@ -48,7 +49,7 @@ impl PodSettings {
         let before = self.server.clone();
         let image = self.server.image.as_deref().unwrap_or_default();
         let mut server = Container {
-            image: Some(change_image(image, change.version.as_deref())),
+            image: Some(change_image(image, change)),
             lifecycle: before.lifecycle,
             env: before.env,
             liveness_probe: before.liveness_probe,
@@ -147,8 +148,8 @@ pub(crate) fn change_values(
     change: &ServerChange,
 ) -> Result<Vec<(&'static str, Value)>> {
     let mut values = Vec::new();
-    match change.version.as_deref() {
-        Some(named) if is_image(named) => {
+    match (&change.image, change.version.as_deref()) {
+        (Some(named), _) => {
             // The chart joins these two with a slash.
             let (name, tag) = split_image(named);
             let (registry, repository) = name.split_once('/').unwrap_or(("", name));
@@ -159,7 +160,9 @@ pub(crate) fn change_values(
             ];
             values.extend(parts.map(|(path, it)| (path, json!(it))));
         }
-        version => values.extend(version.map(|it| (IMAGE_TAG, json!(tag_of_version(image, it))))),
+        (None, version) => {
+            values.extend(version.map(|it| (IMAGE_TAG, json!(tag_of_version(image, it)))))
+        }
     }
     let Some((seal, _)) = &change.seal else {
         return Ok(values);
@@ -260,7 +263,7 @@ mod tests {
         let at = |now: &PodSettings, stage| {
             let (seal, version) = (Some((seal.clone(), stage)), None);
             settings()
-                .change(now, &ServerChange { version, seal })
+                .change(now, &ServerChange::new(version, seal))
                 .unwrap()
         };
         let forward = at(&settings(), SealStage::Forward);
@@ -300,6 +303,7 @@ mod tests {
         };
         let change = ServerChange {
             version: Some("a/b:2.7.2".to_owned()),
+            image: None,
             seal: Some((seal, SealStage::Forward)),
         };
         let changed = set_values(
@@ -320,6 +324,7 @@ mod tests {
     fn upgrade_keeps_registry_prefix_and_suffix_of_the_image() {
         let change = ServerChange {
             version: Some("2.7.2".to_owned()),
+            image: None,
             seal: None,
         };
         let image = settings()

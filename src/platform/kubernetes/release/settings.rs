@@ -21,6 +21,7 @@ use crate::journal::Armed;
 use crate::model::{Finding, Meter};
 use crate::platform::config::ServerConfig;
 use crate::platform::config::hcl::Object;
+use crate::platform::internal::{ServerChange, ServerSettings};
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::apply::merge_or_try;
 use crate::platform::kubernetes::api::client::retry_on_conflict;
@@ -31,8 +32,8 @@ use crate::platform::kubernetes::pods::scratch;
 use crate::platform::next_start::{FIND_UNWRITABLE, check_audit, list_written, read_audit};
 use crate::platform::settings::{keep, name_of, recall};
 use crate::platform::{
-    NewSeal, Platform, Result, RollbackKeeper, ScratchOptions, ServerChange, ServerSettings,
-    SwitchPlan, TransitAccess, bail, refused,
+    NewSeal, Platform, Result, RollbackKeeper, ScratchOptions, SwitchPlan, TransitAccess, bail,
+    refused,
 };
 
 const READ_AT_TRANSIT: &str = include_str!("read_at_transit.sh");

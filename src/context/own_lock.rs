@@ -3,7 +3,7 @@
 
 use serde_json::json;
 
-use super::{Context, Error, Result};
+use super::internal::{Context, Error, Result};
 use crate::journal::Armed;
 use crate::storage::data_dir;
 

@@ -20,7 +20,7 @@ struct Requests {
 }
 
 /// The signal that Ctrl-C sends.
-pub(super) const CTRL_C: i32 = 2;
+pub(crate) const CTRL_C: i32 = 2;
 
 impl Interrupt {
     /// Counts a signal.
@@ -43,13 +43,13 @@ impl Interrupt {
     }
 
     /// Returns true once after each request to pause.
-    pub(super) fn take_pause(&self) -> bool {
+    pub(crate) fn take_pause(&self) -> bool {
         let is_requested = |requests: &mut Requests| std::mem::take(&mut requests.must_pause);
         self.state.send_if_modified(is_requested)
     }
 
     /// Returns true once after a request to roll back. The signals until then are forgotten.
-    pub(super) fn take_rollback(&self) -> bool {
+    pub(crate) fn take_rollback(&self) -> bool {
         let take = |requests: &mut Requests| std::mem::take(requests).must_roll_back;
         self.state.borrow().must_roll_back && self.state.send_if_modified(take)
     }

@@ -13,7 +13,8 @@ use serde::de::DeserializeOwned;
 use zeroize::Zeroizing;
 
 use super::configuration::NamespaceRow;
-use super::{Configuration, Context, Error, Keys, Namespace, Result};
+use super::internal::{Context, Error, Result};
+use super::{Configuration, Keys, Namespace};
 use crate::platform::config::SHAMIR;
 use crate::storage::barrier::{Barrier, BarrierError, KEYRING, UNSEAL_KEYS};
 use crate::storage::{AUDIT_TABLES, SourceState, StorageError, data_dir};
@@ -60,7 +61,7 @@ impl SealConfig {
     }
 
     /// Reads it from the source's data directory; `None` if no server was initialised there.
-    pub async fn read(ctx: &Context) -> Result<Option<Self>> {
+    pub(crate) async fn find(ctx: &Context) -> Result<Option<Self>> {
         let found = read_value(ctx, SEAL).await?;
         let parse = |text: Vec<u8>| serde_json::from_slice(&text).map_err(|_| unknown(SEAL));
         found.map(parse).transpose()
@@ -94,19 +95,20 @@ struct TokenEntry {
 }
 
 /// The source's data directory, opened with the unseal shares.
-pub struct SealedData<'ctx> {
-    ctx: &'ctx Context,
+pub(crate) struct SealedData {
+    ctx: Box<Context>,
     barrier: Barrier,
 }
 
-impl<'ctx> SealedData<'ctx> {
+impl SealedData {
     /// Opens the data directory; refused if these are not its shares.
-    pub async fn open(ctx: &'ctx Context, keys: &Keys, threshold: u32) -> Result<Self> {
+    pub async fn open(ctx: &Context, keys: &Keys, threshold: u32) -> Result<Self> {
         let unseal_keys = read_value(ctx, UNSEAL_KEYS).await?.unwrap_or_default();
         let keyring = read_value(ctx, KEYRING).await?.unwrap_or_default();
         let (shares, threshold) = (keys.decode_shares(), threshold as usize);
         let barrier =
             Barrier::open(&shares, threshold, &unseal_keys, &keyring).map_err(|it| refuse(&it))?;
+        let ctx = Box::new(ctx.clone());
         Ok(Self { ctx, barrier })
     }
 
@@ -163,7 +165,7 @@ impl<'ctx> SealedData<'ctx> {
                 let row: NamespaceRow = serde_json::from_slice(&text).map_err(|_| unknown(key))?;
                 let mut namespace = row.to_namespace()?;
                 let prefix = namespace.prefix();
-                let own_seal = read_value(self.ctx, &format!("{prefix}{SEAL}")).await?;
+                let own_seal = read_value(&self.ctx, &format!("{prefix}{SEAL}")).await?;
                 if own_seal.is_some() {
                     continue;
                 }
@@ -194,7 +196,7 @@ impl<'ctx> SealedData<'ctx> {
 
     /// Reads and decrypts an entry.
     async fn read(&self, key: &str) -> Result<Option<Zeroizing<Vec<u8>>>> {
-        let value = read_value(self.ctx, key).await?;
+        let value = read_value(&self.ctx, key).await?;
         let plain = value.map(|value| self.barrier.decrypt_entry(key, &value));
         plain.transpose().map_err(|it| refuse(&it))
     }
