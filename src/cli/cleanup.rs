@@ -32,7 +32,8 @@ pub struct Args {
     /// Run from `baoctl history`: its id, or its command [default: the newest]
     #[arg(value_name = "RUN")]
     name: Option<String>,
-    /// Clean up each run that has ended, the oldest first
+    /// Clean up each run that has ended, the oldest first. It also removes the copies of runs from before the first member
+    /// lost its volume, once a new snapshot of the same cluster is kept
     #[arg(long, conflicts_with = "name")]
     all: bool,
     /// Keep no snapshot of the cluster, and do not test today's keys

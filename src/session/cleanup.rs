@@ -67,10 +67,12 @@ impl RunSession {
         let follows_move = others.any(|it| it.has_finished() && it.profile.replaces_data());
         let is_seal = |it: &ChainRun| matches!(it.request(), Some(Request::Seal(..)));
         let had_cluster = own.is_some_and(ChainRun::has_finished);
+        let earlier_copies = self.plan_earlier_copies().filter(|_| had_cluster);
         let last_move = chain.runs.iter().rfind(|it| it.replaces_data());
         let snapshot = KeepSnapshot {
             later_keys: later_keys.map(|it| Arc::new(it.state.clone())),
-            has_later_seal: self.list_later().any(is_seal),
+            has_other_seal: self.list_later().any(is_seal)
+                || earlier_copies.is_some() && chain.list_foreign_with_copies().any(is_seal),
             had_cluster,
             data_since: last_move.and_then(|it| it.state.started_at()).map(|it| {
                 SystemTime::UNIX_EPOCH + Duration::from_millis(it.as_millisecond().unsigned_abs())
@@ -90,7 +92,7 @@ impl RunSession {
                 None => RunSecrets::Own,
             },
             keeps_leftovers: is_superseded || follows_move && !had_cluster,
-            earlier_copies: self.plan_earlier_copies().filter(|_| had_cluster),
+            earlier_copies,
         })
     }
 

@@ -27,7 +27,8 @@ const LATEST: &str = "latest.snap";
 pub(crate) struct KeepSnapshot {
     /// The last later run that has changed the seal or the keys. The context has its request.
     pub(crate) later_keys: Option<Arc<State>>,
-    pub(crate) has_later_seal: bool,
+    /// True if another run has changed the seal since a copy that goes was made.
+    pub(crate) has_other_seal: bool,
     /// True if the run has left a cluster on Raft, whatever has become of that.
     pub(crate) had_cluster: bool,
     /// When the target last got other data. A snapshot from before that is not replaced.
@@ -106,7 +107,7 @@ impl KeepSnapshot {
         };
         // Otherwise the copies that go need the same seal.
         let request = ctx.find::<CheckedCluster>().map(|it| it.request);
-        let has_new_seal = self.has_later_seal
+        let has_new_seal = self.has_other_seal
             || matches!(request, Some(Request::Seal(..))) && !ctx.state.is_rolling_back();
         if file.has_auto_seal() && has_new_seal {
             match test_start(today, file.to_snapshot(), &ServerChange::default(), armed).await {
