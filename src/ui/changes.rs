@@ -50,7 +50,8 @@ impl PlannedChanges {
                 if let Some(index) = step.actions.iter().position(|it| it.kind == *action) {
                     let action = step.actions.remove(index);
                     let changes = *status == ActionStatus::WouldRun && action.impact > Impact::Read;
-                    let is_new = !known.contains(&action.title);
+                    // Two programs with one title are two changes.
+                    let is_new = action.kind == "command" || !known.contains(&action.title);
                     titles.extend((changes && self.has_calls && is_new).then_some(action.title));
                 }
             }
@@ -102,5 +103,38 @@ impl PlannedChanges {
             format!("{above} To do it, leave out --dry-run."),
         ));
         lines
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::{Finding, RESOLVE_HAZARD};
+    use crate::ui::Theme;
+
+    #[test]
+    fn last_screen_counts_the_hazards_among_the_warnings() {
+        let mut changes = PlannedChanges {
+            steps: Vec::new(),
+            warnings: 0,
+            hazards: 0,
+            has_calls: false,
+        };
+        for hint in [RESOLVE_HAZARD, "read it"] {
+            changes.observe(&Event::Check(Finding::warn(
+                "repository-change",
+                "found",
+                hint,
+            )));
+        }
+        let last = changes
+            .format_cut(1)
+            .pop()
+            .unwrap()
+            .format_for_terminal(Theme::PLAIN, 100);
+        assert!(
+            last.unwrap()
+                .contains("2 warnings stand above, with 1 hazard.")
+        );
     }
 }

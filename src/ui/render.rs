@@ -47,6 +47,8 @@ pub(super) struct Renderer {
     pub(super) command: String,
     /// The flags that name the target.
     flags: String,
+    /// The tasks that were left for the last screen.
+    tasks: Vec<String>,
     fold: Option<Fold>,
     changes: Option<PlannedChanges>,
 }
@@ -73,6 +75,7 @@ impl Renderer {
             service: None,
             command: String::new(),
             flags: String::new(),
+            tasks: Vec::new(),
             fold: None,
             changes: None,
         }
@@ -166,9 +169,14 @@ impl Renderer {
             Event::Plan(plan) => return self.render_plan(plan),
             Event::Check(finding) => return self.render_check(finding),
             Event::Failed(failure) => {
-                return self.end_with([blocks::format_failure_for_log(failure)]);
+                let tasks = self
+                    .page()
+                    .map(|it| super::summary::format_leftovers(&self.tasks, it));
+                let failure = blocks::format_failure_for_log(failure);
+                return self.end_with(tasks.into_iter().flatten().chain([failure]));
             }
             Event::RolledBack(end) => {
+                self.tasks.clear();
                 return self.end_with(blocks::format_rollback(end, theme, self.page()));
             }
             Event::Summary(summary) => return self.render_summary(summary),
@@ -326,6 +334,7 @@ impl Renderer {
                 // The last screen lists the tasks.
                 let is_task = self.page().is_some() && summary.starts_with(TASK);
                 let summary = if is_task {
+                    self.tasks.push(summary.clone());
                     "see the tasks at the end"
                 } else {
                     summary

@@ -403,6 +403,13 @@ async fn fail(output: &Output) {
     say(banner());
     say(started("join", "Let the followers join", Impact::Change, 4));
     say(Event::OutageStarted);
+    say(end(
+        "join",
+        "undo",
+        ActionStatus::Done,
+        0.1,
+        "to do: move the clients",
+    ));
     say(begin("join", "followers", "Wait for openbao-1 to join"));
     say(waiting(
         "join",

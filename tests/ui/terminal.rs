@@ -336,6 +336,7 @@ fn failure_shows_the_reason_the_changes_and_the_next_commands() {
     let (screen, _) = session.end();
     assert_no_bars(&screen);
     for text in [
+        "1. move the clients",
         "error: step join: ",
         "changed: ",
         "next:    baoctl resume --journal",
