@@ -99,7 +99,7 @@ endif
 	python3 -m pip install --quiet --only-binary :all: --target .cache/cryptography/$* cryptography==$*
 
 ## Format, clippy, unit tests, and the crash tests at each eighth point: for each change.
-check: kustomize helm sops encryption
+check: $(BAO) kustomize helm sops encryption
 	cargo fmt --check
 	cargo clippy --locked --all-targets -- -D warnings
 	$(TEST_PATH) $(call CRASH_POINTS,8) cargo test --locked --lib --bins $(QUICK_TESTS:%=--test %) --test engine $(ARGS)

@@ -86,7 +86,7 @@ pub(crate) use write_repository::IN_REPOSITORY;
 
 /// The crate's own forms of the items in `released`.
 pub(crate) mod internal {
-    pub(crate) use super::contract::Action;
-    pub(crate) use super::spec::ActionSpec;
-    pub(crate) use super::support::{live_copy::copy_live_data, lost_writes};
+    pub(crate) use crate::action::contract::Action;
+    pub(crate) use crate::action::spec::ActionSpec;
+    pub(crate) use crate::action::support::{live_copy::copy_live_data, lost_writes};
 }

@@ -48,7 +48,7 @@ impl Action for TrialRestore {
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
         let origin = ctx.origin();
         let (data, timings) = if origin == DataOrigin::Snapshot {
-            let snapshot = ctx.fact::<Snapshot>()?.with_current_path(ctx);
+            let snapshot = ctx.fact::<Snapshot>()?.with_given_path(ctx);
             (TrialData::Snapshot(snapshot), Timings::default())
         } else {
             let backup: Backup = ctx.fact()?;

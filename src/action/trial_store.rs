@@ -21,7 +21,7 @@ fn evidence(timings: &Timings) -> Evidence {
 async fn open_store(ctx: &Context, armed: &Armed) -> Result<Timings> {
     let (snapshot, raft_tls) = (ctx.file(STORE_SNAPSHOT), raft_tls_of(&ctx.fact()?)?);
     let data = if let Some(given) = ctx.find::<Snapshot>() {
-        TrialData::Snapshot(given.with_current_path(ctx))
+        TrialData::Snapshot(given.with_given_path(ctx))
     } else {
         let tar = ctx.fact::<Backup>()?.archive;
         // A table that cannot be split must not show up in the outage.

@@ -14,6 +14,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use super::can_ask;
 use super::request::Request;
 use crate::event::{Answer, Event, Level, Observer, Question, TimedEvent};
+use crate::model::Invocation;
 use crate::ui::{Clock, Output, Prompt, lock};
 
 /// Silence after which a question is asked: older ones of the same run may be answered already.
@@ -70,7 +71,7 @@ impl Viewer {
     /// Returns a command on the target of the run.
     #[must_use]
     pub fn command(&self, command: &str) -> String {
-        format!("baoctl {command}{}", self.flags)
+        Invocation::current().format(command, &self.flags)
     }
 
     /// Shows an event. A terminal asks a question later, if it is still open then.

@@ -97,7 +97,11 @@ impl HealthCheck<'_> {
         if voters.unwrap_or(serving.len()) > 1 {
             reads::check_cluster(ctx, &status.version, &seen, &mut found).await?;
         }
-        let [land, schedule] = ["land --repo DIR", "backup --schedule"].map(self.command);
+        let land = ctx
+            .repository
+            .as_ref()
+            .map_or("land --repo DIR", |_| "land");
+        let [land, schedule] = [land, "backup --schedule"].map(self.command);
         match self.kubernetes {
             Some(platform) => found.extend(platform.inspect_health(&land, &schedule).await?),
             None if ctx.platform.stops_sealed_source() => {

@@ -98,7 +98,8 @@ pub(super) async fn check(
         joining.max_entry_size = snapshot.statistics.find_entry_limit();
     } else {
         let why = format!("{at} is on {} storage", status.storage_type);
-        let hint = "`baoctl migrate-raft` moves it to Raft first: then this server can join";
+        let hint =
+            "`migrate-raft` on its machine moves it to Raft first: then this server can join";
         findings.warn("cluster-members", why, hint);
     }
     Ok(Some(joining))

@@ -56,9 +56,11 @@ use crate::platform::{self, RaftSwitch, Volume};
 
 /// The crate's own forms of the items in `released`.
 pub(crate) mod internal {
-    pub(crate) use super::other_release::{find_source_reconcilers, split_source_reconcilers};
-    pub(crate) use super::repository::{compare_unseal_key, wanted_release};
-    pub(crate) use super::snapshot::find_existing_data;
+    pub(crate) use crate::check::other_release::{
+        find_source_reconcilers, split_source_reconcilers,
+    };
+    pub(crate) use crate::check::repository::{compare_unseal_key, wanted_release};
+    pub(crate) use crate::check::snapshot::find_existing_data;
 }
 
 /// The result of all checks.

@@ -196,7 +196,7 @@ async fn check_keys(
     };
     if opened.has_retired_key {
         let why = "the unseal shares open its keyring, but its `core/shamir-kek` has the key of retired shares";
-        let hint = "a restore leaves that entry out. If its cluster still runs, repair that with `baoctl rotate-keys`";
+        let hint = "a restore leaves that entry out. If its cluster still runs, repair that with `rotate-keys` there";
         findings.warn("snapshot-keys", why, hint);
     } else {
         findings.pass("snapshot-keys", "the unseal shares open its keyring");

@@ -136,14 +136,14 @@ pub(super) async fn check_cluster_keys(
         }
         Ok(_) if ["set-version", ADD_MEMBERS, JOIN_CLUSTER].iter().any(|it| ctx.has_action(it)) => {
             findings.remedy = Some(Remedy::RotateKeys);
-findings.fail(KEYS_SNAPSHOT, why, cure);
+            findings.fail(KEYS_SNAPSHOT, why, cure);
         }
         Ok(_) => findings.warn(KEYS_SNAPSHOT, why, cure),
         Err(error @ BarrierError::WrongShares(_)) => findings.warn(
             KEYS_SNAPSHOT,
             format!("{error} of the cluster's snapshot"),
             "give today's shares. If the seal returned to shares after new recovery keys, a rotation of the root key \
-             has put the shares from before in force again: give those to `baoctl rotate-keys`",
+             has put the shares from before in force again: give those to `rotate-keys`",
         ),
         // Only the seal opens it, which the trial shows.
         Err(BarrierError::UnknownFormat(_)) => {}

@@ -311,7 +311,7 @@ impl SnapshotArgs {
             ),
             RunKind::MigrateSeal | RunKind::RotateKeys | RunKind::Upgrade => (
                 "needs the arguments of its command",
-                &*format!("baoctl {}{} --dry-run", command.name, command.arguments),
+                &*format!("baoctl {} --dry-run", command.usage()),
             ),
         };
         Exit::Usage.refuse(format!("the runbook `{name}` {why}"), next)

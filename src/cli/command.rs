@@ -2,6 +2,7 @@
 
 use std::fmt::Write;
 use std::process::ExitCode;
+use std::sync::{LazyLock, Mutex};
 
 use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
 
@@ -14,6 +15,7 @@ use super::{
     restore, resume, rollback, rotate_keys, runbook, scale, snapshot, status, upgrade, watch,
 };
 use crate::attach::{can_ask, is_run_process};
+use crate::model::{Reach, Syntax};
 use crate::session::{Exit, OrExit, Result, stop_on_signal};
 use crate::ui;
 
@@ -58,14 +60,13 @@ pub(super) const ON_RAFT: [&str; 4] = ["repair", "migrate-seal", "rotate-keys", 
 
 /// True for a flag that a command shares with others and has no use for.
 fn is_useless(command: &str, flag: &str) -> bool {
+    let reach = Syntax::find(command).map(|it| it.reach);
     match flag {
         "max_outage" | "voters" | "values" | "consistent_reads" if ON_RAFT.contains(&command) => {
             true
         }
-        "host" => !hosts::COMMANDS.contains(&command),
-        "unit" | "container" => {
-            ["migrate-vault", "restore", "reseed", "scale", "land"].contains(&command)
-        }
+        "host" => reach != Some(Reach::Hosts),
+        "unit" | "container" => reach == Some(Reach::NoHost),
         "platform" => ["join", "migrate-vault", "land"].contains(&command),
         "keys_file" | "keys_command" | "keys_fd" | "ask_keys" => {
             ["status", "history", "report", "attach", "watch"].contains(&command)
@@ -150,7 +151,7 @@ pub fn main() -> ExitCode {
     let exit = matches.and_then(|matches| {
         Ok(match matches.subcommand_matches("lock") {
             Some(lock) => wait_for(earlier::run(earlier::Lock::from_arg_matches(lock)?)),
-            None if hosts::are_named(&matches) => block_on(hosts::run(matches, command_line())),
+            None if hosts::are_named(&matches) => block_on(hosts::run(matches, &command_line())),
             None => launch(Cli::from_arg_matches(&matches)?.command, &matches),
         })
     });
@@ -168,6 +169,28 @@ pub fn main() -> ExitCode {
         error.exit
     });
     exit.into()
+}
+
+/// Fails for a command line that the parser or its platform refuses. It runs nothing.
+///
+/// The tests call it for each command that is printed.
+#[doc(hidden)]
+pub fn check_command_line(words: &[String]) -> std::result::Result<(), clap::Error> {
+    static ROOT: LazyLock<Mutex<clap::Command>> = LazyLock::new(|| command_line().into());
+    let mut root = ui::lock(&ROOT);
+    let matches = root.try_get_matches_from_mut(words)?;
+    let refuse = |why: String| clap::Error::raw(clap::error::ErrorKind::ArgumentConflict, why);
+    if let Some((name, given)) = matches.subcommand() {
+        for flag in ["unit", "container", "host", "max_outage", "voters"] {
+            if is_useless(name, flag) && matches!(given.try_contains_id(flag), Ok(true)) {
+                return Err(refuse(format!("`{name}` has no use for `{flag}`")));
+            }
+        }
+    }
+    if hosts::are_named(&matches) {
+        hosts::HostsRequest::read(&matches, &root).map_err(|it| refuse(it.message))?;
+    }
+    Ok(())
 }
 
 /// Returns the command line, with the commands by task in the help.
@@ -347,6 +370,38 @@ mod tests {
         let cli = Cli::try_parse_from(["baoctl", "rollback", "--keep-writes"]).unwrap();
         assert!(std::panic::catch_unwind(|| format!("{cli:?}")).is_ok());
         assert!(std::panic::catch_unwind(move || drop(cli)).is_ok());
+    }
+
+    #[test]
+    fn each_command_with_a_target_is_printed_as_the_parser_takes_it() {
+        let mut invocation = crate::model::Invocation::default();
+        (invocation.keys, invocation.repository) =
+            (" --ask-keys".into(), " --repo r --cluster-dir c".into());
+        let check = |line: &str| check_command_line(&shlex::split(line).unwrap());
+        for command in Cli::command().get_subcommands() {
+            let (name, has_target) = (
+                command.get_name(),
+                command.get_arguments().any(|it| it.get_id() == "host"),
+            );
+            assert_eq!(Syntax::find(name).is_some(), has_target, "{name}");
+            if has_target {
+                let line = invocation.complete(&format!("baoctl {name}"), " --work-dir w");
+                check(
+                    &line
+                        .replace("sudo ", "")
+                        .replace("VERSION", "2.7.2")
+                        .replace(" N ", " 3 "),
+                )
+                .unwrap();
+            }
+        }
+        for line in [
+            "baoctl restore a --unit b",
+            "baoctl attach --host a",
+            "baoctl status --yes",
+        ] {
+            assert!(check(line).is_err(), "{line}");
+        }
     }
 
     #[test]

@@ -89,13 +89,15 @@ impl KeysArgs {
             None
         };
         let (keys, file) = (self.read(status).await?, self.lasting_file());
-        Ok(RunOptions {
+        let options = RunOptions {
             keys: keys.filter(|_| file.is_none()),
             keys_flag: self.flag_to_repeat(),
             keys_file: absolute("--keys-file", file)?,
             cli_token: CliToken::find(),
             ..own
-        })
+        };
+        options.show_in_commands();
+        Ok(options)
     }
 
     /// Reads the keys. `status` is that of the server, if it is known.

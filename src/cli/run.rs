@@ -206,6 +206,7 @@ impl ReopenArgs {
                 RunSession::open_selected(found, command.clone(), options.clone(), from_cluster);
             let mut session = Box::pin(opened).await?;
             session.cleanup = cleanup;
+            session.options.show_in_commands();
             Ok(session)
         };
         let session = open(found, self.from_cluster).await?;

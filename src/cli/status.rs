@@ -280,6 +280,7 @@ async fn print_json(target: &OpenTarget, status: &Status) {
         Some(json!({
             "run": header.run,
             "runbook": header.runbook.name,
+            "command": crate::operation::of_run(state).profile().command.name,
             "arguments": super::hosts::list_arguments(state),
             "finished": state.ended_at().is_some(),
             "rolling_back": state.is_rolling_back(),

@@ -54,8 +54,8 @@ pub struct TargetArgs {
         conflicts_with = "unit"
     )]
     pub container: Option<String>,
-    /// Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. For check,
-    /// migrate-raft, migrate-seal, upgrade, repair, status, history, resume, rollback and cleanup
+    /// Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. Keys and
+    /// --seal are read here; all other paths are those of the machines
     #[arg(
         long,
         value_name = "USER@HOST,…",

@@ -67,9 +67,9 @@ pub(crate) use unseals::{RaftLog, UNSEALED_TWICE};
 
 /// The crate's own forms of the items in `released`.
 pub(crate) mod internal {
-    pub(crate) use super::configuration::{read_namespaces, read_tables};
-    pub(crate) use super::error::{Error, Result};
-    pub(crate) use super::member_health::observe_member_health;
-    pub(crate) use super::run_context::{Context, blocking, free_bytes};
-    pub(crate) use super::source_server::observe_source_server;
+    pub(crate) use crate::context::configuration::{read_namespaces, read_tables};
+    pub(crate) use crate::context::error::{Error, Result};
+    pub(crate) use crate::context::member_health::observe_member_health;
+    pub(crate) use crate::context::run_context::{Context, blocking, free_bytes};
+    pub(crate) use crate::context::source_server::observe_source_server;
 }

@@ -238,3 +238,20 @@ impl Error {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::context::internal::Error as ActionError;
+
+    #[test]
+    fn conflict_keeps_its_remedy_and_the_released_error_its_text() {
+        let plan = crate::engine::ExecutionPlan::landing(Duration::ZERO);
+        let error =
+            plan.steps[0].actions[0].failed(ActionError::conflict(Remedy::OtherKeys, "why"));
+        assert_eq!(error.remedy(), Remedy::OtherKeys);
+        let (text, released) = (error.to_string(), crate::engine::Error::from(error));
+        assert!(matches!(released, crate::engine::Error::Conflict { .. }));
+        assert_eq!(released.to_string(), text);
+    }
+}

@@ -9,7 +9,7 @@ use crate::context::{self, EstimateBuilder, Remedy, Timings};
 use crate::earlier;
 use crate::event::{Confirmation, Question};
 use crate::journal::{ActionId, Record, State};
-use crate::model::{Impact, StepStatus};
+use crate::model::{Impact, StepStatus, UNTIL_ACTION};
 use crate::operation::{self, Operation, Progress, Service, Started};
 use crate::runbook::{self, ManualStep, Runbook};
 
@@ -109,7 +109,11 @@ impl ExecutionPlan {
     pub(super) fn find_step(&self, id: &str) -> Result<usize> {
         let others = earlier::STEPS.iter().filter(|it| it.0 == id).map(|it| it.1);
         let found = itertools::chain([id], others).find_map(|it| self.position(it));
-        found.ok_or_else(|| Error::NoSuchStep {
+        let of_action = || {
+            let kind = id.strip_prefix(UNTIL_ACTION)?;
+            self.position(&self.actions().find(|it| it.kind == kind)?.step)
+        };
+        found.or_else(of_action).ok_or_else(|| Error::NoSuchStep {
             runbook: self.name.clone(),
             given: id.to_owned(),
             steps: self.steps.iter().map(|step| step.id.clone()).collect(),
@@ -287,6 +291,11 @@ pub struct StepRange {
 }
 
 impl StepRange {
+    /// Returns the kind of action that ends the range, if that is a round on several machines.
+    pub(crate) fn find_end_of_round(&self) -> Option<&str> {
+        self.until.as_ref()?.strip_prefix(UNTIL_ACTION)
+    }
+
     /// Resolves the range to indexes. Every step before it must be done.
     pub(crate) fn find_steps(
         &self,

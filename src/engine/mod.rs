@@ -38,8 +38,8 @@ pub use run::{RunOutcome, SharedJournal};
 
 /// The crate's own forms of the items in `released`.
 pub(crate) mod internal {
-    pub(crate) use super::describe_plan::describe_plan;
-    pub(crate) use super::error::{Error, Result};
-    pub(crate) use super::max_outage::check_max_outage;
-    pub(crate) use super::run::Engine;
+    pub(crate) use crate::engine::describe_plan::describe_plan;
+    pub(crate) use crate::engine::error::{Error, Result};
+    pub(crate) use crate::engine::max_outage::check_max_outage;
+    pub(crate) use crate::engine::run::Engine;
 }

@@ -3,6 +3,7 @@
 mod blocking;
 mod cluster_address;
 mod counted;
+mod invocation;
 mod meter;
 mod run;
 mod shell;
@@ -11,12 +12,14 @@ mod target;
 pub(crate) use blocking::spawn_blocking;
 pub use cluster_address::ClusterAddress;
 pub(crate) use counted::counted;
+pub(crate) use invocation::{
+    CALLER, Invocation, KeysUse, Reach, RemoteCaller, Syntax, UNTIL_ACTION, list_commands,
+};
 pub use meter::{Meter, SharedMeter, SilentMeter, Unit};
 pub(crate) use run::RESOLVE_HAZARD;
 pub use run::{
     ActionStatus, CheckStatus, Failure, Finding, Impact, Mode, ParityCounts, StepStatus,
 };
-pub(crate) use shell::sudo;
 pub use shell::{kubectl, quote};
 pub use target::{StorageKind, Target, parse_version};
 pub(crate) use target::{is_same_series, read_version, without_build};

@@ -8,7 +8,7 @@ pub fn quote(value: &str) -> String {
 }
 
 /// Returns `sudo ` if this process was started with it: the files of its runs belong to root.
-pub(crate) fn sudo() -> &'static str {
+pub(super) fn sudo() -> &'static str {
     std::env::var_os("SUDO_USER").map_or("", |_| "sudo ")
 }
 

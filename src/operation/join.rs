@@ -6,7 +6,7 @@ use crate::journal::{Phase, State};
 
 pub(super) const COMMAND: Command = Command {
     runbook: "join-host",
-    ..Command::of_request(RunKind::Join, "join", " ADDRESS")
+    ..Command::of_request(RunKind::Join, "join")
 };
 
 pub(super) struct Join;

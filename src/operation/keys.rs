@@ -4,11 +4,7 @@ use super::{Command, Operation, Profile, Progress, RunKind, Service, request};
 use crate::context::{Achievement, AutoSeal, RetiredShares, fact};
 use crate::journal::{Phase, State};
 
-pub(super) const COMMAND: Command = Command::of_request(
-    RunKind::RotateKeys,
-    "rotate-keys",
-    " --shares N --threshold N --out FILE",
-);
+pub(super) const COMMAND: Command = Command::of_request(RunKind::RotateKeys, "rotate-keys");
 
 pub(super) struct RotateKeys;
 

@@ -8,7 +8,6 @@ use crate::journal::State;
 pub(super) const COMMAND: Command = Command {
     kind: RunKind::Migrate,
     name: "migrate-raft",
-    arguments: "",
     runbook: "migrate-raft",
     checked_by: Some("migrate-raft"),
     on_host: None,

@@ -27,6 +27,7 @@ pub use {join::has_joined, source::had_no_clients, source::has_other_cluster};
 use crate::context::internal::Context;
 use crate::context::{CheckGroup, ChildNamespaces, DataOrigin};
 use crate::journal::State;
+use crate::model::Syntax;
 use crate::runbook::{Loaded, Runbook, Step};
 
 /// The meaning of a run. No method has a default: a new operation has to answer each.
@@ -154,8 +155,6 @@ pub(crate) enum OldData {
 pub(crate) struct Command {
     pub(crate) kind: RunKind,
     pub(crate) name: &'static str,
-    /// Placeholders for what it needs, each after a space.
-    pub(crate) arguments: &'static str,
     /// The runbook that it follows by default.
     pub(crate) runbook: &'static str,
     /// The runbook that `check` follows with the flags of such a run; `None` if it lacks them.
@@ -165,12 +164,20 @@ pub(crate) struct Command {
 }
 
 impl Command {
+    /// Returns its name, with placeholders for what it needs.
+    pub(crate) fn usage(&self) -> String {
+        format!(
+            "{}{}",
+            self.name,
+            Syntax::find(self.name).map_or("", |it| it.arguments)
+        )
+    }
+
     /// Returns a command that follows the runbook of its name, and has flags that `check` lacks.
-    const fn of_request(kind: RunKind, name: &'static str, arguments: &'static str) -> Self {
+    const fn of_request(kind: RunKind, name: &'static str) -> Self {
         Self {
             kind,
             name,
-            arguments,
             runbook: name,
             checked_by: None,
             on_host: None,

@@ -4,7 +4,7 @@ use super::{Command, Operation, Profile, Progress, RunKind, Service};
 use crate::context::{Achievement, CheckGroup, ChosenStore, EXAMINE_MEMBERS, MemberStore, fact};
 use crate::journal::State;
 
-pub(super) const COMMAND: Command = Command::of_request(RunKind::Repair, "repair", "");
+pub(super) const COMMAND: Command = Command::of_request(RunKind::Repair, "repair");
 
 pub(super) struct Repair;
 

@@ -8,7 +8,6 @@ use crate::journal::State;
 pub(super) const COMMAND: Command = Command {
     kind: RunKind::Reseed,
     name: "reseed",
-    arguments: "",
     runbook: "reseed",
     checked_by: Some("migrate-raft"),
     on_host: Some("the same command with --context NAME --namespace NAME"),

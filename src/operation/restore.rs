@@ -7,7 +7,6 @@ use crate::journal::{Phase, State};
 pub(super) const COMMAND: Command = Command {
     kind: RunKind::Restore,
     name: "restore",
-    arguments: " FILE",
     runbook: "restore-snapshot",
     checked_by: Some("restore-snapshot"),
     on_host: Some("the same command with --context NAME --namespace NAME"),

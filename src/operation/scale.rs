@@ -7,7 +7,6 @@ use crate::journal::{Phase, State};
 pub(super) const COMMAND: Command = Command {
     kind: RunKind::Scale,
     name: "scale",
-    arguments: " --voters 3",
     runbook: "scale",
     checked_by: Some("migrate-raft"),
     on_host: Some(

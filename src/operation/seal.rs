@@ -4,8 +4,7 @@ use super::{Command, Operation, Profile, Progress, RunKind, Service, request};
 use crate::context::{Achievement, CheckedCluster, Request, TriedChange, VerifiedKeys, fact};
 use crate::journal::{Phase, State};
 
-pub(super) const COMMAND: Command =
-    Command::of_request(RunKind::MigrateSeal, "migrate-seal", " --seal FILE");
+pub(super) const COMMAND: Command = Command::of_request(RunKind::MigrateSeal, "migrate-seal");
 
 pub(super) struct MigrateSeal;
 

@@ -4,8 +4,7 @@ use super::{Command, Operation, Profile, Progress, RunKind, Service, request};
 use crate::context::{Achievement, ReturnPoint, fact};
 use crate::journal::{Phase, State};
 
-pub(super) const COMMAND: Command =
-    Command::of_request(RunKind::Upgrade, "upgrade", " --to VERSION");
+pub(super) const COMMAND: Command = Command::of_request(RunKind::Upgrade, "upgrade");
 
 pub(super) struct Upgrade;
 

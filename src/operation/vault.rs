@@ -10,7 +10,6 @@ use crate::model::StorageKind;
 pub(super) const COMMAND: Command = Command {
     kind: RunKind::Vault,
     name: "migrate-vault",
-    arguments: " --vault RELEASE",
     runbook: "migrate-vault",
     checked_by: Some("migrate-vault"),
     on_host: None,

@@ -68,8 +68,8 @@ use crate::model::{ClusterAddress, Finding, Target};
 
 /// The crate's own forms of the items in `released`.
 pub(crate) mod internal {
-    pub(crate) use super::released::PlatformSettings;
-    pub(crate) use super::settings::{ServerChange, ServerSettings};
+    pub(crate) use crate::platform::released::PlatformSettings;
+    pub(crate) use crate::platform::settings::{ServerChange, ServerSettings};
 }
 
 /// The traits of a platform, for code that calls a certain kind of platform.

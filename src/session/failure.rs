@@ -109,7 +109,7 @@ fn next_commands(
         _ if !failed_checks(error).is_empty() => cure_commands(session, state, error.remedy()),
         (_, Remedy::OtherKeys) => vec![other_keys],
         (_, Remedy::SealKey) => keep_writes(),
-        // No repair starts beside a rollback that has begun.
+        // No repair starts beside a rollback that has started.
         (_, Remedy::Repair) if !is_rolling_back => [
             vec![command(&continue_command("repair", &inputs)), again],
             lose_writes(),
@@ -233,7 +233,7 @@ fn cure_commands(session: &RunSession, state: Option<&State>, remedy: Remedy) ->
     };
     let limit = limit_flag(session, state);
     let first = |kind: RunKind| {
-        let words = format!("{}{}{dry_run}", kind.command(), kind.details().arguments);
+        let words = format!("{}{dry_run}", kind.details().usage());
         vec![target.command(&continue_command(&words, &inputs))]
     };
     match remedy {
@@ -305,3 +305,6 @@ fn exit_of(error: &Error, has_changes: bool) -> Exit {
         _ => Exit::Failed,
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -218,6 +218,12 @@ impl RunSession {
                 let message = format!("dry run: nothing was changed{}", wait.unwrap_or_default());
                 note(Level::Info, message);
             }
+            RunOutcome::Reached(step) if self.options.range.find_end_of_round().is_some() => {
+                note(
+                    Level::Info,
+                    format!("after step `{step}`, this machine waits for the others"),
+                );
+            }
             RunOutcome::Reached(step) => {
                 let inputs = self.read_state(|state| self.unrecorded_inputs(Some(state)));
                 let resume = continue_command(&self.repeat_command(), &inputs);

@@ -10,7 +10,7 @@ use super::{CommandError, Exit, OpenTarget, Result, RunCommand, RunOptions};
 use crate::engine::{self, ExecutionPlan, StepRange};
 use crate::files::file_error;
 use crate::journal::{self, Header, State};
-use crate::model::quote;
+use crate::model::{Impact, quote};
 use crate::operation::{self, OldData};
 use crate::platform::kubernetes::DriverKind;
 use crate::runbook::Loaded;
@@ -22,7 +22,7 @@ pub const DRIVER: &str = "driver";
 pub fn check_range(runbook: &Loaded, range: &StepRange, state: Option<&State>) -> Result<()> {
     let plan = ExecutionPlan::new(&runbook.runbook);
     let Err(error) = range.find_steps(&plan, state.unwrap_or(&State::default())) else {
-        return Ok(());
+        return check_round(&plan, range);
     };
     let next = match (&error, &runbook.file) {
         (engine::internal::Error::OutOfOrder { missing, .. }, _) => {
@@ -32,6 +32,27 @@ pub fn check_range(runbook: &Loaded, range: &StepRange, state: Option<&State>) -
         (_, None) => format!("baoctl runbook show {}", plan.name),
     };
     Exit::Usage.refuse(error, next)
+}
+
+/// Refuses a runbook that would not let this machine wait for the others at the end of a round.
+fn check_round(plan: &ExecutionPlan, range: &StepRange) -> Result<()> {
+    let mut rest = plan
+        .actions()
+        .skip_while(|it| Some(it.kind) != range.find_end_of_round());
+    if let Some(last) = rest.next()
+        && let Some(next) = rest.find(|it| it.impact > Impact::Read && !it.get().is_foreign())
+        && next.step == last.step
+    {
+        let why = format!(
+            "each machine must do `{}` before any does `{}`, and step `{}` has both",
+            last.kind, next.kind, last.step
+        );
+        return Exit::Usage.refuse(
+            why,
+            "the same command, once the runbook has a step for each",
+        );
+    }
+    Ok(())
 }
 
 /// Refuses a limit that the estimated outage exceeds, before the journal records it.
@@ -248,5 +269,30 @@ pub(crate) fn check_command(
             Err(target.error(Exit::Preflight, why, &next))
         }
         _ => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn round_ends_with_its_action_whatever_the_steps_are_called() {
+        let mut runbook = Loaded::named("upgrade").unwrap();
+        runbook.runbook.steps[1].id = "own".to_owned();
+        let range = StepRange {
+            from: None,
+            until: Some("action:try-change".to_owned()),
+        };
+        let plan = ExecutionPlan::new(&runbook.runbook);
+        assert_eq!(range.find_steps(&plan, &State::default()).unwrap(), 0..=1);
+        assert_eq!(check_range(&runbook, &range, None), Ok(()));
+
+        let restarts = runbook.runbook.steps.remove(2).actions;
+        runbook.runbook.steps[1].actions.extend(restarts);
+        assert_eq!(
+            check_range(&runbook, &range, None).unwrap_err().exit,
+            Exit::Usage
+        );
     }
 }

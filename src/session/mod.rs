@@ -11,6 +11,7 @@ mod error;
 mod failure;
 mod finish;
 mod guard;
+mod hints;
 mod inputs;
 mod keep_writes;
 mod last_keys;

@@ -36,7 +36,8 @@ const COMMON: [&str; 8] = [
     "helper-image",
 ];
 /// Further inputs of the commands that start, try and resume a run.
-const START: [&str; 10] = [
+const START: [&str; 11] = [
+    crate::context::GONE,
     CONSISTENT_READS,
     crate::context::IMAGE,
     VAULT,

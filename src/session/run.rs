@@ -8,6 +8,7 @@ use jiff::SignedDuration;
 use uuid::Uuid;
 
 use super::cluster_lock::ClusterLock;
+use super::hints::WholeCommands;
 use super::{Chain, CleanupOptions, OpenTarget};
 use crate::context::internal::Context;
 use crate::context::{
@@ -211,6 +212,7 @@ impl RunSession {
     /// Creates the context for the actions and checks of the run.
     pub(crate) fn create_context(&self, observer: Arc<dyn Observer>) -> Context {
         let (options, platform) = (&self.options, self.target.platform.clone());
+        let observer = Arc::new(WholeCommands(observer, self.target.flags.clone()));
         let ctx = Context {
             keys_file: options.keys_file.clone(),
             keys_given: options.keys.clone(),
@@ -268,13 +270,14 @@ impl RunSession {
         plan: &'plan ExecutionPlan,
         io: &RunIo,
     ) -> Engine<'plan> {
+        let ctx = self.create_context(io.observer.clone());
         Engine {
             plan,
             range: self.options.range.clone(),
-            ctx: self.create_context(io.observer.clone()),
+            observer: ctx.observer.clone(),
+            ctx,
             journal: self.journal.clone(),
             replicator: self.replicator.clone(),
-            observer: io.observer.clone(),
             operator: io.operator.clone(),
             interrupt: io.interrupt.clone(),
             confirmation_name: self.target.platform.target().namespace,

@@ -21,7 +21,7 @@ impl operation::Command {
         if found == self {
             return Ok(loaded);
         }
-        let mut next = format!("baoctl {}{}", found.name, found.arguments);
+        let mut next = format!("baoctl {}", found.usage());
         if name != found.runbook {
             next = format!("{next} --runbook {}", quote(name_or_file.unwrap_or(name)));
         }

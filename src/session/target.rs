@@ -10,7 +10,7 @@ use crate::context::internal::Context;
 use crate::event::Fanout;
 use crate::files::EARLIER_RUNS;
 use crate::journal::{self, State};
-use crate::model::{quote, sudo};
+use crate::model::{Invocation, quote};
 use crate::platform::kubernetes::{Copied, KubernetesPlatform};
 use crate::platform::local::LocalPlatform;
 use crate::platform::{self, Platform};
@@ -37,11 +37,7 @@ impl TargetFlags {
     ///
     /// A comment, after four spaces and a `#`, stays at the end.
     pub fn command(&self, command: &str) -> String {
-        let comment = command.rfind("    # ");
-        // A quoted value may have the same characters.
-        let comment = comment.filter(|at| shlex::split(&command[..*at]).is_some());
-        let (command, comment) = command.split_at(comment.unwrap_or(command.len()));
-        format!("{}baoctl {command}{}{comment}", sudo(), self.0)
+        Invocation::current().format(command, &self.0)
     }
 }
 

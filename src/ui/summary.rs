@@ -1,29 +1,15 @@
 //! The last screen of a run at a terminal: the result, the tasks, and what else fits.
 
-use itertools::Itertools;
-
 use super::blocks::{format_rows, list_summary_rows};
 use super::line::{Line, Text};
 use super::theme::{Role, Theme};
 use crate::event::{ADVICE, KEPT, Summary, TASK};
-use crate::model::sudo;
+use crate::model::{Invocation, list_commands};
 
 /// Lines of a screen, without that of the shell's prompt.
 pub(super) const SCREEN: usize = 23;
 /// The parts of an outage that are named.
 const LONG_PARTS: usize = 4;
-/// The programs whose commands a task may name.
-const PROGRAMS: [&str; 7] = [
-    "baoctl",
-    "git",
-    "kubectl",
-    "helm",
-    "flux",
-    "systemctl",
-    "sudo",
-];
-/// After these words, a command says when a task is due, and does not do it.
-const TIMES: [&str; 4] = ["until ", "before ", "after ", "next "];
 
 /// The terminal that a last screen is made for.
 #[derive(Clone, Copy)]
@@ -129,22 +115,20 @@ pub(super) fn format_leftovers(leftovers: &[String], page: Page<'_>) -> Vec<Line
 }
 
 /// Returns the text of a task, and its first command with the flags of the target.
-fn split_command<'a>(task: &'a str, flags: &str) -> (&'a str, Option<String>) {
-    let is_command = |(before, quoted): &(&str, &str)| {
-        let program = quoted.split_once(' ').map_or("", |it| it.0);
-        PROGRAMS.contains(&program) && !TIMES.iter().any(|it| before.ends_with(it))
-    };
-    let Some((_, command)) = task.split('`').tuples().find(is_command) else {
-        return (task, None);
+fn split_command(task: &str, flags: &str) -> (String, Option<String>) {
+    let Some((_, command)) = list_commands(task).next() else {
+        return (task.to_owned(), None);
     };
     let text = task.strip_suffix(&format!(" `{command}`")).unwrap_or(task);
-    let needs_target = command.starts_with("baoctl ") && !command.starts_with("baoctl docs");
-    let whole = if needs_target && !command.contains(flags) {
-        format!("{}{command}{flags}", sudo())
-    } else {
-        command.to_owned()
-    };
-    (text, Some(whole))
+    // Within the sentence, the target would only be said twice.
+    let short = command.split_once(flags).filter(|_| !flags.is_empty());
+    let short = short
+        .or(command.split_once(" --host "))
+        .map_or(command, |it| it.0);
+    (
+        text.replacen(command, short, 1),
+        Some(Invocation::current().complete(command, flags)),
+    )
 }
 
 #[cfg(test)]
@@ -153,7 +137,8 @@ mod tests {
 
     #[test]
     fn command_of_a_task_gets_the_target_once() {
-        let own = |command: &str| Some(format!("{}{command}", sudo()));
+        let own =
+            |command: &str| Some(Invocation::default().format(&command["baoctl ".len()..], ""));
         for (task, text, command) in [
             ("save: `baoctl backup`", "save:", own("baoctl backup -n v")),
             (
@@ -183,7 +168,7 @@ mod tests {
             ),
             ("hand out `keys.json`", "hand out `keys.json`", None),
         ] {
-            assert_eq!(split_command(task, " -n v"), (text, command));
+            assert_eq!(split_command(task, " -n v"), (text.to_owned(), command));
         }
     }
 }

@@ -371,7 +371,7 @@ pub fn argo_cd_follows_a_migration_an_upgrade_and_a_rollback() -> Figures {
     let root = platform.root().display().to_string();
     let tasks = [
         format!("`git -C {root} show baoctl/"),
-        format!("resume it: `baoctl land --repo {root}`"),
+        format!("resume it: `baoctl land --repo {root} --context"),
     ];
     let [review, land] = tasks.map(|it| left.find(&it).unwrap_or_else(|| panic!("{left}")));
     assert!(review < land, "{left}");

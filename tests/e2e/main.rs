@@ -39,6 +39,8 @@ mod other_storages;
 mod other_systems;
 mod own_volume;
 mod platform;
+#[path = "../printed/mod.rs"]
+mod printed;
 #[path = "../terminal/mod.rs"]
 mod pty;
 mod reading_client;

@@ -205,6 +205,7 @@ impl Release {
         let status = child.wait().unwrap();
         text += &errors.join().unwrap();
         let code = status.code().unwrap_or(-1);
+        crate::printed::assert_commands_parse(&text);
         crate::commands::record(args, code);
         println!(
             "    {:.0?}: baoctl {}, exit {code}",

@@ -17,6 +17,8 @@ from verdicts import Violation, pause
 # Seconds after which a command counts as hanging. baoctl's own waits are shorter.
 LIMIT = 900
 READS = ("check", "status", "report", "history", "attach", "runbook", "docs", "rehearse")
+# The checks whose failure another command cures.
+CURED = ("keys-snapshot", "data-namespaces")
 LAST_WORDS = re.compile(
     r"^(?:[\d:]{8} )?((?:error|changed|next|done|rolled back): .*)", re.MULTILINE
 )
@@ -37,6 +39,9 @@ class Output:
         """Returns the commands that it offers and that change something, `next:` first."""
         lines = re.findall(r"^(?:next|or): +baoctl (.*)", self.text, re.MULTILINE)
         lines += re.findall(r"; next: `baoctl (.*?)`", self.text)
+        if " checks failed: " in self.text and not any(f"{it}: fail" in self.text for it in CURED):
+            # It offers the same command again, for when a person has made a change.
+            return []
         commands = [shlex.split(line, comments=True) for line in lines]
         return [it for it in commands if it[0] not in READS and "--dry-run" not in it]
 

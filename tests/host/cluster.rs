@@ -96,7 +96,8 @@ impl Machines {
         let keys = format!("--keys-file={own}/keys.json");
         let answers = [&keys, "--yes", "--confirm-outage=openbao"];
         let answers = match words[0] {
-            "status" | "history" => &answers[..0],
+            "backup" => &answers[..2],
+            "status" | "history" | "report" => &answers[..0],
             "check" => &answers[..1],
             _ => &answers,
         };
@@ -251,9 +252,12 @@ fn full_machines_that_are_killed_in_each_step_become_one_cluster() {
         let events = machines.run_until(&["resume"], Some(step), wait);
         let last = events.last().unwrap();
         assert_eq!(last["step"], step, "{events:#?}");
+        // A later kill may come after the last machine has joined.
+        if step == "check" {
+            let limited = machines.command(&["migrate-raft", "--until=test-keys"]);
+            assert_ends(&limited, 2, &["on Raft already"]);
+        }
     }
-    let limited = machines.command(&["migrate-raft", "--until=test-keys"]);
-    assert_ends(&limited, 2, &["on Raft already"]);
     machines.baoctl(&["resume"]);
     machines.assert_one_cluster();
     machines.roll_back(&before);
@@ -270,4 +274,87 @@ fn full_three_machines_return_to_the_first_with_their_writes() {
     machines.baoctl(&["repair"]);
     machines.baoctl(&["rollback", "--keep-writes"]);
     writes.assert_kept(&call, "file");
+}
+
+#[test]
+fn full_machines_get_backups_and_new_keys_and_do_without_one_that_is_off() {
+    let all = Machines::start();
+    let hosts = "--host bao-1,bao-2,bao-3 --unit=openbao --keys-file";
+    let said = all.baoctl(&["migrate-raft", "--until=test-keys"]);
+    assert!(said.contains(&format!("`baoctl resume {hosts}")), "{said}");
+    let said = all.baoctl(&["resume"]);
+    assert!(
+        said.contains(&format!("`baoctl backup --schedule {hosts}")),
+        "{said}"
+    );
+    assert_ends(
+        &all.command(&["report"]),
+        0,
+        &["migrate-host", JOIN, "bao-3: baoctl report"],
+    );
+    all.baoctl(&["backup", "--schedule"]);
+    for machine in &all.machines {
+        machine.shell("systemctl is-active baoctl-backup-openbao.timer");
+        crate::rolling::remove_hook(machine);
+    }
+
+    let rotate = all.command(&["rotate-keys", "--shares=1", "--threshold=1"]);
+    let said = assert_ends(&rotate, 0, &["the new shares are only on bao-"]);
+    let own = all.own.path().display();
+    let copy = said.lines().last().unwrap();
+    run(&["sh", "-ec", &format!("cd {own}; PATH={own}:$PATH; {copy}")]);
+    let read = |name| {
+        fs::read_to_string(all.own.path().join(name))
+            .unwrap()
+            .parse::<Value>()
+            .unwrap()
+    };
+    let mut keys = read("new-keys.json");
+    keys["root_token"] = read("keys.json")["root_token"].take();
+    fs::write(all.own.path().join("keys.json"), keys.to_string()).unwrap();
+
+    assert_ends(
+        &all.command(&["report", "rotate-keys"]),
+        0,
+        &["activate-keys"],
+    );
+
+    let third = &all.machines[2];
+    third.shell("systemctl restart openbao; until bao status -tls-skip-verify; test $? = 2; do sleep 0.2; done");
+    let said = assert_ends(
+        &all.command(&["check"]),
+        5,
+        &[&format!("`baoctl repair {hosts}")],
+    );
+    let unseal = said
+        .split('`')
+        .find(|it| it.contains("operator unseal"))
+        .unwrap();
+    third.shell(&format!("{unseal} {}", keys["unseal_keys_b64"][0]));
+    third.shell("until bao status -tls-skip-verify | grep -E ' active|Node Address *https'; do sleep 0.2; done");
+
+    all.machines[0].shell("systemctl stop openbao ssh.socket ssh || true");
+    let is_active = |it: &Container| it.shell("bao status -tls-skip-verify").contains(" active");
+    assert!((0..200).any(|_| all.machines[1..].iter().any(is_active)));
+    let replace = [
+        "baoctl repair --gone bao-1 --host bao-2,bao-3 ",
+        "baoctl migrate-raft --host bao-2,bao-3,NEW ",
+        "bao-3: baoctl check",
+    ];
+    assert_ends(&all.command(&["check"]), 5, &replace);
+    assert_ends(
+        &all.command(&["upgrade", "--to=2.7.2"]),
+        1,
+        &["nothing was changed"],
+    );
+    assert_ends(
+        &all.command(&["backup", "/srv/own"]),
+        0,
+        &["today's shares open", "bao-1: cannot connect"],
+    );
+    assert_ends(
+        &all.command(&["repair", "--gone=bao-1"]),
+        0,
+        &["2 of 2 peers"],
+    );
 }

@@ -48,7 +48,9 @@ pub fn attempt(words: &[&str], input: &str) -> (i32, String, String) {
     let output = child.wait_with_output().unwrap();
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     let code = output.status.code().unwrap_or(-1);
-    (code, text(&output.stdout), text(&output.stderr))
+    let (output, errors) = (text(&output.stdout), text(&output.stderr));
+    crate::printed::assert_commands_parse(&format!("{output}\n{errors}"));
+    (code, output, errors)
 }
 
 /// Runs a command that must end with this code and say these texts. Returns all that it said.

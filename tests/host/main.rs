@@ -18,6 +18,8 @@ mod machine;
 mod next_start;
 mod package;
 mod postgresql;
+#[path = "../printed/mod.rs"]
+mod printed;
 #[path = "../terminal/mod.rs"]
 mod pty;
 mod released;

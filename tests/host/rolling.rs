@@ -225,7 +225,21 @@ fn change_seal_and_version(all: &Machines) {
     for host in &all.machines {
         install(host, NEWER_BAO);
     }
-    all.baoctl(&["upgrade", "--to=2.7.2"]);
+    // Names of its own, and a run that continues there after its `ssh` has ended.
+    for host in &all.machines {
+        host.shell(
+            "baoctl runbook show upgrade | sed 's/^name: /&own-/; s/- id: /&own-/' >/etc/own.yaml",
+        );
+    }
+    let upgrade = ["upgrade", "--to=2.7.2", "--runbook=/etc/own.yaml"];
+    let first = all.command(&[&upgrade[..], &["--json"]].concat());
+    let first: Vec<&str> = first.iter().map(String::as_str).collect();
+    let events = crate::machine::run_until(&first, Some("own-followers"), &[]);
+    assert_eq!(events.last().unwrap()["step"], "own-followers");
+    println!(
+        "waited for a run: {}",
+        assert_ends(&all.command(&upgrade), 0, &[]).contains("baoctl attach")
+    );
     for host in &all.machines {
         assert_status(host, "version", "2.7.2");
     }

@@ -198,7 +198,12 @@ fn port_in_use_stops_the_migration_before_the_outage() {
     let address = status[1].address.strip_prefix("http://").unwrap();
     let taken = TcpListener::bind(address).unwrap();
     let port = taken.local_addr().unwrap().port().to_string();
-    let words = ["release-switch", &port, "baoctl check"];
+    let words = [
+        "release-switch",
+        &port,
+        "next: baoctl migrate-raft",
+        "baoctl check",
+    ];
     target.run(&MIGRATE).expect_code(5).expect_words(&words);
     assert_serves(&target);
     drop(taken);

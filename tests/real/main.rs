@@ -35,6 +35,8 @@ mod operator_migrate;
 mod own_runbook;
 mod pebbledb;
 mod postgres;
+#[path = "../printed/mod.rs"]
+mod printed;
 #[path = "../processes/mod.rs"]
 mod processes;
 #[path = "../terminal/mod.rs"]

@@ -273,6 +273,9 @@ pub struct CommandOutput {
 
 impl From<std::process::Output> for CommandOutput {
     fn from(output: std::process::Output) -> Self {
+        for text in [&output.stdout, &output.stderr] {
+            crate::printed::assert_commands_parse(&String::from_utf8_lossy(text));
+        }
         Self {
             code: output.status.code().unwrap_or(-1),
             out: String::from_utf8_lossy(&output.stdout).into_owned(),

@@ -273,6 +273,7 @@ fn migrate_raft_refuses_child_namespaces() {
     assert_eq!(status, 200);
     target.run(&MIGRATE).expect_code(5).expect_words(&[
         "data-namespaces: fail",
+        "next: baoctl migrate-raft --runbook migrate-raft-fast",
         "baoctl check --runbook migrate-raft-fast",
     ]);
     target

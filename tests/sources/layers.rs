@@ -38,7 +38,7 @@ fn root() -> PathBuf {
 }
 
 /// Every source by its path under `src`, without line comments.
-fn sources() -> BTreeMap<PathBuf, String> {
+pub fn sources() -> BTreeMap<PathBuf, String> {
     let mut found = BTreeMap::new();
     let mut directories = vec![root()];
     while let Some(directory) = directories.pop() {

@@ -7,6 +7,9 @@
 )]
 
 mod armed;
+mod commands;
 mod generated;
 mod layers;
+#[path = "../printed/mod.rs"]
+mod printed;
 mod words;

@@ -1,6 +1,22 @@
 //! The released functions of this directory. Each converts its context and its error.
 
-use crate::context::{Backup, Context, Result};
+use std::fs::File;
+
+use crate::context::{Backup, Context, Result, Snapshot};
+use crate::storage::SnapshotReader;
+
+impl Snapshot {
+    /// Replaces the path with the one that this process was given.
+    #[must_use]
+    pub fn with_current_path(self, ctx: &Context) -> Self {
+        self.with_given_path(&ctx.into())
+    }
+
+    /// Opens the file, and refuses one that changed since the preflight checks.
+    pub fn open(&self) -> Result<SnapshotReader<File>> {
+        Ok(self.open_unchanged()?)
+    }
+}
 
 /// Copies the live data directory to `NAME.tar` and converts that to `NAME.snap`.
 pub async fn copy_live_data(ctx: &Context, name: &str, write_values: bool) -> Result<Backup> {

@@ -45,7 +45,7 @@ pub(crate) async fn run(ctx: &Context, armed: &Armed) -> Result<()> {
             Error::WrongKey { .. } => "give today's shares with --keys-file",
             _ => "repair that, then roll back",
         };
-error.explain(format!(
+        error.explain(format!(
             "a server does not open the data as the rollback would start it ({error}). No member was stopped: {next}"
         ))
     })

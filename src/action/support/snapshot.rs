@@ -18,7 +18,7 @@ use crate::storage::{
 
 /// Rewrites the operator's snapshot with the `core/raft/tls` of the trial restore.
 pub async fn prepare_snapshot(ctx: &Context) -> Result<SealedCopy> {
-    let snapshot = ctx.fact::<Snapshot>()?.with_current_path(ctx);
+    let snapshot = ctx.fact::<Snapshot>()?.with_given_path(ctx);
     let raft_tls = raft_tls_of(&ctx.fact::<TrialResult>()?)?;
     let keys = Keys::of_source(ctx).await?;
     let mut edits = match ctx.auto_seal() {
@@ -37,7 +37,7 @@ pub async fn prepare_snapshot(ctx: &Context) -> Result<SealedCopy> {
     let (edited, meter) = (ctx.file(CLUSTER_SNAPSHOT), ctx.meter.clone());
     let options = convert_options(ctx, SourceState::Sealed);
     let open = move || {
-        let original = snapshot.open()?;
+        let original = snapshot.open_unchanged()?;
         if edits.is_empty() {
             return Ok(original);
         }
@@ -101,7 +101,7 @@ impl Snapshot {
     ///
     /// On another machine the file may be elsewhere.
     #[must_use]
-    pub fn with_current_path(mut self, ctx: &Context) -> Self {
+    pub(crate) fn with_given_path(mut self, ctx: &Context) -> Self {
         if let Some(from) = &ctx.snapshot {
             self.path.clone_from(&from.path);
         }
@@ -109,7 +109,7 @@ impl Snapshot {
     }
 
     /// Opens the file, and refuses one that changed since the preflight checks.
-    pub fn open(&self) -> Result<SnapshotReader<File>> {
+    pub(crate) fn open_unchanged(&self) -> Result<SnapshotReader<File>> {
         let sha256 = hash_file(&self.path).map_err(|error| {
             Error::refused(format!(
                 "{error}. If the snapshot has another path on this machine, name it: `baoctl \

@@ -337,9 +337,12 @@ pub async fn convert_copy(
                 let data = DataSource::Tar(Box::new(open_run_file(&tar)?));
                 storage::convert_data(data, &out, &options, meter.as_ref())?
             }
-            TrialData::Snapshot(snapshot) => {
-                storage::rewrite_snapshot(snapshot.open()?, &out, &options, meter.as_ref())?
-            }
+            TrialData::Snapshot(snapshot) => storage::rewrite_snapshot(
+                snapshot.open_unchanged()?,
+                &out,
+                &options,
+                meter.as_ref(),
+            )?,
         };
         Ok(converted.seal_material)
     })

@@ -81,12 +81,14 @@ impl HealthCheck<'_> {
     }
 
     fn repair_command(&self) -> String {
-        if self.ctx.platform.stops_sealed_source() {
-            return "baoctl repair --host MACHINE,MACHINE,MACHINE --keys-file FILE".to_owned();
-        }
-        let file = self.ctx.keys_file.as_ref();
-        let flag = file.map(|it| format!(" --keys-file {}", quote(&it.to_string_lossy())));
-        (self.command)("repair") + &flag.unwrap_or_default()
+        // A host has no Secret with the keys.
+        let lacks_keys =
+            self.ctx.platform.stops_sealed_source() && Keys::find_given(self.ctx).is_empty();
+        (self.command)(if lacks_keys {
+            "repair --keys-file FILE"
+        } else {
+            "repair"
+        })
     }
 
     /// Checks that a member stops being active when Raft elects another. False if it has not.

@@ -64,7 +64,9 @@ impl Cluster<'_> {
         if !old.is_empty() {
             let old = old.join(", ");
             let found = format!("this server leads, and {old} must be upgraded before it");
-            let hint = "`baoctl upgrade --host MACHINE,MACHINE,MACHINE` keeps that order";
+            let hint = format!(
+                "`baoctl upgrade --to {wanted} --host MACHINE,MACHINE,MACHINE` keeps that order"
+            );
             findings.warn("raft-order", found, hint);
         }
         Ok(())

@@ -6,6 +6,7 @@ use std::path::Path;
 
 use clap::parser::ValueSource;
 use clap::{ArgAction, ArgMatches, Command, CommandFactory};
+use itertools::Itertools;
 
 use crate::cli::args::parse_duration;
 use crate::cli::command::Cli;
@@ -15,7 +16,7 @@ use crate::runbook::Loaded;
 use crate::session::find_request;
 
 /// Flags that this process uses itself.
-const OWN: [&str; 6] = [
+pub(super) const OWN: [&str; 6] = [
     super::HOST,
     "platform",
     "keys-file",
@@ -41,7 +42,9 @@ pub(super) const OF_FIRST: [&str; 12] = [
     "cluster-dir",
 ];
 /// Flags that only answer questions. Without them a run asks.
-const ANSWERS: [&str; 2] = ["yes", "confirm-outage"];
+pub(super) const ANSWERS: [&str; 2] = ["yes", "confirm-outage"];
+/// Flags that are heeded also where there is nothing to do.
+pub(super) const OUTPUT: [&str; 4] = ["json", "quiet", "verbose", "dry-run"];
 
 /// The values that a run was started with, by the names of their flags.
 pub(super) type RunArguments = BTreeMap<String, String>;
@@ -66,7 +69,8 @@ impl Flag {
         };
         self.value.as_ref().is_none_or(|given| match &*self.name {
             "max-outage" => parse_duration(given) == parse_duration(recorded),
-            "runbook" => Path::new(recorded).ends_with(given.trim_start_matches("./")),
+            "runbook" | "out" => is_same_file(recorded, given),
+            "encrypt-to" => recorded.split(',').any(|it| is_same_file(it, given)),
             "to" => given.trim_start_matches('v') == recorded,
             GONE => recorded.split(',').any(|it| it == given),
             _ => given == recorded,
@@ -74,15 +78,19 @@ impl Flag {
     }
 }
 
+fn is_same_file(absolute: &str, given: &str) -> bool {
+    Path::new(absolute).ends_with(given.trim_start_matches("./"))
+}
+
 /// The given flags that are meant for the machines.
-pub(super) struct GivenFlags {
-    root: Command,
+pub(super) struct GivenFlags<'a> {
+    root: &'a Command,
     all: Vec<Flag>,
 }
 
-impl GivenFlags {
+impl<'a> GivenFlags<'a> {
     /// Reads the flags of the command with this name.
-    pub fn read(root: Command, name: &str, given: &ArgMatches) -> Self {
+    pub fn read(root: &'a Command, name: &str, given: &ArgMatches) -> Self {
         let mut all = Vec::new();
         let command = root.find_subcommand(name).into_iter();
         for arg in command.flat_map(Command::get_arguments) {
@@ -119,6 +127,29 @@ impl GivenFlags {
         found.map(Flag::to_string).collect()
     }
 
+    /// True if one of them has one of these names.
+    pub fn has(&self, names: &[&str]) -> bool {
+        !self.list_named(names).is_empty()
+    }
+
+    /// Lists the values of one of them.
+    pub fn list_values(&self, name: &str) -> Vec<String> {
+        let found = self.all.iter().filter(|it| it.name == name);
+        found.filter_map(|it| it.value.clone()).collect()
+    }
+
+    /// Lists those that ask for something, and that neither these words have nor one of the runs.
+    pub fn list_unused(&self, words: &[String], runs: &[&RunArguments]) -> Vec<String> {
+        let general = [&ANSWERS[..], &TARGET, &OUTPUT].concat();
+        let own = self
+            .all
+            .iter()
+            .filter(|it| !general.contains(&&*it.name) && !runs.iter().any(|run| it.is_among(run)));
+        own.map(Flag::to_string)
+            .filter(|it| !words.contains(it))
+            .collect()
+    }
+
     /// Lists those that a command has, but for the names in `except`.
     pub fn list_for(&self, command: &str, except: &[&str]) -> Vec<String> {
         let fits = |it: &&Flag| self.is_flag_of(command, it) && !except.contains(&&*it.name);
@@ -153,7 +184,14 @@ pub(in crate::cli) fn list_arguments(state: &State) -> Option<RunArguments> {
     match find_request(&header.inputs) {
         Some(Request::Version(version)) => add("to", Some(version)),
         Some(Request::Seal(_, named)) => add("seal", Some(named)),
-        Some(Request::Keys(_)) | None => {}
+        Some(Request::Keys(keys)) => {
+            add("shares", Some(keys.shares.to_string()));
+            add("threshold", Some(keys.threshold.to_string()));
+            add("out", Some(keys.out.display().to_string()));
+            let holders = keys.holders.iter().map(|it| it.display()).join(",");
+            add("encrypt-to", (!holders.is_empty()).then_some(holders));
+        }
+        None => {}
     }
     let runbook = &header.runbook;
     let file = runbook.file.as_ref().map(|it| it.display().to_string());
@@ -172,13 +210,13 @@ pub(in crate::cli) fn list_arguments(state: &State) -> Option<RunArguments> {
 mod tests {
     use super::*;
 
-    fn read(line: &str) -> GivenFlags {
+    fn read(line: &str) -> GivenFlags<'static> {
         let line = format!("baoctl {line} --host=a,b --keys-file=keys.json");
         let matches = Cli::command()
             .try_get_matches_from(line.split(' '))
             .unwrap();
         let (name, given) = matches.subcommand().unwrap();
-        GivenFlags::read(Cli::command(), name, given)
+        GivenFlags::read(Box::leak(Cli::command().into()), name, given)
     }
 
     #[test]

@@ -7,10 +7,9 @@ use std::process::{Command, Output, Stdio};
 
 use sha2::{Digest as _, Sha256};
 
-use super::{Outcome, Stop};
 use crate::attach::can_ask;
 use crate::context::Keys;
-use crate::model::{VERSION, quote};
+use crate::model::{CALLER, RemoteCaller, VERSION, quote};
 use crate::session::{CommandError, Exit, OrExit, Result};
 
 /// The exit code of `ssh` itself.
@@ -27,13 +26,38 @@ const DESCRIBE: &str =
 const INSTALL: &str = "cd /usr/local/bin && cat >.baoctl-new && chmod 755 .baoctl-new && \
                        if ./.baoctl-new --version; then mv .baoctl-new baoctl; else rm .baoctl-new; fi";
 
-/// A machine, as `ssh` names it.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Machine(pub String);
+/// This program, as each machine gets it.
+pub(super) struct OwnProgram {
+    bytes: Vec<u8>,
+    sha256: String,
+}
+
+impl OwnProgram {
+    pub fn read() -> Result<Self> {
+        let bytes = std::env::current_exe().and_then(std::fs::read)?;
+        let sha256 = hex::encode(Sha256::digest(&bytes));
+        Ok(Self { bytes, sha256 })
+    }
+}
+
+/// A machine, and the operator's command for the lines that it prints.
+pub(super) struct Machine(RemoteCaller);
 
 impl Machine {
+    pub fn new(name: &str, caller: &RemoteCaller) -> Self {
+        Self(RemoteCaller {
+            machine: name.to_owned(),
+            ..caller.clone()
+        })
+    }
+
+    /// Returns the name that `ssh` knows.
+    pub fn name(&self) -> &str {
+        &self.0.machine
+    }
+
     /// Runs `baoctl` at this terminal.
-    pub fn baoctl(&self, words: &[String], keys: Option<&Keys>) -> Outcome {
+    pub fn baoctl(&self, words: &[String], keys: Option<&Keys>) -> Result<Exit> {
         let mut command = self.ssh(can_ask(), &self.script(words, keys)?);
         if !can_ask() {
             command.stdin(Stdio::null());
@@ -41,13 +65,21 @@ impl Machine {
         let status = command.status().or_exit(Exit::Usage, &NO_SSH)?;
         match status.code() {
             Some(NOT_CONNECTED) | None => {
-                let name = &self.0;
+                let name = self.name();
                 let why = format!("{name}: the connection ended, or baoctl was killed there");
-                let next = "repeat this command    # a run continues there";
-                Err(CommandError::new(Exit::Unknown, why).hint(next).into())
+                // A rotation may end meanwhile, and the same command would start another.
+                let rotates =
+                    self.0.typed[0] == "rotate-keys" && !words.iter().any(|it| it == "--dry-run");
+                let next = if rotates {
+                    self.0.format("resume")
+                } else {
+                    self.0.repeat()
+                };
+                let next = next + "    # a run continues there";
+                Err(CommandError::new(Exit::Unknown, why).hint(next))
             }
-            Some(0) => Ok(()),
-            Some(code) => Err(Stop::Exited(exit_of(code))),
+            Some(0) => Ok(Exit::Done),
+            Some(code) => Ok(exit_of(code)),
         }
     }
 
@@ -56,7 +88,7 @@ impl Machine {
         let output = self.run(&self.script(words, keys)?, b"")?;
         match output.status.code() {
             Some(code) if ![0, NOT_CONNECTED].contains(&code) => {
-                let why = format!("{}: `baoctl {}` failed there", self.0, words[0]);
+                let why = format!("{}: `baoctl {}` failed there", self.name(), words[0]);
                 Err(CommandError::new(exit_of(code), why))
             }
             _ => self.check(&output, "cannot connect"),
@@ -66,7 +98,11 @@ impl Machine {
     /// Returns the script that runs `baoctl`, and brings the keys to the machine.
     fn script(&self, words: &[String], keys: Option<&Keys>) -> Result<String> {
         let words: Vec<String> = words.iter().map(|word| quote(word)).collect();
-        let command = format!("{PATH} exec baoctl {}", words.join(" "));
+        let caller = quote(&serde_json::to_string(&self.0)?);
+        let command = format!(
+            "export {CALLER}={caller}; {PATH} exec baoctl {}",
+            words.join(" ")
+        );
         let Some(keys) = keys else {
             return Ok(command);
         };
@@ -78,28 +114,33 @@ impl Machine {
 
     /// Copies this program to the machine, unless it has the same bytes.
     ///
-    /// Where this program does not run, a build of the same commit will do.
-    pub fn install(&self) -> Result<()> {
+    /// Where this program does not run, a build of the same commit will do. Returns false without a connection.
+    pub fn install(&self, program: &OwnProgram) -> Result<bool> {
         let found = self.run(&format!("{PATH}; {DESCRIBE}"), b"")?;
+        if found.status.code() == Some(NOT_CONNECTED) {
+            return Ok(false);
+        }
         let found = self.check(&found, "cannot run commands as root there")?;
-        let program = std::env::current_exe().and_then(std::fs::read)?;
-        if found.contains(&hex::encode(Sha256::digest(&program))) {
-            return Ok(());
+        if found.contains(&program.sha256) {
+            return Ok(true);
         }
         let system = found.lines().next().unwrap_or_default().to_lowercase();
         let (os, arch) = (std::env::consts::OS, std::env::consts::ARCH);
         let why = if system == format!("{os} {arch}") {
-            let copied = self.run(INSTALL, &program)?;
+            let copied = self.run(INSTALL, &program.bytes)?;
             let version = self.check(&copied, "cannot copy baoctl to /usr/local/bin there")?;
             if !version.is_empty() {
-                return Ok(());
+                return Ok(true);
             }
-            format!("this baoctl does not start on {}", self.0)
+            format!("this baoctl does not start on {}", self.name())
         } else {
-            format!("{} is {system}, and this baoctl is for {os} {arch}", self.0)
+            format!(
+                "{} is {system}, and this baoctl is for {os} {arch}",
+                self.name()
+            )
         };
         if found.lines().any(|it| it == format!("baoctl {VERSION}")) {
-            return Ok(());
+            return Ok(true);
         }
         let next = format!("install baoctl {VERSION} there, then repeat this command");
         Exit::Usage.refuse(why, next)
@@ -123,21 +164,27 @@ impl Machine {
         let mut command = Command::new("ssh");
         command.args(at_terminal.then_some("-t"));
         let command_line = format!("sh -c {}", quote(&script));
-        command.args(["--", &self.0, &command_line]);
+        // A machine that is off may send no refusal.
+        command.args(["-oConnectTimeout=30", "--", self.name(), &command_line]);
         command
+    }
+
+    pub fn describe_no_connection(&self) -> CommandError {
+        let next = format!("ssh {} true    # must work", quote(self.name()));
+        CommandError::new(Exit::Failed, format!("{}: cannot connect", self.name())).hint(next)
     }
 
     fn check(&self, output: &Output, why: &str) -> Result<String> {
         let why = match output.status.code() {
             Some(0) => return Ok(String::from_utf8_lossy(&output.stdout).into_owned()),
-            Some(NOT_CONNECTED) | None => "cannot connect",
+            Some(NOT_CONNECTED) | None => return Err(self.describe_no_connection()),
             Some(_) => why,
         };
         let next = format!(
             "ssh {} sudo -n true    # must work: log in as root, or as a user whose sudo asks for no password",
-            quote(&self.0)
+            quote(self.name())
         );
-        Exit::Failed.refuse(format!("{}: {why}", self.0), next)
+        Exit::Failed.refuse(format!("{}: {why}", self.name()), next)
     }
 }
 

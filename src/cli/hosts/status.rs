@@ -6,7 +6,7 @@ use crate::cli::command::ON_RAFT;
 use crate::model::{ClusterAddress, StorageKind};
 
 /// The output of `baoctl status --json`.
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Status {
     pub run: Option<Run>,
@@ -17,15 +17,16 @@ pub(super) struct Status {
     pub cluster_address_error: Option<String>,
 }
 
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 #[expect(clippy::struct_excessive_bools, reason = "the fields of the JSON")]
 pub(super) struct Run {
     #[serde(rename = "run")]
     pub id: String,
-    pub runbook: String,
+    /// The command that starts such a run, as the actions of its runbook show.
+    pub command: String,
     pub arguments: super::flags::RunArguments,
-    running: bool,
+    pub running: bool,
     pub finished: bool,
     pub rolling_back: bool,
     /// True if it has changes that must be finished or undone.
@@ -34,14 +35,14 @@ pub(super) struct Run {
     pub diagnosis: Option<crate::context::Diagnosis>,
 }
 
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 struct Member {
     seal_status: Option<Storage>,
     role: String,
 }
 
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 struct Storage {
     storage_type: String,
@@ -61,9 +62,14 @@ pub(super) enum Next {
 }
 
 impl Run {
+    /// Sorts an unfinished change last, and the others by their start, which begins their id.
+    pub fn rank(&self) -> (bool, String) {
+        (self.has_changes, self.id.clone())
+    }
+
     /// True if it changes a cluster on Raft as it is.
     pub fn is_on_raft(&self) -> bool {
-        ON_RAFT.contains(&&*self.runbook)
+        ON_RAFT.contains(&&*self.command)
     }
 }
 
@@ -72,6 +78,11 @@ impl Status {
     pub fn run_in_force(&self) -> Option<&Run> {
         let run = self.run.as_ref();
         run.filter(|it| !(it.finished && it.rolling_back))
+    }
+
+    /// Returns the run, if it has changes that must be finished or undone.
+    pub fn run_with_changes(&self) -> Option<&Run> {
+        self.run.as_ref().filter(|it| it.has_changes)
     }
 
     /// True if the server leads.

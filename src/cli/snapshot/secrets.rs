@@ -152,7 +152,7 @@ impl<'a> SecretPath<'a> {
     fn report_unversioned(&self, flag: &str) -> CommandError {
         let mount = self.mount_path;
         let why = format!("{mount} is a KV mount of version 1, which keeps no versions");
-        CommandError::new(Exit::Usage, why).hint(format!("baoctl snapshot get without {flag}"))
+        CommandError::new(Exit::Usage, why).hint(format!("the same command without {flag}"))
     }
 }
 

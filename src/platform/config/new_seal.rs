@@ -201,7 +201,7 @@ mod tests {
             NewSeal::parse("\u{feff}seal \"transit\" {\r\n  token = \"env://T\"\r}\r\n").unwrap();
         ServerChange {
             seal: Some((seal, stage)),
-            version: None,
+            ..ServerChange::default()
         }
     }
 
@@ -238,7 +238,7 @@ mod tests {
     fn raw_endpoint_is_open_only_while_the_data_migrates_to_shares() {
         let to_shares = |stage| ServerChange {
             seal: Some((NewSeal::shamir(), stage)),
-            version: None,
+            ..ServerChange::default()
         };
         let closed = JSON.replacen('{', r#"{"raw_storage_endpoint": false, "#, 1);
         for before in [HCL, JSON, &closed] {

@@ -43,8 +43,14 @@ impl<T: Machine> Servers for T {
     fn unseal_hint(&self, member: &str) -> Result<String> {
         let (program, api) = (self.program(), self.address_of(member)?);
         let program = program.display();
+        // The address is one of this machine, and the certificate of the packages has no name.
+        let trust = if api.starts_with("https:") {
+            " -tls-skip-verify"
+        } else {
+            ""
+        };
         Ok(format!(
-            "`{program} operator unseal -address={api}` unseals it"
+            "`{program} operator unseal -address={api}{trust}` unseals it"
         ))
     }
 

@@ -195,7 +195,7 @@ fn file_storage_and_an_unhealthy_cluster_are_refused() {
     let source = TestTarget::with_source(&["--entries=20"]);
     run(&source, &["upgrade", "--to=2.7.2"])
         .expect_code(5)
-        .expect_words(&["baoctl migrate-raft"]);
+        .expect_words(&["next: baoctl migrate-raft"]);
     let target = cluster("3");
     let (member, out) = (
         follower(&target),

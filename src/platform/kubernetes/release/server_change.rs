@@ -161,7 +161,7 @@ pub(crate) fn change_values(
             values.extend(parts.map(|(path, it)| (path, json!(it))));
         }
         (None, version) => {
-            values.extend(version.map(|it| (IMAGE_TAG, json!(tag_of_version(image, it)))))
+            values.extend(version.map(|it| (IMAGE_TAG, json!(tag_of_version(image, it)))));
         }
     }
     let Some((seal, _)) = &change.seal else {

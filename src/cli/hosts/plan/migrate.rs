@@ -1,0 +1,279 @@
+//! The migration, its checks and its rollback: the first machine has the data, the others join it.
+
+use super::{
+    CallKind, DRY_RUN, Decision, Flow, HostsRequest, MachineState, Next, Planner, Run, Verb,
+    require_success,
+};
+use crate::cli::hosts::flags::OF_FIRST;
+use crate::operation::RunKind;
+use crate::platform::standbys::CONSISTENT_READS;
+use crate::session::{CommandError, Exit};
+
+/// The flags that say what becomes of the writes of clients.
+const OF_WRITES: [&str; 3] = ["lose-writes", "export", "keep-writes"];
+const FIRST: usize = 0;
+const MIGRATE: &str = RunKind::Migrate.command();
+const JOIN: &str = RunKind::Join.command();
+
+/// Lists the flags of a migration that are not for this machine.
+pub(super) const fn list_withheld(at: usize) -> &'static [&'static str] {
+    if at == FIRST { &[] } else { &OF_FIRST }
+}
+
+/// True if `--consistent-reads` is still open. It is offered once for all machines.
+pub(in crate::cli::hosts) fn may_offer_reads(
+    request: &HostsRequest<'_>,
+    states: &[MachineState],
+) -> bool {
+    let [MachineState::Answers(first), _, ..] = states else {
+        return false;
+    };
+    request.verb == Verb::Migrate
+        && states
+            .iter()
+            .all(|it| matches!(it, MachineState::Answers(_)))
+        && first.next() == Next::Start
+        && first.consistent_reads != Some(true)
+        && !request
+            .flags
+            .has(&[CONSISTENT_READS, "yes", "json", "dry-run"])
+}
+
+impl Planner<'_> {
+    fn list_others(&self) -> std::ops::Range<usize> {
+        1..self.request.machines.len()
+    }
+
+    /// Checks the first server and each one that has joined, and from the others whether they can join.
+    pub(super) fn check(&mut self) -> Flow {
+        let members = self
+            .list_all()?
+            .into_iter()
+            .filter(|(at, it)| *at == FIRST || it.next() != Next::Start);
+        let exit = self.read_each(&members.map(|it| it.0).collect::<Vec<_>>())?;
+        if let Some(error) = self.describe_absent() {
+            return Err(CommandError {
+                exit: Exit::Preflight,
+                ..error
+            }
+            .into());
+        }
+        if exit != Exit::Done && self.status(FIRST)?.next() != Next::Start {
+            let next = format!(
+                "next, if a member does not serve: `{}`",
+                self.format("repair")
+            );
+            return Err(Decision::End(exit, vec![next]));
+        }
+        require_success(exit)?;
+        self.try_joins()
+    }
+
+    /// Makes the dry run of each machine that has not started to join.
+    fn try_joins(&mut self) -> Flow {
+        for at in self.list_others() {
+            if self.status(at)?.next() == Next::Start {
+                let mut join = self.plan_join()?;
+                join.extend((!self.request.is_dry_run()).then(|| DRY_RUN.to_owned()));
+                self.run(at, &join, &OF_FIRST)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the command that lets a server join the first one, with the same reads.
+    fn plan_join(&self) -> Flow<Vec<String>> {
+        let (first, mut words, mut member) = (self.status(FIRST)?, vec![JOIN.to_owned()], FIRST);
+        if first.consistent_reads == Some(true) {
+            // Only the leader gives the snapshot that a new member is compared with.
+            let leader = self
+                .list_all()?
+                .into_iter()
+                .find(|(_, it)| it.leads() && it.cluster_id() == first.cluster_id());
+            member = leader.map_or(FIRST, |it| it.0);
+            if !self.request.flags.has(&[CONSISTENT_READS]) {
+                words.push(format!("--{CONSISTENT_READS}"));
+            }
+        }
+        Ok([words, self.list_address(member)?].concat())
+    }
+
+    /// Refuses a machine that cannot become a member.
+    fn check_others(&self) -> Flow {
+        let first = self.status(FIRST)?;
+        for at in self.list_others() {
+            self.check_is_free(at, MIGRATE)?;
+            let status = self.status(at)?;
+            if status.next() == Next::Nothing && status.cluster_id() != first.cluster_id() {
+                let (one, other) = (self.name(FIRST), self.name(at));
+                let why = format!(
+                    "the servers of {one} and {other} are not in one cluster, or one of them is sealed"
+                );
+                return self.refuse(&why, "status");
+            }
+        }
+        Ok(())
+    }
+
+    /// Refuses flags that come too late for a first server on Raft.
+    fn check_flags_of_joins(&self) -> Flow {
+        let name = self.name(FIRST);
+        if self.request.flags.has(&[CONSISTENT_READS])
+            && self.status(FIRST)?.consistent_reads != Some(true)
+        {
+            let why = format!(
+                "{name} is on Raft already: set `disable_standby_reads` there first, and restart its server"
+            );
+            return Ok(Exit::Preflight.refuse(why, "baoctl docs consistent-reads")?);
+        }
+        if self
+            .list_all()?
+            .iter()
+            .all(|it| it.1.next() == Next::Nothing)
+        {
+            return Ok(());
+        }
+        self.refuse_flags(
+            &["from", "until"],
+            &format!("is for the migration of {name}, which is on Raft already"),
+        )
+    }
+
+    /// Migrates the first server, then lets the others join. Does only what is missing.
+    pub(super) fn migrate(&mut self) -> Flow {
+        self.is_about_migration = true;
+        self.check_is_free(FIRST, MIGRATE)?;
+        let (before, resumes) = (
+            self.status(FIRST)?.next(),
+            self.request.verb == Verb::Resume,
+        );
+        if before == Next::Start && resumes {
+            return self.refuse(
+                &format!("{} has no run to resume", self.name(FIRST)),
+                MIGRATE,
+            );
+        }
+        if before == Next::Nothing {
+            self.check_flags_of_joins()?;
+            // If it is given, the first server has it.
+            self.sent.push(format!("--{CONSISTENT_READS}"));
+        }
+        // What keeps a machine from joining must be known before any change, but delays no outage.
+        if !resumes && matches!(before, Next::Start | Next::Nothing) {
+            self.check_others()?;
+            self.try_joins()?;
+        }
+        self.advance(FIRST)?;
+        // `--until` may have ended it.
+        if self.request.is_dry_run()
+            || self.list_others().is_empty()
+            || self.status(FIRST)?.next() != Next::Nothing
+        {
+            return Ok(());
+        }
+        self.check_others()?;
+        self.list_others().try_for_each(|at| self.advance(at))?;
+        self.notes.push(format!(
+            "the servers of {} are one cluster",
+            self.request.machines.join(", ")
+        ));
+        Ok(())
+    }
+
+    /// Starts or continues the run of a machine.
+    fn advance(&mut self, at: usize) -> Flow {
+        let except = list_withheld(at);
+        self.await_run(at, except)?;
+        let status = self.status(at)?;
+        match status.next() {
+            Next::Nothing => return Ok(()),
+            Next::Start => {}
+            _ => match self.check_run_takes_flags(at, "resume", except) {
+                Ok(()) => return self.run(at, &["resume".to_owned()], except),
+                // A run without changes has nothing to keep.
+                Err(_) if status.run_with_changes().is_none() => {}
+                refused => return refused,
+            },
+        }
+        let start = if at == FIRST {
+            vec![MIGRATE.to_owned()]
+        } else {
+            self.plan_join()?
+        };
+        self.run(at, &start, except)
+    }
+
+    /// Returns the machine whose unfinished join a rollback means. A flag about the writes means the migration.
+    pub(super) fn find_join_to_undo(&self) -> Flow<Option<usize>> {
+        let Some((at, run)) = self.find_newest_run()?.filter(|it| it.1.command == JOIN) else {
+            return Ok(None);
+        };
+        if !run.finished && !self.request.flags.has(&OF_WRITES) {
+            return Ok(Some(at));
+        }
+        if self
+            .list_all()?
+            .iter()
+            .any(|it| it.1.run.as_ref().is_some_and(Run::is_on_raft))
+        {
+            let why = format!(
+                "the newest run is the join of {}: name the run to roll back",
+                self.name(at)
+            );
+            return self.refuse(&why, "history");
+        }
+        Ok(None)
+    }
+
+    pub(super) fn undo_join(&mut self, at: usize) -> Flow {
+        self.run(at, &["rollback".to_owned()], &[])?;
+        let all = self.format(&format!("rollback {MIGRATE}"));
+        self.notes.push(format!(
+            "that is only the join of {}; `{all}` undoes the whole migration",
+            self.name(at)
+        ));
+        Ok(())
+    }
+
+    /// Removes the others from the cluster, the last one first, then rolls the first server back.
+    pub(super) fn roll_back_migration(&mut self) -> Flow {
+        // The others must stay if the first server cannot return.
+        self.try_rollback(FIRST)?;
+        let accepts = self.request.flags.has(&OF_WRITES) || self.request.is_dry_run();
+        if self.status(FIRST)?.next() == Next::Nothing && !accepts {
+            let why = "clients may have written to the new cluster, and the old server lacks that";
+            let again = self.request.to_caller().repeat();
+            let flags = [
+                "--keep-writes",
+                "--export FILE    # a file on the first machine",
+                "--lose-writes",
+            ];
+            return Err(CommandError::new(Exit::Preflight, why)
+                .hints(flags.map(|it| format!("{again} {it}")))
+                .into());
+        }
+        let mut joined = Vec::new();
+        for at in self.list_others().rev() {
+            if self
+                .status(at)?
+                .run_in_force()
+                .is_some_and(|it| it.command == JOIN)
+            {
+                if self.request.run.is_some() {
+                    self.try_rollback(at)?;
+                }
+                joined.push(at);
+            }
+        }
+        let mut all = joined.into_iter().chain([FIRST]);
+        all.try_for_each(|at| self.run(at, &["rollback".to_owned()], list_withheld(at)))
+    }
+
+    /// Fails unless a machine accepts the dry run of the rollback.
+    fn try_rollback(&mut self, at: usize) -> Flow {
+        // Only a leader exports, and the first server may not lead until the others have left.
+        let except = [list_withheld(at), &["dry-run", "export", "json"]].concat();
+        let start = ["rollback", DRY_RUN].map(str::to_owned);
+        require_success(self.call(at, CallKind::Probe, &start, &except)?)
+    }
+}
