@@ -69,7 +69,8 @@ pub(super) fn format_brief_summary(
         }
         match rows.iter().rposition(|it| it.is_routine) {
             Some(index) => drop(rows.remove(index)),
-            None if advice.pop().is_some() => {}
+            // The upgrade comes last, and is what most have migrated for.
+            None if !advice.is_empty() => advice = advice.split_off(1),
             None => return lines,
         }
     }
