@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use baoctl::model::Impact;
-use baoctl::runbook::{EMBEDDED, Loaded, schema};
+use baoctl::runbook::{Loaded, schema};
 
 fn path(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -47,7 +47,10 @@ fn documentation_lists_every_action_with_its_parameters() {
 
 #[test]
 fn documentation_states_the_impact_of_each_action() {
-    let books = EMBEDDED.map(|(name, _)| Loaded::named(name).unwrap());
+    let files = std::fs::read_dir(path("../runbooks")).unwrap();
+    let books: Vec<_> = files
+        .map(|it| Loaded::file(&it.unwrap().path()).unwrap())
+        .collect();
     let impacts: BTreeMap<&str, Impact> = books
         .iter()
         .flat_map(|book| &book.runbook.steps)

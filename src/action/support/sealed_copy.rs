@@ -88,7 +88,7 @@ pub async fn make_sealed_copy(
         archive_again(ctx, SourceState::Sealed).await
     };
     // Clients wait. The copy of another storage runs a program on it, which needs the lock in place.
-    let (own_lock, manifest) = if ctx.source_storage()? == StorageKind::File.name() {
+    let (migration_lock, manifest) = if ctx.source_storage()? == StorageKind::File.name() {
         let (lock, manifest) = tokio::join!(require_lock(ctx), copy);
         (lock?, manifest?)
     } else {
@@ -99,7 +99,7 @@ pub async fn make_sealed_copy(
 
     let filter = ctx.fact::<Source>()?.entry_filter();
     let mut options = convert_options(ctx, SourceState::Sealed);
-    options.data.migration_lock = own_lock;
+    options.data.migration_lock = migration_lock;
     let (conversion, manifest_digest) = blocking(move || -> Result<_> {
         let digest = manifest.save(&files.manifest)?;
         let data = DataSource::Tar(Box::new(open_run_file(&files.archive)?));

@@ -373,7 +373,7 @@ fn command_without_a_name_leaves_earlier_runs_alone() {
         ),
         (
             "rollback",
-            "migrate-seal:tried migrate-seal:done migrate-seal:done",
+            "upgrade:tried upgrade:earlier upgrade:earlier",
             "a rollback 0",
         ),
         (
