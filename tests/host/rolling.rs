@@ -225,7 +225,7 @@ fn change_seal_and_version(all: &Machines) {
     for host in &all.machines {
         install(host, NEWER_BAO);
     }
-    // Names of its own, and a run that continues there after its `ssh` has ended.
+    // Names of its own, and a command that is killed in the second round.
     for host in &all.machines {
         host.shell(
             "baoctl runbook show upgrade | sed 's/^name: /&own-/; s/- id: /&own-/' >/etc/own.yaml",
@@ -236,10 +236,7 @@ fn change_seal_and_version(all: &Machines) {
     let first: Vec<&str> = first.iter().map(String::as_str).collect();
     let events = crate::machine::run_until(&first, Some("own-followers"), &[]);
     assert_eq!(events.last().unwrap()["step"], "own-followers");
-    println!(
-        "waited for a run: {}",
-        assert_ends(&all.command(&upgrade), 0, &[]).contains("baoctl attach")
-    );
+    all.baoctl(&upgrade);
     for host in &all.machines {
         assert_status(host, "version", "2.7.2");
     }
