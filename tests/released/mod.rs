@@ -86,7 +86,10 @@ pub fn unpack(name: &str, state: &str, to: &Path) {
     for file in runs.flat_map(|it| fs::read_dir(it).unwrap()) {
         let file = file.unwrap().path();
         let name = file.file_name().unwrap().to_str().unwrap();
-        if name.starts_with("journal") && file.extension().is_some_and(|it| it == "jsonl") {
+        if let Ok(target) = fs::read_link(&file) {
+            fs::remove_file(&file).unwrap();
+            std::os::unix::fs::symlink(relocate(target.to_str().unwrap()), &file).unwrap();
+        } else if name.starts_with("journal") && file.extension().is_some_and(|it| it == "jsonl") {
             let text = relocate(&fs::read_to_string(&file).unwrap());
             fs::write(file, renew_checksums(&text.replace(&digests.0, &digests.1))).unwrap();
         }
