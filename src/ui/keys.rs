@@ -40,6 +40,8 @@ impl Keys {
     ///
     /// Ctrl-C interrupts. Ctrl-D on an empty line, Escape and a terminal that is gone decline.
     pub(super) fn read_line(&self, label: &str, out: &Sink) -> Result<String, Answer> {
+        // Before the label appears: a Ctrl-C that follows it at once must be a key, and no signal.
+        read_single_keys();
         out.write(label);
         let mut line = String::new();
         let end = loop {

@@ -10,7 +10,7 @@ use secrecy::{ExposeSecret, SecretString};
 use tokio_util::sync::CancellationToken;
 use zeroize::Zeroizing;
 
-use super::keys::Keys;
+use super::keys::{Keys, read_single_keys};
 use super::line::{Line, Text, write_lines};
 use super::print::stderr_width;
 use super::screen::Screen;
@@ -148,12 +148,17 @@ impl Prompt {
     /// Offers choices by a key each. Ctrl-C is the first one, any other key is none.
     pub async fn choose(&self, title: &str, choices: &[(char, String)]) -> Option<char> {
         let _paused = self.screen.as_ref().map(Screen::pause);
-        self.show_choices(title, choices);
-        let known: Vec<char> = choices.iter().map(|(key, _)| *key).collect();
-        let pressed = self.at_terminal(move |_, keys| match keys.next() {
-            Some(Key::CtrlC) => known.first().copied(),
-            Some(Key::Char(key)) => known.contains(&key).then_some(key),
-            _ => None,
+        let (title, choices) = (title.to_owned(), choices.to_vec());
+        let pressed = self.at_terminal(move |prompt, keys| {
+            // Before the choices appear, as for a line.
+            read_single_keys();
+            prompt.show_choices(&title, &choices);
+            let mut known = choices.iter().map(|(key, _)| *key);
+            match keys.next() {
+                Some(Key::CtrlC) => known.next(),
+                Some(Key::Char(key)) => known.find(|it| *it == key),
+                _ => None,
+            }
         });
         pressed.await.flatten()
     }

@@ -14,7 +14,7 @@ use baoctl::model::{
     ActionStatus, CheckStatus, Failure, Finding, Impact, Mode, ParityCounts, StepStatus, Target,
     Unit,
 };
-use baoctl::ui::{Output, system_clock};
+use baoctl::ui::{Output, Prompt, Sink, Theme, system_clock};
 
 /// Plays a scene and exits.
 pub fn play(scene: &str) -> ! {
@@ -33,6 +33,12 @@ pub fn play(scene: &str) -> ! {
             "watch" => watch().await,
             "ask" => println!("answer: {:?}", output.prompt().ask(&outage()).await),
             "yes-no" => println!("answer: {:?}", output.prompt().ask(&yes_no()).await),
+            "eager" => {
+                let prompt = Prompt::new().with_output(Sink::new(EagerTypist), Theme::detect(false));
+                println!("answer: {:?}", prompt.ask(&outage()).await);
+                let choices = [('s', "stop".to_owned())];
+                println!("choice: {:?}", prompt.choose("Which?", &choices).await);
+            }
             "secret" => {
                 use secrecy::ExposeSecret;
                 let secret = output.prompt().secret("Unseal share 1 of 3").await.unwrap();
@@ -44,6 +50,24 @@ pub fn play(scene: &str) -> ! {
     });
     println!("THE END");
     std::process::exit(0);
+}
+
+/// Returns from the write of a question only when a key has come, as on a very busy machine.
+struct EagerTypist;
+
+impl Write for EagerTypist {
+    fn write(&mut self, text: &[u8]) -> std::io::Result<usize> {
+        use rustix::event::{PollFd, PollFlags, poll};
+        std::io::stderr().write_all(text)?;
+        if text.ends_with(b"to confirm: ") || text.ends_with(b"stop\n") {
+            poll(&mut [PollFd::new(&std::io::stdin(), PollFlags::IN)], None)?;
+        }
+        Ok(text.len())
+    }
+
+    fn flush(&mut self) -> std::io::Result<()> {
+        Ok(())
+    }
 }
 
 async fn pause(millis: u64) {

@@ -303,6 +303,20 @@ fn ctrl_c_interrupts_and_ctrl_d_or_escape_declines_a_question() {
 }
 
 #[test]
+fn ctrl_c_is_an_answer_as_soon_as_its_question_shows() {
+    let mut session = Session::start("eager", 80, &[]);
+    for (question, answer) in [
+        ("to confirm:", "answer: Interrupted"),
+        ("s  stop", "choice: Some('s')"),
+    ] {
+        session.expect(question);
+        session.type_in("\u{3}");
+        session.expect(answer);
+    }
+    session.end();
+}
+
+#[test]
 fn closed_view_says_that_the_run_continues_and_shows_no_failure() {
     let mut session = Session::start("watch", 100, &[]);
     session.expect("Switch the release");
