@@ -143,8 +143,13 @@ test-tools: nextest bao kustomize helm postgresql etcd moto encryption sops
 
 ## The core of what runs on a real Kubernetes cluster, and on hosts. Starts the cluster of tests/cluster, unless BAOCTL_E2E_KUBECONFIG
 ## names another. One case alone: `make e2e-full ARGS=migrate_raft_with_path_probe`. SKIP leaves cases out.
+## DRAW=1 adds a long case on the cluster, which the commit chooses.
 e2e: e2e-tools
-	$(RUN_E2E) $(if $(BAOCTL_E2E_FULL),,-E 'not $(LONG)') $(ARGS) -- $(SKIP:%=--skip %)
+	$(RUN_E2E) $(if $(BAOCTL_E2E_FULL),,-E 'not $(LONG)$(if $(DRAW), | test(=$(DRAWN_CASE)))') $(ARGS) -- $(SKIP:%=--skip %)
+
+# These run beside the core, and build no controllers.
+SHARED_CASES = $(shell sed -n '/const SHARED/,/^];/s/.*::\(full_.*\),/\1/p' tests/e2e/cases.rs)
+DRAWN_CASE = $(word $(shell echo $$(($(BAOCTL_CRASH_OFFSET) % $(words $(SHARED_CASES)) + 1))),$(SHARED_CASES))
 
 ## Every case.
 e2e-full:

@@ -34,7 +34,8 @@ pub fn play(scene: &str) -> ! {
             "ask" => println!("answer: {:?}", output.prompt().ask(&outage()).await),
             "yes-no" => println!("answer: {:?}", output.prompt().ask(&yes_no()).await),
             "eager" => {
-                let prompt = Prompt::new().with_output(Sink::new(EagerTypist), Theme::detect(false));
+                let prompt =
+                    Prompt::new().with_output(Sink::new(EagerTypist), Theme::detect(false));
                 println!("answer: {:?}", prompt.ask(&outage()).await);
                 let choices = [('s', "stop".to_owned())];
                 println!("choice: {:?}", prompt.choose("Which?", &choices).await);
