@@ -1,11 +1,15 @@
 - alert: OpenBaoMemberSealed
   # A member keeps its last value without `cluster` beside the current one with it.
+  # On 2.6 the gauge of a sealed member expires after `prometheus_retention_time`.
   expr: >-
     max by (namespace, pod) (
     {__name__=~".+_core_unsealed", MEMBERS, cluster!=""}
     or on (pod) {__name__=~".+_core_unsealed", MEMBERS}
     ) == 0
     or max by (namespace, pod) (up{MEMBERS}) == 0
+    or max by (namespace, pod) (
+    up{MEMBERS} unless on (pod) {__name__=~".+_core_unsealed", MEMBERS}
+    )
   for: 5m
   labels:
     severity: warning
