@@ -15,7 +15,7 @@ pub enum StorageError {
     #[error(transparent)]
     File(#[from] FileError),
     /// A file of the data directory has an invalid name or content.
-    #[error("{path}: {problem}")]
+    #[error("{path}: {problem}{}", advise_on_damage(path, problem))]
     DataFile {
         /// Path relative to the data directory.
         path: String,
@@ -135,6 +135,33 @@ pub enum DataFileProblem {
     NoCopy(String),
 }
 
+/// Says what is lost without a damaged file, and how to continue. Other problems name their own cure.
+fn advise_on_damage(path: &str, problem: &DataFileProblem) -> String {
+    if !matches!(problem, DataFileProblem::NotAnEntry { .. }) {
+        return String::new();
+    }
+    // A child namespace has the same directories below its own.
+    let own = path
+        .strip_prefix("namespaces/")
+        .and_then(|it| it.split_once('/'));
+    let parts: Vec<&str> = own.map_or(path, |it| it.1).split('/').collect();
+    let loss = match parts[..] {
+        ["sys", "expire", ..] => {
+            "one lease is lost, and OpenBao will not revoke its token or secret"
+        }
+        ["sys", "token", "id" | "accessor" | "parent", ..] => {
+            "one token is lost, or its place in an index"
+        }
+        ["sys", "policy", ..] => "that policy is lost",
+        ["logical", ..] => "one entry of a secrets engine is lost",
+        ["auth", ..] => "one entry of an auth method is lost",
+        _ => return ". The server may need this file: put it back from a backup".to_owned(),
+    };
+    format!(
+        ". Put it back from a backup, or move it out of the data directory with `mv` and repeat the command. Without it, {loss}"
+    )
+}
+
 impl StorageError {
     /// Returns the error that ends a read for which nothing waits any more.
     pub(crate) fn cancelled() -> Self {
@@ -154,5 +181,30 @@ impl StorageError {
     pub(crate) fn data_file(path: impl Into<String>, problem: DataFileProblem) -> Self {
         let path = path.into();
         Self::DataFile { path, problem }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn damaged_file_is_named_with_its_loss_unless_the_server_needs_it() {
+        for (path, words) in [
+            ("sys/expire/id/auth/_h1", "Without it, one lease is lost"),
+            (
+                "namespaces/4f/logical/9a/_db",
+                "one entry of a secrets engine",
+            ),
+            ("core/_keyring", "may need this file"),
+        ] {
+            let problem = DataFileProblem::NotAnEntry {
+                offset: 0,
+                reason: "no JSON".to_owned(),
+            };
+            let text = StorageError::data_file(path, problem).to_string();
+            assert!(text.starts_with(path) && text.contains(words), "{text}");
+            assert_eq!(text.contains("`mv`"), !path.starts_with("core/"), "{text}");
+        }
     }
 }
