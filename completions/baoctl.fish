@@ -766,6 +766,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -s v -l verbose -
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l certificate -d 'Certificate of that leader (PEM), if no known authority signed it' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l gone -d 'Confirm that these members never return with their data, and give up what only they have' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l from-backup -d 'Continue from this snapshot, if the quorum is lost and each store is older' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l platform -d 'Platform of the server' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
@@ -795,6 +796,9 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l keys-file -d 'F
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l lose-writes -d 'Continue from the best store, although a backup or another storage has newer writes'
+complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l lose-entries -d 'Continue from the best store without its damaged entries'
+complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l only-unseal -d 'Unseal this machine\'s server, and start no run'
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended)'
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l dry-run -d 'Print each call and change nothing'

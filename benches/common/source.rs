@@ -26,17 +26,22 @@ impl Source {
         source
     }
 
-    pub fn run(&self, words: &[&str]) -> String {
+    pub fn command(&self, words: &[&str]) -> Command {
         let mut command = Command::new(super::baoctl());
         command.args(words).env("BAOCTL_BAO", &self.bao);
-        let work = self.directory.path().join("work");
-        let said = command.arg("--work-dir").arg(work).output();
-        let said = said.expect("baoctl runs");
+        command
+            .arg("--work-dir")
+            .arg(self.directory.path().join("work"));
+        command
+    }
+
+    pub fn run(&self, words: &[&str]) -> String {
+        let said = self.command(words).output().expect("baoctl runs");
         assert!(said.status.success(), "{words:?}: {said:?}");
         String::from_utf8_lossy(&said.stdout).into_owned()
     }
 
-    fn read(&self, file: &str) -> Option<Value> {
+    pub fn read(&self, file: &str) -> Option<Value> {
         let file = self.directory.path().join("work").join(file);
         serde_json::from_slice(&std::fs::read(file).ok()?).ok()
     }
@@ -50,28 +55,39 @@ impl Source {
         let keys = self.read("secrets/openbao-unseal.json").expect("the keys");
         keys["root-token"].as_str().expect("a token").to_owned()
     }
-}
 
-impl Drop for Source {
-    fn drop(&mut self) {
+    pub fn signal_members(&self, signal: &str) {
         for member in 0..3 {
             let process = self.read(&format!("nodes/openbao-{member}/process.json"));
             if let Some(id) = process.and_then(|it| it["pid"].as_u64()) {
-                let _ = Command::new("kill").arg(id.to_string()).status();
+                let _ = Command::new("kill")
+                    .args([signal, &id.to_string()])
+                    .status();
             }
         }
     }
 }
 
-/// Returns true if the write is acknowledged.
-pub fn put(address: &str, token: &str, path: &str) -> bool {
-    let mut answer = String::new();
+impl Drop for Source {
+    fn drop(&mut self) {
+        self.signal_members("-TERM");
+    }
+}
+
+/// Returns the answer to a PUT with its head; empty if there is none.
+pub fn send(address: &str, token: &str, path: &str, body: &str) -> String {
+    let (mut answer, length) = (String::new(), body.len());
     let request = format!(
-        "PUT /v1/{path} HTTP/1.0\r\nX-Vault-Token: {token}\r\nContent-Length: 7\r\n\r\n{{\"n\":1}}"
+        "PUT /v1/{path} HTTP/1.0\r\nX-Vault-Token: {token}\r\nContent-Length: {length}\r\n\r\n{body}"
     );
     let sent = TcpStream::connect(address).and_then(|mut stream| {
         stream.write_all(request.as_bytes())?;
         stream.read_to_string(&mut answer)
     });
-    sent.is_ok() && answer.starts_with("HTTP/1.0 204")
+    sent.map(|_| answer).unwrap_or_default()
+}
+
+/// Returns true if the write is acknowledged.
+pub fn put(address: &str, token: &str, path: &str) -> bool {
+    send(address, token, path, "{\"n\":1}").starts_with("HTTP/1.0 204")
 }

@@ -21,11 +21,13 @@ use super::support::key_files::WRITTEN_KEYS;
 use super::support::return_point::RETURN_POINT;
 use super::support::rolling::OUTDATED;
 use super::support::run_files::{
-    BACKUP_SNAPSHOT, JOB_SNAPSHOT, MEMBER_STORES, RETURNED_FILES, STORE_SNAPSHOT, WRITTEN_STORE,
+    BACKUP_SNAPSHOT, GIVEN_SNAPSHOT, JOB_SNAPSHOT, MEMBER_STORES, RETURNED_FILES, STORE_SNAPSHOT,
+    WRITTEN_STORE,
 };
 use super::support::voters::observe_voters;
 use crate::files::remove_file;
 use crate::model::counted;
+use crate::platform::RaftFiles;
 
 /// Checks that the new cluster serves with all voters: afterwards no rollback is possible.
 pub struct CheckNewCluster;
@@ -248,9 +250,18 @@ fn list_copies(ctx: &Context) -> Vec<PathBuf> {
 
 /// Lists the files of a run that its cleanup removes.
 pub(crate) fn list_copies_in(directory: &Path) -> Vec<PathBuf> {
-    let names = itertools::chain!(COPIES, STORES, MEMBER_STORES, OF_REQUESTS, LISTS);
-    let paths =
-        names.flat_map(|name| [directory.join(name), directory.join(format!("{name}.temp"))]);
+    let names = itertools::chain!(
+        COPIES,
+        STORES,
+        MEMBER_STORES,
+        [GIVEN_SNAPSHOT],
+        OF_REQUESTS,
+        LISTS
+    );
+    let stores = MEMBER_STORES.into_iter().chain([CLUSTER_SNAPSHOT]);
+    let raft_files = stores.flat_map(|name| RaftFiles::COPIES.map(|it| format!("{name}.{it}")));
+    let names = names.map(str::to_owned).chain(raft_files);
+    let paths = names.flat_map(|name| [directory.join(&name), directory.join(name + ".temp")]);
     paths.filter(|path| path.is_file()).collect()
 }
 

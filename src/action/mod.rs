@@ -63,6 +63,7 @@ pub mod write_migration_lock;
 mod write_repository;
 mod write_store;
 
+pub(crate) use self::repair::unseal_members;
 pub use contract::released::Action;
 pub use contract::{Evidence, Observation, Outcome};
 pub(crate) use delete_temporary_keys::DeleteRetiredKeys;

@@ -1,12 +1,17 @@
 //! The actions of `baoctl repair`. The diagnosis of the first decides what the others do.
 
 mod diagnosis;
+mod followers;
+mod given_up;
+mod leader;
 mod quorum;
 mod rejoin;
+mod small_cures;
 mod stores;
 
 use itertools::Itertools;
 
+pub(crate) use self::small_cures::unseal_members;
 use super::prelude::*;
 use super::support::release::start_dependents;
 
@@ -37,16 +42,38 @@ fn list_lost_machines(ctx: &Context, found: &Diagnosis) -> Vec<String> {
     gone
 }
 
+/// Says which data the cluster continues from, and what that lacks.
+fn describe_recovery(found: &Diagnosis, store: &MemberStore) -> Vec<String> {
+    let why = match found.rewrites_leader {
+        true => "no other member can lead",
+        false => "the quorum is lost",
+    };
+    let (damaged, newer) = (&store.details.damaged, found.describe_newer(store));
+    let mut lines = vec![format!(
+        "{why}: all members stop, and the cluster continues from {}",
+        store.name()
+    )];
+    if !found.rewrites_leader {
+        lines.push(format!(
+            "{}. Later writes may be missing, revocations too",
+            store.describe_age()
+        ));
+    }
+    lines.extend(newer.map(|it| format!("newer writes are given up: {it}")));
+    lines.extend((!damaged.is_empty()).then(|| {
+        format!(
+            "{}: the cluster continues without that",
+            describe_damage(damaged)
+        )
+    }));
+    lines
+}
+
 /// Says what the repair does, a line each; none if it has nothing to do.
 fn plan_repair(ctx: &Context) -> Result<Vec<String>> {
-    let (found, gone) = (ctx.fact::<Diagnosis>()?, ctx.list_gone());
-    let mut lines = Vec::new();
+    let (found, mut lines) = (ctx.fact::<Diagnosis>()?, Vec::new());
     if is_recovery(ctx, &found) {
-        let MemberStore { member, index, .. } = found.choose_store(&gone)?;
-        lines.extend(calls![
-            "the quorum is lost: all members stop, and the cluster continues from the store of {member}",
-            "writes after its Raft index {index} may be missing, revocations too: all that {member} had not applied",
-        ]);
+        lines = describe_recovery(&found, found.choose_store(&ctx.arguments)?);
     } else if !found.has_leader {
         let at = &ctx.cluster()?.api;
         let line = format!("this server stops until {at} leads, and then gets the data from there");
@@ -54,6 +81,10 @@ fn plan_repair(ctx: &Context) -> Result<Vec<String>> {
     }
     let broken = found.broken.keys();
     lines.extend(broken.map(|it| format!("the Raft files of {it} move aside, and it joins again")));
+    let given_up = found.given_up.iter();
+    lines.extend(
+        given_up.map(|it| format!("what only {it} has is given up; a snapshot of it is kept")),
+    );
     let leaves = |name| format!("{name} leaves the cluster, and must not start on its old data");
     lines.extend(list_lost_machines(ctx, &found).into_iter().map(leaves));
     if found.has_leader && !lines.is_empty() {
@@ -86,7 +117,9 @@ impl Action for Repair {
         let first = ctx.first()?;
         Ok(match self {
             Self::Examine => calls![
-                "each member: start if it is down, PUT sys/unseal if it is sealed, read its store"
+                "a release that was set back to its old storage: return it to Raft",
+                "each member: start if it is down, PUT sys/unseal if it is sealed, read its store",
+                "each member that hangs or gets no writes: restart",
             ],
             Self::Plan => Vec::new(),
             Self::Save => calls![
@@ -105,7 +138,7 @@ impl Action for Repair {
     fn describe_consequences(&self, ctx: &Context) -> Vec<String> {
         match self {
             Self::Examine => {
-                calls!["no member that serves is stopped, and no store is replaced"]
+                calls!["no member that serves today's data is stopped, and no store is replaced"]
             }
             Self::Save => plan_repair(ctx).unwrap_or_default(),
             Self::Rejoin => calls!["a member that was unsealed twice restarts, even if it leads"],
@@ -161,7 +194,7 @@ impl Action for Repair {
             ctx.platform.discard_scratch(&armed).await?;
             return Ok("there is no scratch node".to_owned());
         }
-        let broken = diagnosis::open_members(ctx, &ctx.list_gone(), &armed).await?;
+        let broken = small_cures::open_members(ctx, &ctx.list_gone(), &armed).await?;
         start_dependents(ctx, &armed).await?;
         Ok(match broken.keys().join(", ") {
             names if names.is_empty() => "each member is unsealed".to_owned(),

@@ -2,7 +2,7 @@
 
 use super::RollTo;
 use super::prelude::*;
-use super::support::mounts::{START_PLUGIN, ask_mounts, name_sealed_namespaces};
+use super::support::mounts::{ask_mounts, name_sealed_namespaces};
 use super::support::return_point::{read_leading_version, renew_if_outdated};
 use super::support::rolling::Pass;
 use super::support::settings::has_change;

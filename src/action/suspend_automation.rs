@@ -22,10 +22,12 @@ fn is_suspended_by_run(automation: &Automation) -> bool {
     automation.suspended == Some(SuspendedBy::Run)
 }
 
-/// True for a reconciler that has to wait for Git. A repair gives Git nothing new.
+/// True for a reconciler that has to wait for Git, and for what another run needs suspended.
+///
+/// A repair gives Git nothing new.
 fn awaits_git(ctx: &Context, automation: &Automation) -> bool {
     let is_held = |it: Diagnosis| it.held.contains(&automation.to_string());
-    automation.reconciles && ctx.find().is_none_or(is_held)
+    ctx.find().map_or(automation.reconciles, is_held)
 }
 
 #[async_trait]

@@ -211,7 +211,10 @@ impl<'a> Verification<'a> {
         if opened.has_retired_key {
             self.add_task(&RETIRED_KEY.join(". "));
         }
-        if self.opened.is_empty() && !self.fits_unseal_secret(&file).await? {
+        // The rotation that waits for this repair writes them there.
+        let waiting = self.ctx.arguments.history.waiting.as_ref();
+        let is_pending = waiting.is_some_and(|it| it.new_shares.is_some());
+        if self.opened.is_empty() && !is_pending && !self.fits_unseal_secret(&file).await? {
             self.add_task(
                 "write today's shares into the unseal Secret: those in it do not unseal a member",
             );

@@ -1,6 +1,7 @@
 //! Checks of a release that keeps its data: it serves, is healthy, and its new members are empty.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use secrecy::SecretString;
 
@@ -11,7 +12,9 @@ use super::snapshot_file::SnapshotFile;
 use super::{Findings, describe_source, reachable, release};
 use crate::bao::{Node, SealStatus};
 use crate::context::internal::{Context, Result, blocking, observe_member_health};
-use crate::context::{CLUSTER_SNAPSHOT, Configuration, Keys, Source, token};
+use crate::context::{
+    CLUSTER_SNAPSHOT, Configuration, Keys, Problem, Remedy, Source, Survey, diagnose, token,
+};
 use crate::files::remove_file;
 use crate::model::StorageKind;
 use crate::model::counted;
@@ -140,6 +143,12 @@ pub(super) async fn check_voters(
     let are_members = all == members.len() && all == replicas as usize;
     // Each machine has a run of its own.
     let is_one_of_several = restarts && ctx.platform.stops_sealed_source();
+    let survey = Survey::observe(ctx, Some(token), Duration::ZERO).await?;
+    let mut faults = diagnose(&survey, &[]).faults.into_iter();
+    // Only another leader connects to that address.
+    let has_elections = all > 1 || !restarts;
+    let misaddressed =
+        faults.find(|it| has_elections && matches!(it.problem, Problem::WrongAddress { .. }));
     let foreign = peers.iter().find(|it| !members.contains(&it.node_id));
     if let Some(foreign) = foreign.filter(|_| are_members && !restarts) {
         // The change of the release names each server after its pod. One with another id would not
@@ -150,9 +159,13 @@ pub(super) async fn check_voters(
             "baoctl cannot add members to this cluster. Raise the replicas of the release yourself, without setNodeId, and \
              unseal each new member",
         );
+    } else if let Some(fault) = misaddressed {
+        findings.remedy = Some(Remedy::Repair);
+        let hint = "no other leader would reach it: `baoctl repair` corrects the address";
+        findings.fail(id, fault.to_string(), hint);
     } else if !down.is_empty() {
-        let hint = "start and unseal it, or remove it with `bao operator raft remove-peer NAME`: \
-                    this run could end the majority";
+        findings.remedy = Some(Remedy::Repair);
+        let hint = "start and unseal it, or run `baoctl repair`: this run could end the majority";
         findings.fail(id, format!("not healthy: {}", down.join(", ")), hint);
     } else if voters != all || !(are_members || is_one_of_several) {
         let found = format!(
@@ -169,4 +182,21 @@ pub(super) async fn check_voters(
         findings.pass(id, format!("{}, all healthy", counted(voters, "voter")));
     }
     Ok(voters)
+}
+
+/// True if these shares open a snapshot of the leader.
+pub(crate) async fn are_shares_in_force(ctx: &Context, shares: &Keys) -> bool {
+    let open = async || {
+        let leader = reachable::find_leader(ctx)
+            .await?
+            .map_or_else(|| ctx.first(), Ok)?;
+        let (node, token) = (ctx.node(&leader)?, Keys::find_any(ctx).await?.token);
+        Result::Ok(
+            read_snapshot(ctx, node.as_ref(), &token)
+                .await?
+                .open(shares)
+                .is_ok(),
+        )
+    };
+    open().await.unwrap_or(false)
 }

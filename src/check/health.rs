@@ -9,20 +9,27 @@ use std::sync::Arc;
 
 use indicatif::HumanBytes;
 
+use self::members::Members;
 use super::reads::{self, ObservedReads};
 use super::{Findings, other_cluster, plan_repository};
 use crate::bao::{SealStatus, read_shares};
-use crate::context::Remedy;
-use crate::context::internal::{Context, Result, blocking};
-use crate::event::Fanout;
+use crate::context::internal::{Context, Error, Result, blocking};
+use crate::context::{
+    FOLLOW_LIMIT, Keys, MountAnswers, Namespaces, Remedy, SPARE_BYTES, START_PLUGIN, Source,
+    is_set_back,
+};
+use crate::event::{Fanout, Level};
 use crate::model::counted;
 use crate::model::{CheckStatus, Finding, StorageKind, parse_version};
 use crate::platform::SecretName;
 use crate::platform::host::check_timer;
 use crate::platform::kubernetes::KubernetesPlatform;
 
-/// A server needs room for a second copy of its store, and this much besides.
-const SPARE_BYTES: u64 = 64 << 20;
+/// The files of a server hold its data, the log of it and free pages: up to this many times the data.
+const USUAL_GROWTH: u64 = 4;
+
+const MOUNTS: &str = "server-mounts";
+const STORE: &str = "space-store";
 
 /// The purpose of a command, and the command.
 type NextStep = (&'static str, String);
@@ -35,11 +42,19 @@ pub(crate) struct HealthCheck<'a> {
     pub(crate) command: &'a dyn Fn(&str) -> String,
 }
 
-/// True if the release is on Raft, and has no data that still has to move there.
+/// The result of a health check.
+pub(crate) struct HealthReport {
+    pub(crate) findings: Vec<Finding>,
+    pub(crate) is_served: bool,
+    /// The repair of a broken cluster, or the commands that improve a healthy one.
+    pub(crate) next: Vec<NextStep>,
+}
+
+/// True if the current data is on Raft, whatever the release is configured for now.
 pub(crate) async fn has_moved(ctx: &Context) -> Result<bool> {
     let release = ctx.platform.release().await;
     if !release.is_ok_and(|it| it.storage == StorageKind::Raft) {
-        return Ok(false);
+        return is_set_back(ctx).await;
     }
     // A pod keeps the old storage until it restarts.
     let first = ctx.first()?;
@@ -47,7 +62,7 @@ pub(crate) async fn has_moved(ctx: &Context) -> Result<bool> {
         && let Ok(status) = ctx.node(&first)?.seal_status().await
         && status.storage_type != StorageKind::Raft.name()
     {
-        return Ok(false);
+        return Ok(ctx.arguments.history.is_moved);
     }
     let mut unshown = Findings::new(Arc::new(Fanout::default()));
     if other_cluster::find(ctx, &mut unshown).await?.is_none() {
@@ -60,10 +75,41 @@ pub(crate) async fn has_moved(ctx: &Context) -> Result<bool> {
 }
 
 impl HealthCheck<'_> {
-    /// Makes every check. Returns the findings, and the commands that improve a healthy cluster.
-    pub(crate) async fn run(&self) -> Result<(Vec<Finding>, Vec<NextStep>)> {
+    /// Says whether clients are served, and makes every check that this leaves possible.
+    pub(crate) async fn run(&self) -> Result<HealthReport> {
         let (ctx, mut found) = (self.ctx, Findings::new(self.ctx.observer.clone()));
-        let serving = self.check_members(&mut found).await?;
+        let keys = self.read_keys().await?;
+        let members = self.observe_members(&keys, FOLLOW_LIMIT).await?;
+        let is_served = members.situation.is_served;
+        ctx.note(
+            if is_served { Level::Info } else { Level::Warn },
+            &members.situation.verdict,
+        );
+        self.check_members(&members, &mut found).await?;
+        if let Some(platform) = self.kubernetes {
+            found.extend(platform.inspect_initializers().await);
+        }
+        let mut next = Vec::new();
+        if is_served {
+            next = self.check_served(&members, keys, &mut found).await?;
+        }
+        next.retain(|_| found.list.iter().all(|it| it.status != CheckStatus::Fail));
+        next.extend(self.suggest_repair(&members, &found));
+        Ok(HealthReport {
+            findings: found.list,
+            is_served,
+            next,
+        })
+    }
+
+    /// Checks a cluster that serves. Returns the commands that improve it.
+    async fn check_served(
+        &self,
+        members: &Members,
+        keys: Keys,
+        found: &mut Findings,
+    ) -> Result<Vec<NextStep>> {
+        let (ctx, serving) = (self.ctx, members.list_serving());
         if let Err(error) = ctx.platform.volume(&ctx.first()?).await {
             let why =
                 format!("not checked if a volume has data that has not moved to Raft: {error}");
@@ -71,31 +117,30 @@ impl HealthCheck<'_> {
             found.warn("data-left-behind", why, hint);
         }
         let Some((_, status)) = serving.first() else {
-            return Ok((found.list, Vec::new()));
+            return Ok(Vec::new());
         };
-        super::seal::check(ctx, status, &mut found).await?;
-        self.check_unsealer(status, &mut found).await;
-        let (mut voters, mut bytes) = (None, 0);
+        super::seal::check(ctx, status, found).await?;
+        self.check_unsealer(status, found).await;
+        let (mut voters, mut data) = (None, Source::default());
         let mut seen = ObservedReads::default();
-        if let Some(keys) = self.find_keys(&serving[0].0, &mut found).await? {
-            let mut spokesman = None;
+        if let Some(keys) = self.check_token(&serving[0].0, keys, found).await? {
             for (member, _) in &serving {
-                if !self.check_leadership(member, &keys, &mut found).await? {
-                    continue;
-                }
-                spokesman.get_or_insert(member);
-                let size = self
-                    .check_snapshot(member, &keys, &mut seen, &mut found)
-                    .await;
-                bytes = bytes.max(found.or_unknown("keys-snapshot", size).unwrap_or(0));
+                self.check_unseals(member, found).await;
+                let read = self.check_snapshot(member, &keys, &mut seen, found).await;
+                let read = found.or_unknown("keys-snapshot", read).flatten();
+                data = read.filter(|it| it.bytes > data.bytes).unwrap_or(data);
             }
-            if let Some(member) = spokesman {
-                let counted = self.check_voters(member, &keys, &mut found).await;
-                voters = found.or_unknown("raft-voters", counted);
-            }
+            let counted = self
+                .check_voters(members, &serving[0].0, &keys, found)
+                .await;
+            voters = found.or_unknown("raft-voters", counted);
+            let asked = self
+                .check_mounts(&serving[0].0, &keys, data.namespaces, found)
+                .await;
+            found.or_unknown(MOUNTS, asked);
         }
         if voters.unwrap_or(serving.len()) > 1 {
-            reads::check_cluster(ctx, &status.version, &seen, &mut found).await?;
+            reads::check_cluster(ctx, &status.version, &seen, found).await?;
         }
         let land = ctx
             .repository
@@ -115,17 +160,54 @@ impl HealthCheck<'_> {
         for (member, _) in &serving {
             let volume = ctx.platform.volume(member).await.map_err(Into::into);
             if let Some(volume) = found.or_unknown("space-volumes", volume) {
-                found.add(judge_space(member, volume.free_bytes, bytes));
+                found.add(judge_space(member, volume.free_bytes, data.bytes));
+            }
+            if let Some(repairs) = ctx.platform.repairs().filter(|_| data.bytes > 0) {
+                let files = repairs.measure_raft_files(member).await.map_err(Into::into);
+                let files = found.or_unknown(STORE, files);
+                found.extend(Vec::from_iter(
+                    files.map(|it| judge_files(member, it, data.bytes)),
+                ));
             }
         }
-        self.check_repository(&mut found).await?;
+        self.check_repository(found).await?;
         let mut next = self.list_improvements(status, voters);
         if found.remedy == Some(Remedy::RotateKeys) {
             let rotate = (self.command)("rotate-keys --shares N --threshold N");
             next = vec![("before any other change", rotate)];
         }
-        next.retain(|_| found.list.iter().all(|it| it.status != CheckStatus::Fail));
-        Ok((found.list, next))
+        Ok(next)
+    }
+
+    /// Asks each mount and auth method: one whose plugin is missing fails only its own clients.
+    async fn check_mounts(
+        &self,
+        member: &str,
+        keys: &Keys,
+        children: u64,
+        found: &mut Findings,
+    ) -> Result<()> {
+        let (node, token) = (self.ctx.node(member)?, &keys.token);
+        let namespaces = Namespaces::read(node.as_ref(), token, children).await?;
+        let answers = MountAnswers::ask(
+            namespaces,
+            node.as_ref(),
+            std::slice::from_ref(&node),
+            token,
+        )
+        .await?;
+        for route in answers.silent.keys() {
+            found.fail(MOUNTS, format!("{route} does not answer"), START_PLUGIN);
+        }
+        if let Some(why) = answers.unasked.first() {
+            found.or_unknown::<()>(MOUNTS, Err(Error::refused(why)));
+        } else if answers.silent.is_empty() {
+            found.pass(
+                MOUNTS,
+                format!("each of the {} answers", counted(answers.count, "mount")),
+            );
+        }
+        Ok(())
     }
 
     /// Returns a command on this target, as a hint shows it.
@@ -234,6 +316,20 @@ fn judge_space(member: &str, free: u64, data: u64) -> Finding {
     } else {
         Finding::pass(id, found)
     }
+}
+
+/// A store never shrinks, so deleted data keeps its space.
+fn judge_files(member: &str, files: u64, data: u64) -> Finding {
+    let found = format!(
+        "the Raft files of {member} take {} for {} of data",
+        HumanBytes(files),
+        HumanBytes(data)
+    );
+    if files > SPARE_BYTES + USUAL_GROWTH * data {
+        let hint = "they never shrink: `baoctl docs repair` says how to get the space back";
+        return Finding::warn(STORE, found, hint);
+    }
+    Finding::pass(STORE, found)
 }
 
 #[cfg(test)]

@@ -36,6 +36,7 @@ use std::sync::Arc;
 use serde_json::json;
 
 pub(crate) use addresses::{AddressTest, test_addresses};
+pub(crate) use cluster::are_shares_in_force;
 pub(crate) use data::TESTED_VERSION;
 pub use data::{NAMESPACE_RUNBOOK, NOT_MOVED};
 pub(crate) use health::{HealthCheck, has_moved};
@@ -102,7 +103,7 @@ impl Findings {
             .iter()
             .any(is_of_keys)
             .then_some(Remedy::OtherKeys);
-        self.remedy.or(keys).unwrap_or(Remedy::ByHand)
+        self.remedy.clone().or(keys).unwrap_or(Remedy::ByHand)
     }
 
     fn add(&mut self, finding: Finding) {

@@ -41,7 +41,7 @@ pub(super) async fn check(
     let hint = if is_on_raft {
         "the running release uses them: leave them in place"
     } else {
-        "if a server ever served from them, they hold the newest data: configure it for Raft again. Only if none did, \
+        "if a server ever served from them, they hold the newest data: `baoctl repair` configures it for Raft again. Only if none did, \
          move `vault.db` and `raft/` away: the old unseal key would start a second cluster from them"
     };
     check_raft_files(ctx, &ctx.platform.members(), "member", hint, findings).await

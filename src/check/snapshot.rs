@@ -232,7 +232,11 @@ async fn check_sealed_sums(
         }
         SealedSums::Wrong(why) => why,
         SealedSums::OfUnknownKey => {
-            let read = move || opened.find_altered_entry(&path).map(|it| (it, opened));
+            let read = move || {
+                opened
+                    .list_altered_entries(&path)
+                    .map(|it| (it.into_iter().next(), opened))
+            };
             match blocking(read).await? {
                 (Some(key), _) => format!("the entry {key} does not decrypt"),
                 (None, opened) => {

@@ -105,14 +105,14 @@ impl SnapshotFile {
 }
 
 impl OpenSnapshot {
-    /// Returns the first entry that does not decrypt under its own name.
-    pub(super) fn find_altered_entry(&self, file: &std::path::Path) -> Result<Option<String>> {
-        let mut altered = None;
+    /// Lists the entries that do not decrypt under their own name.
+    pub(super) fn list_altered_entries(&self, file: &std::path::Path) -> Result<Vec<String>> {
+        let mut altered = Vec::new();
         SnapshotReader::open(file)?.for_each(|key, value| {
             // The root key encrypts the keyring. A few entries are not encrypted, and have no term.
             let opened = self.barrier.decrypt_entry(key, value);
             if matches!(opened, Err(BarrierError::WrongShares(_))) && key != KEYRING {
-                altered.get_or_insert_with(|| key.to_owned());
+                altered.push(key.to_owned());
             }
             Ok(())
         })?;

@@ -12,7 +12,7 @@ use super::keys::KeysArgs;
 use super::target::TargetArgs;
 use crate::check::{HealthCheck, SnapshotFile};
 use crate::context::internal::{Context, blocking};
-use crate::context::{self, DataOrigin, Keys};
+use crate::context::{self, DataOrigin, Keys, KnownBackup, RunArguments};
 use crate::event::{Event, Level};
 use crate::files::{self, SNAPSHOT_TIME, file_error};
 use crate::journal::Armed;
@@ -96,15 +96,23 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
     let opened = args
         .target
         .open_with(args.dry_run, blocks_new_run, Some(replicas));
-    let (target, _) = opened.await?;
+    let (target, chain) = opened.await?;
     let directory = args.directory.as_deref().unwrap_or(Path::new("."));
     if let Some(day) = &args.fetch {
         return fetch(&args, &target, day, directory).await;
     }
-    check_no_outage(&target)?;
+    let history = chain.summarize();
+    if history.waiting.is_none() || args.schedule.is_some() {
+        check_no_outage(&target)?;
+    }
     if release.storage != StorageKind::Raft {
         let why = "the server is not on Raft, so it gives no snapshots";
-        return Err(target.error(Exit::Preflight, why, &["migrate-raft"]));
+        let next = if history.is_moved {
+            "check"
+        } else {
+            "migrate-raft"
+        };
+        return Err(target.error(Exit::Preflight, why, &[next]));
     }
     let mut options = args.keys.add_to(RunOptions::default(), &target).await?;
     options.repository = args.repository.clone().source()?;
@@ -115,6 +123,10 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
         replicas,
         kinds: Vec::new(),
         planned_origin: DataOrigin::Cluster,
+        arguments: RunArguments {
+            history,
+            ..RunArguments::default()
+        },
         ..session.create_context(output.observer())
     };
     ctx.observe_auto_seal().await;
@@ -246,6 +258,13 @@ impl BackupSource<'_> {
         if status == CheckStatus::Fail {
             let why = format!("{file} does not open, so no older snapshot was removed");
             return Exit::Failed.refuse(why, (self.health.command)("check"));
+        }
+        // A repair compares the stores with it.
+        if let Err(error) = KnownBackup::record(ctx.platform.run_dir(), &path) {
+            ctx.note(
+                Level::Warn,
+                format!("`baoctl repair` will not know this snapshot: {error}"),
+            );
         }
         let (all, mut removed) = (files::list_snapshots(directory, &prefix)?, Vec::new());
         // The new one stays, also if the clock was set back.

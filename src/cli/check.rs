@@ -21,7 +21,7 @@ use crate::{check, context};
 
 /// Run the preflight checks, or check the health of a cluster on Raft
 ///
-/// It changes nothing. A cluster on Raft is healthy if no check fails; with --runbook it gets the checks of that runbook instead.
+/// It changes nothing. For a cluster on Raft, the first line says whether clients are served. It is healthy if no check fails; with --runbook it gets the checks of that runbook instead.
 #[derive(Debug, clap::Args)]
 #[command(mut_arg("repo", |it| it.help("Checkout of the Git repository that Flux or Argo CD reads, to compare it with the release")))]
 #[command(after_help = "\
@@ -71,9 +71,13 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
     let snapshot = args.snapshot.source()?;
     let names_run = named.is_some() || snapshot.is_some() || args.target.vault.is_some();
     let members = runbook.runbook.replicas;
+    args.target.judges_set_back = !names_run;
     let opened = args.target.open_with(true, blocks_new_run, Some(members));
     let (mut target, chain) = opened.await?;
-    check_no_outage(&target)?;
+    let history = chain.summarize();
+    if names_run || history.waiting.is_none() {
+        check_no_outage(&target)?;
+    }
     choose_reads(&mut target, &chain, args.runbook.reads(false), members).await?;
     let options = RunOptions {
         snapshot: add_cluster_id(snapshot, &target),
@@ -83,13 +87,15 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
     let options = args.keys.add_to(options, &target).await?;
     let mut session = RunSession::new(target, runbook.clone(), Mode::DryRun, options);
     session.replace_refused_token().await;
-    let unshown = session.create_context(Arc::new(Fanout::default()));
+    let mut unshown = session.create_context(Arc::new(Fanout::default()));
+    unshown.arguments.history.clone_from(&history);
     unshown.observe_auto_seal().await;
     // The preflight checks report what cannot be read.
     if !names_run && Box::pin(check::has_moved(&unshown)).await.unwrap_or(false) {
         let output = args.output.open_in_detail();
-        let ctx = session.create_context(output.observer());
-        return Box::pin(check_health(&args.target, &session.target, ctx)).await;
+        let mut ctx = session.create_context(output.observer());
+        ctx.arguments.history = history;
+        return Box::pin(check_health(&args.target, (&session.target, &chain), ctx)).await;
     }
     let all = StepRange::default();
     let chosen = args.runbook.choose_route(runbook, &session.target, &all);
@@ -126,10 +132,13 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
 }
 
 /// Checks a cluster on Raft, and ends with the commands that apply to it.
-async fn check_health(flags: &TargetArgs, first: &OpenTarget, ctx: Context) -> Result<Exit> {
+async fn check_health(
+    flags: &TargetArgs,
+    (first, chain): (&OpenTarget, &Chain),
+    ctx: Context,
+) -> Result<Exit> {
     let failed = |error| describe_error(first, error);
-    let release = ctx.platform.release().await;
-    let replicas = release.map_err(|it| failed(it.into()))?.replicas.max(1);
+    let replicas = first.count_members(chain).await.map_err(failed)?.max(1);
     let opened = flags.open_with(true, blocks_new_run, Some(replicas));
     let (mut target, chain) = opened.await?;
     choose_reads(&mut target, &chain, ReadsChoice::Unchanged, replicas).await?;
@@ -145,16 +154,27 @@ async fn check_health(flags: &TargetArgs, first: &OpenTarget, ctx: Context) -> R
         kubernetes: target.kubernetes.as_deref(),
         command: &|it| target.command(it),
     };
-    let (mut findings, mut next) = health.run().await.map_err(failed)?;
-    findings.extend(check_addresses(ctx, &chain, AddressTest::Health).await);
-    let (level, counts, exit) = judge(&findings);
-    if chain.find_unfinished().is_some() {
-        next = vec![("for the unfinished run", target.command("status"))];
+    let mut report = health.run().await.map_err(failed)?;
+    let (findings, next) = (&mut report.findings, &mut report.next);
+    if report.is_served {
+        findings.extend(check_addresses(ctx, &chain, AddressTest::Health).await);
+    }
+    let (level, counts, exit) = judge(findings);
+    if let Some(run) = chain.find_unfinished() {
+        next.retain(|_| exit != Exit::Done && run.can_wait());
+        next.push(("for the unfinished run", target.command("status")));
     } else if exit == Exit::Done && chain.list_uncleaned().any(ChainRun::has_finished) {
         next.push(("when you need no rollback", target.command("cleanup --all")));
     }
-    let not = if exit == Exit::Done { "" } else { "not " };
-    ctx.note(level, format!("the cluster is {not}healthy: {counts}"));
+    let mut failures = findings.iter().filter(|it| it.status == CheckStatus::Fail);
+    let verdict = match exit {
+        Exit::Done => "the cluster is healthy",
+        _ if failures.all(|it| it.id == "keys-token") => {
+            "could not check the cluster's health without a valid token"
+        }
+        _ => "the cluster is not healthy",
+    };
+    ctx.note(level, format!("{verdict}: {counts}"));
     for (why, command) in next {
         ctx.note(Level::Info, format!("next, {why}: `{command}`"));
     }

@@ -93,6 +93,9 @@ fn describe_rollback(chain: &Chain, run: &ChainRun, verdict: Option<&RollbackVer
         None => "`rollback --dry-run` checks it".to_owned(),
     };
     match chain.find_obstacle(run) {
+        Some(RollbackObstacle::Final(why)) if chain.can_keep_writes(run) => {
+            format!("only with --keep-writes: {why}")
+        }
         Some(RollbackObstacle::Final(why)) => format!("no: {why}"),
         Some(RollbackObstacle::LaterRun(later)) => format!("after that of `{}`", later.name()),
         None if loses_writes && run.name() == "migrate-raft" => {

@@ -6,15 +6,17 @@ use super::args::{
 use super::command::ON_RAFT;
 use super::interview::{KeysNeed, ask_route, print_command};
 use super::reads::choose_reads;
+use super::repair::unseal_only;
 use super::target::{PlatformKind, TargetArgs};
 use crate::attach::Host;
 use crate::context::{Request, RunArguments};
+use crate::engine::StepRange;
 use crate::journal::State;
 use crate::model::Mode;
 use crate::operation::RunKind;
 use crate::session::{
     CleanupOptions, CommandError, Exit, OpenTarget, OrExit, Result, RunCommand, RunOptions,
-    RunSession, blocks_new_run, check_range, show_error,
+    RunSession, blocks_new_run, check_range, keep_target_inputs, show_error,
 };
 
 /// Flags of every command that starts a run.
@@ -26,6 +28,9 @@ pub struct StartArgs {
     pub(super) runbook: RunbookArgs,
     #[arg(skip)]
     pub(super) arguments: RunArguments,
+    /// True for `repair --only-unseal`.
+    #[arg(skip)]
+    pub(super) only_unseals: bool,
     /// Print each call and change nothing
     #[arg(long)]
     dry_run: bool,
@@ -86,10 +91,10 @@ impl StartArgs {
             );
             return Exit::Usage.refuse(why, "baoctl docs consistent-reads");
         }
-        let target = Box::pin(self.target.open(true, None)).await?;
+        let (target, chain) = Box::pin(self.target.open_with(true, blocks_new_run, None)).await?;
         let status = target.command("status");
-        let release = target.platform.release().await;
-        let members = release.or_exit(Exit::Failed, &[&status])?.replicas;
+        let members = Box::pin(target.count_members(&chain)).await;
+        let members = members.or_exit(Exit::Failed, &[&status])?;
         let voters = parse_voters(&members.to_string())
             .map_err(|why| format!("the release has {members} members, and {why}"));
         self.runbook.voters = Some(voters.or_exit(Exit::Preflight, &[&status])?);
@@ -117,6 +122,12 @@ impl StartArgs {
             .target
             .open_with(self.dry_run, blocks_new_run, Some(members));
         let (mut target, chain) = opened.await?;
+        let is_repair = kind == RunKind::Repair;
+        let interrupts = is_repair && chain.summarize().waiting.is_some();
+        if interrupts {
+            keep_target_inputs(&mut target.inputs);
+        }
+        let has_own_flags = self.arguments != RunArguments::default();
         self.arguments.write(&mut target.inputs);
         let mut runbook = self.runbook.choose_route(runbook, &target, &range).await?;
         let mut own = own(&target)?;
@@ -125,7 +136,7 @@ impl StartArgs {
         own.snapshot = add_cluster_id(own.snapshot, &target);
         // The run refuses to start beside an unfinished one, whatever the answers are.
         let is_free = chain.find_unfinished().is_none();
-        let need = if is_free {
+        let need = if is_free || interrupts {
             KeysNeed::OfServer
         } else {
             KeysNeed::None
@@ -140,6 +151,16 @@ impl StartArgs {
             choose_reads(&mut target, &chain, self.runbook.reads(may_offer), members).await?;
         }
         print_command();
+        let is_plain = !has_own_flags && named.is_none() && options.range == StepRange::default();
+        let may_unseal =
+            is_repair && is_plain && options.cluster_address.is_none() && !self.run.output.json;
+        if !self.dry_run
+            && (may_unseal || self.only_unseals)
+            && let Some(exit) =
+                Box::pin(unseal_only(&target, &chain, &options, self.only_unseals)).await?
+        {
+            return Ok(exit);
+        }
         let mode = if self.dry_run {
             Mode::DryRun
         } else {

@@ -8,22 +8,25 @@ use serde_json::json;
 use super::keys::KeysArgs;
 use super::target::TargetArgs;
 use crate::attach::find_open_question;
-use crate::context::{NO_FILE_STORAGE, SealedSource, check_facts, lacks_file_storage};
+use crate::context::{
+    Diagnosis, NO_FILE_STORAGE, SealedSource, Source, Survey, check_facts, diagnose, is_set_back,
+    lacks_file_storage,
+};
 use crate::engine::{ExecutionPlan, fact};
 use crate::journal::{self, State};
-use crate::model::Mode;
+use crate::model::{Mode, StorageKind};
 use crate::platform::kubernetes;
 use crate::platform::standbys::forwards_reads;
 use crate::runbook::Loaded;
 use crate::session::{
-    Exit, KEEP, MemberStatus, OpenTarget, Result, STOPPED, blocks_new_run, describe_max_outage,
-    describe_service, find_leader, find_serving, observe_members,
+    Chain, Exit, KEEP, MemberStatus, OpenTarget, Result, RunOptions, STOPPED, blocks_new_run,
+    describe_max_outage, describe_service, find_leader, find_serving, observe_members,
 };
 use crate::ui;
 
 /// Show the migration's progress and each server's state
 ///
-/// It also shows which process runs the migration, and changes nothing.
+/// The first line says whether clients are served. It also shows which process runs the migration, and changes nothing.
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// Show this run instead of the newest
@@ -51,6 +54,72 @@ struct Status {
     members: Vec<MemberStatus>,
     /// True if the first member ended because its version has no file storage.
     lacks_file_storage: bool,
+    /// The survey of a cluster on Raft.
+    survey: Option<Survey>,
+    is_served: bool,
+    /// Says whether clients are served, and if not, why.
+    verdict: String,
+    /// The diagnosis of the last repair inside the run.
+    inner_diagnosis: Option<Diagnosis>,
+}
+
+/// Surveys a cluster on Raft. `None` for another storage, and while a run moves the data.
+async fn survey_cluster(target: &OpenTarget, chain: &Chain) -> Option<Survey> {
+    let ctx = target.survey(chain, &RunOptions::default());
+    let is_moving = chain
+        .find_unfinished()
+        .is_some_and(|it| it.replaces_data() && !it.can_wait());
+    let is_on_raft = target.platform.release().await.ok()?.storage == StorageKind::Raft;
+    if is_moving || !is_on_raft && !is_set_back(&ctx).await.ok()? {
+        return None;
+    }
+    let mut survey = Survey::observe(&ctx, None, MOMENT).await.ok()?;
+    survey
+        .members
+        .truncate(target.count_members(chain).await.ok()?.max(1) as usize);
+    Some(survey)
+}
+
+/// Says who serves the data of a source, or of a run that moves it.
+async fn judge_source(
+    target: &OpenTarget,
+    run: Option<&State>,
+    members: &[MemberStatus],
+) -> (bool, String) {
+    let others = match &target.source {
+        Some(source) => observe_members(source.as_ref()).await,
+        None => Vec::new(),
+    };
+    // A temporary cluster is active too.
+    let moving = run.filter(|it| it.ended_at().is_none() && fact::<Source>(it).is_some());
+    let serving = match moving {
+        Some(state) => find_serving(state, members).or_else(|| find_serving(state, &others)),
+        None => members.iter().find(|it| it.is_active()),
+    };
+    match (serving, members.first()) {
+        (Some(it), _) => {
+            let storage = it.seal_status.as_ref().map_or("its", |it| &it.storage_type);
+            (
+                true,
+                format!(
+                    "clients are served by {}, from {storage} storage",
+                    it.member
+                ),
+            )
+        }
+        (None, Some(first)) if !moving.is_some_and(State::is_in_outage) => (
+            false,
+            format!(
+                "clients are not served: {} {}",
+                first.member,
+                first.describe_problem()
+            ),
+        ),
+        (None, _) => (
+            false,
+            "clients are not served: the outage of the run lasts".to_owned(),
+        ),
+    }
 }
 
 pub(super) async fn run(mut args: Args) -> Result<Exit> {
@@ -77,7 +146,17 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
             Some(first) => lacks_file_storage(platform, &first.member).await,
             None => false,
         };
+        let survey = Box::pin(survey_cluster(&target, &chain)).await;
+        let (is_served, verdict) = match survey.as_ref().map(|it| diagnose(it, &[])) {
+            Some(situation) => (situation.is_served, situation.verdict),
+            None => judge_source(&target, state.as_ref(), &members).await,
+        };
+        let repair = chain.selected().and_then(|it| chain.find_repair_in(it));
         Status {
+            survey,
+            is_served,
+            verdict,
+            inner_diagnosis: repair.and_then(|it| fact(&it.state)),
             state,
             journal_error,
             locked_by: find_lock_holder(&target).await,
@@ -202,6 +281,7 @@ fn is_source_unsealed(state: &State, members: &[MemberStatus]) -> bool {
 }
 
 fn print_text(target: &OpenTarget, status: &Status) {
+    ui::print_line(&status.verdict);
     let of = target.platform.target();
     let (release, context, platform) = (of.release, of.context, of.platform);
     ui::print_line(&format!("{release} in {context} ({platform})"));
@@ -285,7 +365,7 @@ async fn print_json(target: &OpenTarget, status: &Status) {
             "finished": state.ended_at().is_some(),
             "rolling_back": state.is_rolling_back(),
             "blocks_new_run": blocks_new_run(state),
-            "diagnosis": fact::<crate::context::Diagnosis>(state),
+            "diagnosis": fact::<Diagnosis>(state).or(status.inner_diagnosis.clone()),
             "running": status.locked_by.is_some(),
             "progress": describe_progress(target, status, state),
             "in_outage": state.is_in_outage(),
@@ -303,6 +383,9 @@ async fn print_json(target: &OpenTarget, status: &Status) {
     ui::print_json(&json!({
         "version": 1,
         "target": target.platform.target(),
+        "served": status.is_served,
+        "verdict": status.verdict,
+        "survey": status.survey,
         "run": run,
         "journal_error": status.journal_error,
         "locked_by": status.locked_by,

@@ -111,6 +111,9 @@ pub struct TargetArgs {
     /// True if a host's configuration that was set back to its old storage only causes a warning.
     #[arg(skip)]
     pub(super) accepts_set_back: bool,
+    /// True if the command itself reports such a configuration.
+    #[arg(skip)]
+    pub(super) judges_set_back: bool,
     /// The run that the command acts on.
     #[arg(skip)]
     pub(super) choice: Choice,

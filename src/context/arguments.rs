@@ -1,6 +1,10 @@
 //! The arguments of a run that only one command has.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use serde::{Deserialize, Serialize};
+use uuid::Uuid;
 
 use crate::journal::State;
 
@@ -8,6 +12,11 @@ use crate::journal::State;
 pub(crate) const IMAGE: &str = "image";
 /// The input with the names of `repair --gone`, separated by commas.
 pub(crate) const GONE: &str = "gone";
+/// The inputs with the other flags of `repair`.
+pub(crate) const FROM_BACKUP: &str = "from-backup";
+pub(crate) const LOSE_WRITES: &str = "lose-writes";
+pub(crate) const LOSE_ENTRIES: &str = "lose-entries";
+const HISTORY: &str = "earlier-runs";
 
 /// The options of a run beyond the released `RunOptions`. The journal has them among its inputs.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -16,15 +25,54 @@ pub(crate) struct RunArguments {
     pub(crate) image: Option<String>,
     /// The members whose data the operator has given up.
     pub(crate) gone: Vec<String>,
+    /// The snapshot that a repair continues from.
+    pub(crate) backup: Option<PathBuf>,
+    /// True if the operator gives up writes that are newer than the best store.
+    pub(crate) loses_writes: bool,
+    /// True if the operator gives up its damaged entries.
+    pub(crate) loses_entries: bool,
+    pub(crate) history: RunHistory,
+}
+
+/// What the other runs of a target say of it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
+pub(crate) struct RunHistory {
+    /// The cluster that they have left.
+    pub(crate) cluster_id: Option<String>,
+    /// True if one that is in force has left this very target on Raft.
+    pub(crate) is_moved: bool,
+    /// The unfinished run that waits for a repair.
+    pub(crate) waiting: Option<WaitingRun>,
+}
+
+/// A run that a repair interrupts.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) struct WaitingRun {
+    pub(crate) id: Uuid,
+    /// Its command.
+    pub(crate) name: String,
+    /// The command that ends it.
+    pub(crate) next: String,
+    /// The file with the shares that it has put in force.
+    pub(crate) new_shares: Option<PathBuf>,
 }
 
 impl RunArguments {
     /// Reads them from the inputs of a run.
     pub(crate) fn read(inputs: &BTreeMap<String, String>) -> Self {
         let gone = inputs.get(GONE).into_iter().flat_map(|it| it.split(','));
+        let history = inputs
+            .get(HISTORY)
+            .and_then(|it| serde_json::from_str(it).ok());
         Self {
             image: inputs.get(IMAGE).cloned(),
             gone: gone.map(str::to_owned).collect(),
+            backup: inputs.get(FROM_BACKUP).map(PathBuf::from),
+            loses_writes: inputs.contains_key(LOSE_WRITES),
+            loses_entries: inputs.contains_key(LOSE_ENTRIES),
+            history: history.unwrap_or_default(),
         }
     }
 
@@ -37,9 +85,19 @@ impl RunArguments {
 
     /// Writes them in place of those of an earlier run.
     pub(crate) fn write(self, inputs: &mut BTreeMap<String, String>) {
-        let Self { image, gone } = self;
-        let gone = (!gone.is_empty()).then(|| gone.join(","));
-        for (name, value) in [(IMAGE, image), (GONE, gone)] {
+        let has_history = self.history != RunHistory::default();
+        let yes = |is_given: bool| is_given.then(|| "yes".to_owned());
+        for (name, value) in [
+            (IMAGE, self.image),
+            (GONE, (!self.gone.is_empty()).then(|| self.gone.join(","))),
+            (FROM_BACKUP, self.backup.map(|it| it.display().to_string())),
+            (LOSE_WRITES, yes(self.loses_writes)),
+            (LOSE_ENTRIES, yes(self.loses_entries)),
+            (
+                HISTORY,
+                has_history.then(|| serde_json::json!(self.history).to_string()),
+            ),
+        ] {
             inputs.remove(name);
             inputs.extend(value.map(|it| (name.to_owned(), it)));
         }

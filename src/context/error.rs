@@ -149,7 +149,7 @@ impl Error {
         match self {
             Self::Refused { remedy, .. }
             | Self::Conflict { remedy, .. }
-            | Self::Preflight { remedy, .. } => *remedy,
+            | Self::Preflight { remedy, .. } => remedy.clone(),
             Self::WrongKey { .. } => Remedy::OtherShares,
             Self::Node(_) if is_denied => Remedy::OtherToken,
             Self::Platform(_) if is_denied => Remedy::GrantAccess,

@@ -12,8 +12,8 @@ use super::external::{ConsulPrefix, ExternalStorage, StorageLock};
 use super::internal::{Error, Result};
 use super::{
     Achievement, AutoSeal, AwaitedPromotion, CheckedCluster, ChosenStore, Diagnosis, FormerImage,
-    FormerShares, LeaderGap, NewShares, RecoveredIndex, RestartFindings, RetiredShares,
-    ReturnPoint, RolledMembers, SilentMounts, Timings, TriedChange, VerifiedKeys,
+    FormerShares, GivenUpFiles, LeaderGap, NewShares, RecoveredIndex, RestartFindings,
+    RetiredShares, ReturnPoint, RolledMembers, SilentMounts, Timings, TriedChange, VerifiedKeys,
 };
 use crate::bao::{AuditDevice, Mount};
 use crate::journal::State;
@@ -123,6 +123,7 @@ facts! {
     RetiredShares: "retired-shares" from "update-unseal-secret",
     VerifiedKeys: "verified-keys" from "verify-keys",
     Diagnosis: "diagnosis" from "examine-members",
+    GivenUpFiles: "given-up-files" from "save-stores",
     ChosenStore: "chosen-store" from "save-stores",
     RecoveredIndex: "recovered-index" from "recover-quorum",
     UnkeptRevision: "unkept-revision" from "keep-revisions",

@@ -21,6 +21,14 @@ impl Keys {
         if let Some(token) = &ctx.cli_token {
             token.complete(&mut keys);
         }
+        let waiting = ctx.arguments.history.waiting.as_ref();
+        // Their holders may have removed the file since, and give them themselves.
+        if let Some(Ok(new)) = waiting
+            .and_then(|it| it.new_shares.as_deref())
+            .map(Self::read_file)
+        {
+            keys.shares = new.shares;
+        }
         Ok(keys)
     }
 

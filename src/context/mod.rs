@@ -3,6 +3,7 @@
 mod addresses;
 mod arguments;
 mod auto_seal;
+mod backups;
 mod cluster_address;
 mod configuration;
 mod error;
@@ -14,6 +15,7 @@ mod kept_writes;
 mod keys;
 mod member_health;
 mod members;
+mod mount_answers;
 mod namespaces;
 mod origin;
 mod outage_end;
@@ -24,14 +26,19 @@ mod repair;
 mod request;
 mod run_context;
 pub(crate) mod sealed_source;
+mod situation;
 mod source_server;
 mod standbys;
+mod survey;
 pub mod token;
 mod unseals;
 
 pub(crate) use addresses::{TestedAddresses, UsedAddresses};
-pub(crate) use arguments::{GONE, IMAGE, RunArguments};
+pub(crate) use arguments::{
+    FROM_BACKUP, GONE, IMAGE, LOSE_ENTRIES, LOSE_WRITES, RunArguments, RunHistory, WaitingRun,
+};
 pub(crate) use auto_seal::{AutoSeal, AwaitedPromotion};
+pub(crate) use backups::KnownBackup;
 pub use cluster_address::ClusterAddress;
 pub(crate) use error::{bail, ensure};
 pub use estimate::{EstimateBuilder, SLEEP, Timings};
@@ -42,6 +49,7 @@ pub(crate) use interrupt::Interrupt;
 pub use keys::{Keys, ROOT_TOKEN, UNSEAL_KEY, decode_share, read_shares};
 pub use member_health::MemberHealth;
 pub(crate) use member_health::{FALSE_LEADER, has_quorum, is_false_leader};
+pub(crate) use mount_answers::{MountAnswers, START_PLUGIN};
 pub(crate) use namespaces::{MountedPlugin, Namespaces, UNSEAL_NAMESPACE, name_all};
 pub use origin::{CheckGroup, DataOrigin};
 pub use released::{
@@ -50,7 +58,8 @@ pub use released::{
 };
 pub(crate) use remedy::Remedy;
 pub(crate) use repair::{
-    ChosenStore, Diagnosis, EXAMINE_MEMBERS, MemberStore, RecoveredIndex, format_gone,
+    ChosenStore, Diagnosis, EXAMINE_MEMBERS, GivenUpFiles, INDEX_GAP, MemberStore, RecoveredIndex,
+    StoreDetails, describe_damage, format_gone,
 };
 pub(crate) use request::{
     Achievement, CheckedCluster, FormerImage, FormerShares, LeaderGap, NewShares, RestartFindings,
@@ -62,7 +71,11 @@ pub use run_context::{
     ADD_MEMBERS, API_LIMIT, CLUSTER_SNAPSHOT, CONVERTED_DIRECTORY, ChildNamespaces, CopyWaiter,
     DATA_ACTIONS, JOIN_CLUSTER, Marker, Readiness, RepositorySource, STORE_KEYS, SnapshotSource,
 };
+pub(crate) use situation::{Cure, Fault, Problem, SPARE_BYTES, Situation, diagnose};
 pub use source_server::{NO_FILE_STORAGE, SourceServer, lacks_file_storage};
+pub(crate) use survey::{
+    ConnectionResult, FOLLOW_LIMIT, MemberSurvey, ProcessState, Survey, is_set_back,
+};
 pub(crate) use unseals::{RaftLog, UNSEALED_TWICE};
 
 /// The crate's own forms of the items in `released`.

@@ -1,7 +1,7 @@
 //! What the operator can do about a failure.
 
 /// The cure of a failure. Hint, next commands, exit code and automatic rollback follow from it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Remedy {
     /// The same command may succeed.
     Resume,
@@ -27,6 +27,10 @@ pub(crate) enum Remedy {
     Repair,
     /// The diagnosis of this repair no longer holds.
     RepairAgain,
+    /// The same repair with more flags: one of these, each perhaps with a comment.
+    RepairWith(Vec<String>),
+    /// The same repair without the flags that give up data.
+    RepairPlainly,
     /// Only a snapshot has the data.
     Restore,
     /// `baoctl migrate-raft` comes first.
@@ -39,7 +43,7 @@ pub(crate) enum Remedy {
 
 impl Remedy {
     /// Ends the reason of a failure with the remedy's hint, if it has a general one.
-    pub(crate) fn add_hint(self, why: String) -> String {
+    pub(crate) fn add_hint(&self, why: String) -> String {
         let hint = match self {
             Self::RollBack => {
                 "Nothing is lost: `baoctl rollback` returns to the old storage with its current data. Then start a new run"
@@ -51,12 +55,12 @@ impl Remedy {
     }
 
     /// True if clients should not wait for another try.
-    pub(crate) const fn is_hopeless(self) -> bool {
+    pub(crate) const fn is_hopeless(&self) -> bool {
         matches!(self, Self::RollBack | Self::ByHandOrRollBack)
     }
 
     /// True if the same keys would fail again.
-    pub(crate) const fn needs_other_keys(self) -> bool {
+    pub(crate) const fn needs_other_keys(&self) -> bool {
         matches!(self, Self::OtherKeys | Self::OtherShares | Self::OtherToken)
     }
 }

@@ -22,7 +22,7 @@ use crate::storage::{AUDIT_TABLES, SourceState, StorageError, data_dir};
 /// The key of the [`SealConfig`].
 pub const SEAL: &str = "core/seal-config";
 /// The key of the cluster's [`Identity`].
-pub const CLUSTER: &str = "core/cluster/local/info";
+pub const CLUSTER: &str = crate::storage::raft_store::CLUSTER;
 /// The salt of the token ids, and the prefix of the tokens.
 pub const SALT: &str = "sys/token/salt";
 /// The prefix of the tokens. Their salted ids follow.

@@ -217,7 +217,7 @@ impl Error {
     pub(crate) fn remedy(&self) -> Remedy {
         match self {
             Self::Action { source, .. } | Self::CannotRollBack { source } => source.remedy(),
-            Self::Conflict { remedy, .. } => *remedy,
+            Self::Conflict { remedy, .. } => remedy.clone(),
             // Something starts or unseals the source again.
             Self::EffectMissing { kind, .. } if kind == "seal-source" => Remedy::ByHandOrRollBack,
             _ => Remedy::Resume,

@@ -29,6 +29,12 @@ impl Armed {
         Self { sequence: 0 }
     }
 
+    /// Creates the token for a `baoctl repair` that only unseals, which leaves nothing to resume or
+    /// to undo. The same test checks who calls it.
+    pub(crate) const fn for_unseal() -> Self {
+        Self { sequence: 0 }
+    }
+
     /// The number of the intent record behind this token.
     pub const fn sequence(&self) -> u64 {
         self.sequence

@@ -1,7 +1,10 @@
 //! `baoctl repair`: broken members join again, if need be after a recovery of the quorum.
 
 use super::{Command, Operation, Profile, Progress, RunKind, Service};
-use crate::context::{Achievement, CheckGroup, ChosenStore, EXAMINE_MEMBERS, MemberStore, fact};
+use crate::context::{
+    Achievement, CheckGroup, ChosenStore, Diagnosis, EXAMINE_MEMBERS, GivenUpFiles, RunArguments,
+    describe_damage, fact,
+};
 use crate::journal::State;
 
 pub(super) const COMMAND: Command = Command::of_request(RunKind::Repair, "repair");
@@ -36,24 +39,46 @@ impl Operation for Repair {
     }
 
     fn announce_rollback(&self, _: &State, _: bool) -> &'static str {
-        "no write is lost: the old stores return only if the repaired cluster has never served"
+        "the old stores return only if the repaired cluster has never served, so its writes stay"
     }
 
     fn describe_rollback(&self, _: &State) -> &'static str {
-        "the repair has ended, and lost no write; `baoctl check` says who serves"
+        "the repair has ended, and a cluster that has served keeps its stores; `baoctl check` says who serves"
     }
 
     fn list_leftovers(&self, state: &State) -> Vec<String> {
-        let Some(ChosenStore(chosen)) = fact(state) else {
-            return Vec::new();
-        };
-        let loss = chosen.map(|MemberStore { member, index, file, .. }| {
+        let found: Diagnosis = fact(state).unwrap_or_default();
+        let mut lines = Vec::from_iter(found.task.map(|it| format!("to do: {it}")));
+        lines.extend(RunArguments::of_run(state).history.waiting.map(|it| {
             format!(
-                "to do: repeat the last writes and revocations if they are missing: the cluster continues from Raft index \
-                 {index} of {member}, saved as {file}"
+                "to do: end the run of `{}` that has waited: `baoctl {}`",
+                it.name, it.next
             )
-        });
-        let aside = "Raft files that were moved aside on their volumes, until `baoctl cleanup` removes them";
-        loss.into_iter().chain([aside.to_owned()]).collect()
+        }));
+        let Some(ChosenStore(chosen)) = fact(state) else {
+            return lines;
+        };
+        if let Some(store) = chosen {
+            let (name, index, file, damaged) = (
+                store.name(),
+                store.index,
+                &store.file,
+                &store.details.damaged,
+            );
+            lines.extend((!found.rewrites_leader).then(|| format!(
+                "to do: repeat the last writes and revocations if they are missing: the cluster continues from Raft index \
+                 {index} of {name}, saved as {file}"
+            )));
+            lines.extend((!damaged.is_empty()).then(|| {
+                format!(
+                    "to do: write again what {name} has lost: {}",
+                    describe_damage(damaged)
+                )
+            }));
+        }
+        let GivenUpFiles(files) = fact(state).unwrap_or_default();
+        lines.extend(files.iter().map(|it| format!("the data that was given up in {it}, until you remove it; `baoctl snapshot get` reads it")));
+        lines.push("Raft files that were moved aside on their volumes, until `baoctl cleanup` removes them".to_owned());
+        lines
     }
 }

@@ -17,6 +17,7 @@ mod next_start;
 mod pebbledb;
 mod release;
 mod released;
+mod repairs;
 mod rollback;
 pub(crate) mod schedule;
 mod scratch;
@@ -49,6 +50,8 @@ pub use release::{
 pub(crate) use release::{describe_unseal, find_auto_seal};
 #[doc(hidden)]
 pub use released::{ServerChange, ServerSettings};
+#[doc(hidden)]
+pub use repairs::{RaftFiles, Repairs, ReturnToRaft};
 #[doc(hidden)]
 pub use rollback::RollbackKeeper;
 pub(crate) use scratch::start_trial;
@@ -128,6 +131,11 @@ pub trait Platform:
     /// Returns the source's API as other machines reach it; `None` if none of them may join.
     fn cluster_address(&self) -> Result<Option<ClusterAddress>> {
         Ok(None)
+    }
+    /// Returns what a survey and a repair need; `None` if the platform does not have it.
+    #[doc(hidden)]
+    fn repairs(&self) -> Option<&dyn Repairs> {
+        None
     }
     /// Lists the temporary pods, Jobs and servers of runs that still exist.
     async fn leftovers(&self) -> Result<Vec<String>>;

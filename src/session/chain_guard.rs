@@ -30,7 +30,7 @@ pub(super) async fn check_new_run(
 
 /// Refuses to act while another run has changes that must be finished or undone.
 pub(super) fn check_others_have_ended(target: &OpenTarget, chain: &Chain) -> Result<()> {
-    let own = chain.selected().map(|it| it.id);
+    let own = chain.waiting.or(chain.selected().map(|it| it.id));
     let Some(run) = chain.find_unfinished().filter(|it| Some(it.id) != own) else {
         return Ok(());
     };

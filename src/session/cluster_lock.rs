@@ -151,7 +151,7 @@ impl ClusterLock {
     }
 }
 
-/// Saves the journal copy of another run that has ended. Refuses one that must end first.
+/// Saves the journal copy of another run that has ended, or waits for a repair. Refuses one that must end first.
 async fn make_room(
     target: &OpenTarget,
     platform: &KubernetesPlatform,
@@ -168,7 +168,7 @@ async fn make_room(
         let why = "another process has just worked on this release; nothing was changed";
         return Err(target.error(Exit::Preflight, why, &["status", "history"]));
     };
-    if !known.owns_copies() {
+    if !known.owns_copies() && chain.waiting != Some(other) {
         return Ok(());
     }
     // The last records may not have reached the copy.

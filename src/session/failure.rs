@@ -7,7 +7,7 @@ use super::inputs::{FROM_SNAPSHOT, KEYS_FILE, KEYS_ONCE, LOSE_DATA, SOPS_FILE};
 use super::next_command::{
     continue_command, replace_runbook, start_command, trial_command, with_other_keys,
 };
-use super::serving::describe_changes;
+use super::serving::{blocks_new_run, describe_changes};
 use super::{Inputs, RunCommand, RunSession, join_flags};
 use crate::action::Property;
 use crate::context::{self, Remedy};
@@ -104,6 +104,19 @@ fn next_commands(
             [keep_writes(), lose_writes(), vec![command("report")]].concat()
         }
         (Error::ExportFailed { .. }, _) => lose_writes(),
+        (_, Remedy::RepairWith(flags)) => {
+            let start = start_command(&session.runbook, &inputs);
+            let dry_run = if session.mode == Mode::DryRun {
+                " --dry-run"
+            } else {
+                ""
+            };
+            flags
+                .iter()
+                .map(|it| command(&format!("{start}{dry_run} {it}")))
+                .collect()
+        }
+        (_, Remedy::RepairPlainly) => vec![command(&continue_command("repair", &inputs))],
         (_, Remedy::Restore) => vec!["baoctl docs restore".to_owned(), start()],
         (Error::Action { kind, .. }, _) if Property::Diagnosis.is_of(kind) => vec![start()],
         _ if !failed_checks(error).is_empty() => cure_commands(session, state, error.remedy()),
@@ -178,6 +191,12 @@ fn retry_command(
         (RunCommand::Resume, None | Some(Phase::RolledBack)) => {
             format!("{start}{}", limit_flag(session, state))
         }
+        // `resume` would mean the run that waits for this repair.
+        (RunCommand::Resume, _)
+            if session.chain.waiting.is_some() && !state.is_some_and(blocks_new_run) =>
+        {
+            start
+        }
         (RunCommand::Resume, Some(Phase::RollingBack)) => continue_command("rollback", &unrecorded),
         _ => continue_command(&session.repeat_command(), &unrecorded),
     }
@@ -238,6 +257,14 @@ fn cure_commands(session: &RunSession, state: Option<&State>, remedy: Remedy) ->
     };
     match remedy {
         Remedy::Migrate => return first(RunKind::Migrate),
+        Remedy::Repair => {
+            let repair = continue_command(&format!("repair{dry_run}"), &inputs);
+            let again = format!(
+                "{}{limit}{until}{dry_run}",
+                start_command(&session.runbook, &inputs)
+            );
+            return vec![target.command(&repair), target.command(&again)];
+        }
         Remedy::RotateKeys => return first(RunKind::RotateKeys),
         Remedy::OtherRunbook(name) if let Some(other) = replace_runbook(&session.runbook, name) => {
             // The step of --until may have another name there.

@@ -13,7 +13,7 @@ use super::rehearsal::finish_rehearsal;
 use super::signals::count_signals;
 use super::{ChainRun, CommandError, Exit, OrExit, Result, RunCommand, RunIo, RunSession};
 use crate::attach::{self, FlagAnswers, Host};
-use crate::context::{Marker, RestartFindings};
+use crate::context::{Marker, Remedy, RestartFindings};
 use crate::engine::internal::{Engine, Error};
 use crate::engine::{self, RunOutcome, SharedJournal, lock_journal};
 use crate::event::{AutoApprove, Banner, Event, Level, Observer, Operator};
@@ -256,6 +256,18 @@ impl RunSession {
             let plan = self.plan_of_run(engine);
             let lines = self.read_state(|state| describe_service(&plan, state, &members));
             failure.changed = lines.join("; ");
+        }
+        let is_of_servers = matches!(
+            error.remedy(),
+            Remedy::Resume | Remedy::FindOut | Remedy::ByHand
+        );
+        if is_of_servers
+            && matches!(
+                error,
+                Error::Action { .. } | Error::Conflict { .. } | Error::CannotRollBack { .. }
+            )
+        {
+            Box::pin(self.offer_repair(&engine.ctx, &mut failure)).await;
         }
         engine.observer.observe(&Event::Failed(failure.clone()));
         if !self.command.is_dry_run() {

@@ -10,7 +10,7 @@ use super::{CommandError, Exit, OpenTarget, Result, RunCommand, RunOptions};
 use crate::engine::{self, ExecutionPlan, StepRange};
 use crate::files::file_error;
 use crate::journal::{self, Header, State};
-use crate::model::{Impact, quote};
+use crate::model::{Impact, Target, quote};
 use crate::operation::{self, OldData};
 use crate::platform::kubernetes::DriverKind;
 use crate::runbook::Loaded;
@@ -88,11 +88,10 @@ pub(super) fn check_reseed_flags(runbook: &Loaded, options: &RunOptions) -> Resu
 /// Only the driver that changed the release knows how to continue or to roll back.
 pub(super) fn check_target(
     target: &OpenTarget,
-    header: &Header,
+    (header, recorded): (&Header, &Target),
     state: &State,
     command: &RunCommand,
 ) -> Result<()> {
-    let recorded = &header.target;
     if !recorded.is_same(&target.platform.target()) {
         let why = format!(
             "the journal {} belongs to {} in {}, not to this target",

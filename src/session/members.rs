@@ -38,12 +38,12 @@ pub struct MemberStatus {
 }
 
 impl MemberStatus {
-    fn is_active(&self) -> bool {
+    pub(crate) fn is_active(&self) -> bool {
         self.process != STOPPED && self.role == ACTIVE
     }
 
     /// Says why the member does not serve clients.
-    fn describe_problem(&self) -> &str {
+    pub(crate) fn describe_problem(&self) -> &str {
         match &self.seal_status {
             _ if self.process == STOPPED => "is down",
             Some(status) if !status.initialized => "is empty",

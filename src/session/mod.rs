@@ -2,6 +2,7 @@
 //!
 //! The command line and the crash tests both drive a [`RunSession`].
 
+mod accidents;
 mod chain;
 mod chain_guard;
 mod check_rollback;
@@ -38,6 +39,7 @@ pub(crate) use inputs::find_request;
 pub use inputs::{CLUSTER_ID, VAULT};
 pub use members::{MemberStatus, STOPPED, contradict_journal, find_leader, observe_members};
 pub(crate) use members::{describe_service, find_serving};
+pub(crate) use next_command::keep_target_inputs;
 pub use next_command::keys_flag;
 pub use rehearsal::{KEEP, show_action};
 pub use released::RunKind;

@@ -7,6 +7,7 @@ use super::inputs::{
     KEYS_ONCE, LOSE_DATA, REPOSITORY, SINGLE_BACKUP, SOPS_FILE, TAKE_SERVICES, VAULT,
 };
 use super::{DRIVER, Inputs, RunCommand, RunSession, join_flags};
+use crate::context::{FROM_BACKUP, GONE, IMAGE, LOSE_ENTRIES, LOSE_WRITES};
 use crate::journal::State;
 use crate::model::quote;
 use crate::operation::{self, RunKind};
@@ -17,7 +18,9 @@ use crate::runbook::Loaded;
 const OTHER_KEYS: &str = "--keys-file FILE";
 const FORCE_CONFLICTS: &str = "force-conflicts";
 /// Inputs whose flag has no value.
-const SWITCHES: [&str; 5] = [
+const SWITCHES: [&str; 7] = [
+    LOSE_WRITES,
+    LOSE_ENTRIES,
     CONSISTENT_READS,
     LOSE_DATA,
     SINGLE_BACKUP,
@@ -36,10 +39,13 @@ const COMMON: [&str; 8] = [
     "helper-image",
 ];
 /// Further inputs of the commands that start, try and resume a run.
-const START: [&str; 11] = [
-    crate::context::GONE,
+const START: [&str; 14] = [
+    GONE,
+    FROM_BACKUP,
+    LOSE_WRITES,
+    LOSE_ENTRIES,
     CONSISTENT_READS,
-    crate::context::IMAGE,
+    IMAGE,
     VAULT,
     CLUSTER_ID,
     REPOSITORY,
@@ -65,6 +71,12 @@ fn format_flags(inputs: &Inputs, names: &[&str]) -> String {
         })
     });
     flags.collect()
+}
+
+/// Keeps only those inputs of another run that open its target.
+pub(crate) fn keep_target_inputs(inputs: &mut Inputs) {
+    let of_keys = [KEYS_FILE, KEYS_ONCE];
+    inputs.retain(|name, _| COMMON.contains(&&**name) && !of_keys.contains(&&**name));
 }
 
 /// Returns a space and the flag that gives the run's keys again, if they are not stored.

@@ -174,6 +174,10 @@ impl RunSession {
         let path = &self.target.journal;
         let journal = if self.chain.runs.is_empty() {
             Journal::create(path, header)?
+        } else if self.chain.waiting.is_some() {
+            let create = |next: &std::path::Path| Journal::create(next, header).map(drop);
+            self.target.journal = self.chain.nest(self.run, create)?;
+            Journal::open(&self.target.journal)?
         } else {
             self.chain
                 .push(|next| Journal::create(next, header).map(drop))?;

@@ -22,7 +22,7 @@ use crate::engine::{EARLIER_ROLLBACKS, ExecutionPlan, Interrupt};
 use crate::event::{AutoApprove, Fanout};
 use crate::journal::{self, Header, Journal, State};
 use crate::model::Mode;
-use crate::operation;
+use crate::operation::{self, RunKind};
 use crate::runbook::Loaded;
 use crate::ui;
 
@@ -35,8 +35,15 @@ impl RunSession {
         options: RunOptions,
     ) -> Result<Self> {
         copied_run(&target)?;
-        let chain = Chain::of(&target).await?;
+        let mut chain = Chain::of(&target).await?;
         check_chain_unlocked(&target, &chain)?;
+        let profile = operation::of(&runbook.runbook).profile();
+        let is_repair = profile.is_started_by(RunKind::Repair.command());
+        chain.waiting = chain
+            .summarize()
+            .waiting
+            .filter(|_| is_repair)
+            .map(|it| it.id);
         match journal::read(&target.journal) {
             Ok(_) | Err(journal::Error::Missing(_) | journal::Error::Empty(_)) => {}
             Err(error) => return Err(target.error(Exit::Preflight, error, &["status"])),
@@ -46,12 +53,16 @@ impl RunSession {
         if mode == Mode::DryRun || unfinished.is_some_and(|it| it.newer_copy.is_none()) {
             check_others_have_ended(&target, &chain)?;
         }
-        let profile = operation::of(&runbook.runbook).profile();
         check_new_run(&target, &chain, profile, &options).await?;
         let mut session = Self::new(target, runbook, mode, options);
         (session.run, session.chain) = (chain.next_id(), chain);
         Box::pin(session.replace_refused_token()).await;
-        let replaced = session.describe_replaced();
+        if is_repair {
+            Box::pin(session.add_history()).await;
+        }
+        let replaced = session
+            .describe_replaced()
+            .filter(|_| session.chain.waiting.is_none());
         if mode != Mode::DryRun {
             if replaced.is_some() {
                 session.check_requirements().await?;
@@ -161,7 +172,7 @@ impl RunSession {
             // The other process keeps the run if this command cannot continue it.
             let copied = find_copied_run(&target, &chain)?;
             check_selected(&target, &chain, &command)?;
-            choose_runbook(&target, &copied.state, &command, &options)?;
+            choose_runbook((&target, &chain), &copied.state, &command, &options)?;
             let run = copied.id;
             cluster = Some(ClusterLock::take_over(&target, &mut chain, run, options.yes).await?);
         } else {
@@ -172,7 +183,7 @@ impl RunSession {
         let journal = Journal::open(&target.journal);
         let journal = journal.map_err(|error| journal_error(&error, &target))?;
         let state = journal.state();
-        let (runbook, header) = choose_runbook(&target, state, &command, &options)?;
+        let (runbook, header) = choose_runbook((&target, &chain), state, &command, &options)?;
         let is_dry_run = command.is_dry_run();
         last_keys::share(&target.journal, (state, header), &mut options, is_dry_run);
         let has_keys_file = options.keys_file.is_some();
@@ -214,7 +225,7 @@ fn check_chain_unlocked(target: &OpenTarget, chain: &Chain) -> Result<()> {
 
 /// Returns the runbook to follow, if this command may continue the run, and the run's header.
 fn choose_runbook<'a>(
-    target: &OpenTarget,
+    (target, chain): (&OpenTarget, &Chain),
     state: &'a State,
     command: &RunCommand,
     options: &RunOptions,
@@ -224,7 +235,13 @@ fn choose_runbook<'a>(
         return Err(CommandError::new(Exit::Failed, why));
     };
     check_facts(state).map_err(|error| target.error(Exit::Preflight, error, &["status"]))?;
-    check_target(target, header, state, command)?;
+    let servers = chain.find(header.run).and_then(|it| it.target.as_ref());
+    check_target(
+        target,
+        (header, servers.unwrap_or(&header.target)),
+        state,
+        command,
+    )?;
     check_command(command, state, target)?;
     let recorded = state.runbook().unwrap_or(&header.runbook);
     if *command != RunCommand::Resume {

@@ -7,6 +7,7 @@
 //! - [`shamir`]: combines and splits these shares
 //! - [`convert`]: data directory to snapshot, and snapshot to snapshot
 //! - [`raft_store`]: the store of a stopped Raft server to snapshot
+//! - `replay`: the same with the writes that only its log has
 //! - `store_writer`: snapshot to such a store
 //! - [`parity`]: compares the converted source with a snapshot of the new cluster
 //!
@@ -14,6 +15,7 @@
 //! [`std::io::Read`] return an error.
 
 pub mod barrier;
+mod bolt;
 pub mod bounded;
 #[doc(hidden)]
 pub mod changes;
@@ -25,7 +27,9 @@ mod external_sort;
 pub mod key;
 pub(crate) mod key_index;
 pub mod parity;
+mod raft_log;
 pub mod raft_store;
+mod replay;
 pub mod shamir;
 pub mod snapshot;
 mod store_writer;
@@ -46,7 +50,9 @@ pub use digests::{Digest, DigestList, DigestReader, DigestSource};
 pub(crate) use error::Result;
 pub use error::{DataFileProblem, StorageError, StorageError as Error};
 pub use parity::{Parity, ParityOptions, parity};
+pub(crate) use raft_store::StoreLabel;
 pub use raft_store::{SavedStore, save_store};
+pub(crate) use replay::save_replayed_store;
 pub use snapshot::{
     Diff, Inspection, SnapshotDigests, SnapshotReader, Verified, diff_entries, inspect,
     read_raft_tls, verify,

@@ -1,20 +1,25 @@
 //! Reads the entries of a Raft server from its store, the file `vault.db`. The server must not
 //! write meanwhile.
 //!
-//! The file is a B+ tree of pages. Sources: `page.go`, `db.go` and `bucket.go` of bbolt, and
-//! `physical/raft/fsm.go` of OpenBao, which keeps the entries in the bucket `data`.
+//! Source: `physical/raft/fsm.go` of OpenBao, which keeps the entries in the bucket `data`.
 
-use std::fs::File;
-use std::os::unix::fs::FileExt;
-use std::path::{Path, PathBuf};
+use std::collections::BTreeMap;
+use std::collections::btree_map::Range;
+use std::iter::Peekable;
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use prost::Message;
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
 
-use super::digests::{Digest, DigestList, DigestSource};
+use super::barrier::offline::EntryEdits;
+use super::bolt::{Elements, Store};
+use super::digests::{DigestList, DigestSource};
 use super::error::{Result, StorageError};
 use super::snapshot::{Meta, Written, entry_length, write};
 use crate::files::file_error;
+use crate::model::parse_version;
 
 pub(super) const DATA: &[u8] = b"data";
 pub(super) const CONFIG: &[u8] = b"config";
@@ -22,20 +27,10 @@ pub(super) const CONFIG: &[u8] = b"config";
 pub(super) const LAST_INDEX: &[u8] = b"latest_indexes";
 pub(super) const MEMBERS: &[u8] = b"latest_config";
 
-pub(super) const MAGIC: u64 = 0xed0c_daed;
-pub(super) const VERSION: u64 = 2;
-/// Length of a page's header, of its elements, and of a bucket's header.
-pub(super) const HEADER: usize = 16;
-/// Length of the fields that the checksum of a meta page covers.
-const CHECKED: usize = 56;
-/// Sizes of a page, which are those of the server's memory.
-const PAGE_SIZES: [u64; 5] = [4 << 10, 8 << 10, 16 << 10, 32 << 10, 64 << 10];
-pub(super) const BRANCH: u64 = 1;
-pub(super) const LEAF: u64 = 2;
-/// The flag of a bucket among the elements of a leaf.
-pub(super) const BUCKET: u64 = 1;
-/// More levels than any tree has.
-const MAX_DEPTH: usize = 64;
+/// The entry with the cluster's id. A server writes it once.
+pub(crate) const CLUSTER: &str = "core/cluster/local/info";
+/// Each version that leads adds an entry with its name here.
+const VERSIONS: &[u8] = b"core/versions/";
 /// Time to find a pause between the writes of a running server.
 const COPY_LIMIT: Duration = Duration::from_secs(20);
 
@@ -58,45 +53,142 @@ pub fn save_store(store: &Path, out: &Path) -> Result<Option<SavedStore>> {
 }
 
 fn save_entries(store: &Store, out: &Path) -> Result<Option<SavedStore>> {
-    let mut saved = SavedStore {
-        index: 0,
-        entries: 0,
-        members: Vec::new(),
-    };
-    let mut size = 0;
-    let mut entries = store.bucket(DATA)?;
-    while let Some(entry) = entries.next()? {
-        saved.entries += 1;
-        size += entry_length(entry.key.len(), entry.value.len()) as u64;
+    save_edited(
+        store,
+        &EntryEdits::new(),
+        read_position(store)?.0.index,
+        out,
+    )
+}
+
+/// Saves a store in which entries are added, replaced or removed, as a snapshot with this index.
+pub(super) fn save_edited(
+    store: &Store,
+    edits: &EntryEdits,
+    index: u64,
+    out: &Path,
+) -> Result<Option<SavedStore>> {
+    let (mut entries, mut size) = (0, 0);
+    let mut all = EditedEntries::new(store, edits, "")?;
+    while all.pass_next(&mut |key, value| size += entry_length(key.len(), value.len()) as u64)? {
+        entries += 1;
     }
-    if saved.entries == 0 {
+    if entries == 0 {
         return Ok(None);
     }
-    let mut config = store.bucket(CONFIG)?;
-    while let Some(entry) = config.next()? {
-        match entry.key {
-            LAST_INDEX => {
-                let index = IndexValue::decode(entry.value);
-                saved.index = index.map_err(|_| store.damaged("its index"))?.index;
+    let members = read_position(store)?
+        .1
+        .into_iter()
+        .map(|it| it.id)
+        .collect();
+    let mut all = EditedEntries::new(store, edits, "")?;
+    let _: Written = write(out, &Meta::of_store(index, size), |put| all.pass_next(put))?;
+    Ok(Some(SavedStore {
+        index,
+        entries,
+        members,
+    }))
+}
+
+/// Returns the last Raft index in a store, and the members that it knows.
+pub(super) fn read_position(store: &Store) -> Result<(IndexValue, Vec<Server>)> {
+    let read = |key| store.get(CONFIG, key).map(Option::unwrap_or_default);
+    let index = IndexValue::decode(&*read(LAST_INDEX)?);
+    let members = ConfigurationValue::decode(&*read(MEMBERS)?);
+    Ok((
+        index.map_err(|_| store.damaged("its index"))?,
+        members.map_err(|_| store.damaged("its members"))?.servers,
+    ))
+}
+
+/// The entries of a store with edits, in the order of their keys.
+pub(super) struct EditedEntries<'a> {
+    store: &'a Store,
+    stored: Elements<'a>,
+    /// The stored entry that is read, and comes after an edit.
+    held: Option<(String, Vec<u8>)>,
+    edits: Peekable<Range<'a, String, Option<Vec<u8>>>>,
+}
+
+impl<'a> EditedEntries<'a> {
+    /// Begins at this key, or at the next one.
+    pub(super) fn new(store: &'a Store, edits: &'a EntryEdits, from: &str) -> Result<Self> {
+        Ok(Self {
+            store,
+            stored: store.seek(DATA, from.as_bytes())?,
+            held: None,
+            edits: edits.range(from.to_owned()..).peekable(),
+        })
+    }
+
+    /// Passes the next entry to `put`. Returns false at the end.
+    pub(super) fn pass_next(&mut self, put: &mut dyn FnMut(&str, &[u8])) -> Result<bool> {
+        loop {
+            if self.held.is_none()
+                && let Some(entry) = self.stored.next()?
+            {
+                let key = str::from_utf8(entry.key).map_err(|_| self.store.damaged("a key"))?;
+                if self.edits.peek().is_none_or(|it| it.0.as_str() > key) {
+                    put(key, entry.value);
+                    return Ok(true);
+                }
+                self.held = Some((key.to_owned(), entry.value.to_vec()));
             }
-            MEMBERS => {
-                let members = ConfigurationValue::decode(entry.value);
-                let members = members.map_err(|_| store.damaged("its members"))?.servers;
-                saved.members = members.into_iter().map(|it| it.id).collect();
+            let held = self.held.as_ref();
+            let edit = self
+                .edits
+                .next_if(|it| held.is_none_or(|held| *it.0 <= held.0));
+            let Some((key, value)) = edit else {
+                return Ok(self.held.take().map(|it| put(&it.0, &it.1)).is_some());
+            };
+            self.held.take_if(|it| it.0 == *key);
+            if let Some(value) = value {
+                put(key, value);
+                return Ok(true);
             }
-            _ => {}
         }
     }
-    let mut entries = store.bucket(DATA)?;
-    let _: Written = write(out, &Meta::of_store(saved.index, size), |put| {
-        let Some(entry) = entries.next()? else {
-            return Ok(false);
+}
+
+/// The few entries that say whose data a store has. Reading them needs no key.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct StoreLabel {
+    /// A digest that only the stores and snapshots of one cluster share.
+    pub(crate) identity: String,
+    /// The cluster address of each peer, by its id.
+    pub(crate) addresses: BTreeMap<String, String>,
+    /// The newest version of OpenBao that has led on this data.
+    pub(crate) version: String,
+}
+
+impl StoreLabel {
+    /// Reads that of a store; `None` if its server was never initialised.
+    pub(crate) fn read(store: &Path) -> Result<Option<Self>> {
+        let store = Store::open(store)?;
+        let Some(cluster) = store.get(DATA, CLUSTER.as_bytes())? else {
+            return Ok(None);
         };
-        let key = std::str::from_utf8(entry.key).map_err(|_| store.damaged("a key"))?;
-        put(key, entry.value);
-        Ok(true)
-    })?;
-    Ok(Some(saved))
+        let (mut entries, mut version) = (store.seek(DATA, VERSIONS)?, String::new());
+        while let Some(name) = entries.next()?.and_then(|it| it.key.strip_prefix(VERSIONS)) {
+            let name = String::from_utf8_lossy(name);
+            // HashiCorp Vault has its own numbers.
+            if !name.starts_with("1.") && parse_version(&name) > parse_version(&version) {
+                version = name.into_owned();
+            }
+        }
+        let peers = read_position(&store)?.1.into_iter();
+        Ok(Some(Self {
+            identity: Self::identify(&cluster),
+            addresses: peers.map(|it| (it.id, it.address)).collect(),
+            version,
+        }))
+    }
+
+    /// Returns the identity of data that has this value as [`CLUSTER`].
+    pub(crate) fn identify(value: &[u8]) -> String {
+        hex::encode(&Sha256::digest(value)[..8])
+    }
 }
 
 /// Saves the store of a running server in the same way. `None` also if it wrote during each copy.
@@ -159,186 +251,11 @@ pub(super) struct Server {
     pub address: String,
 }
 
-/// An open file of pages.
-struct Store {
-    file: File,
-    path: PathBuf,
-    /// The length of the file.
-    size: u64,
-    page_size: u64,
-    /// The page at the root of the tree.
-    root: u64,
-    /// The id of the last complete transaction.
-    transaction: u64,
-}
-
-/// An element of a leaf.
-struct Element<'page> {
-    flags: u64,
-    key: &'page [u8],
-    value: &'page [u8],
-}
-
-impl Store {
-    /// Opens the store as its last complete transaction left it.
-    fn open(path: &Path) -> Result<Self> {
-        let file = File::open(path).map_err(file_error("open", path))?;
-        let mut store = Self {
-            size: file.metadata().map_err(file_error("examine", path))?.len(),
-            file,
-            path: path.to_owned(),
-            page_size: 0,
-            root: 0,
-            transaction: 0,
-        };
-        // Transactions write to the first two pages in turn.
-        let mut last = None;
-        for at in [0].into_iter().chain(PAGE_SIZES) {
-            let mut page = [0; HEADER + CHECKED + 8];
-            if store.file.read_exact_at(&mut page, at).is_ok()
-                && let Some(found) = parse_meta(&page[HEADER..])
-            {
-                last = last.max(Some(found));
-            }
-        }
-        (store.transaction, store.page_size, store.root) =
-            last.ok_or_else(|| store.damaged("its first pages"))?;
-        Ok(store)
-    }
-
-    fn damaged(&self, part: &'static str) -> StorageError {
-        let path = self.path.clone();
-        StorageError::RaftStore { path, part }
-    }
-
-    /// Reads a page with those that continue it.
-    fn page(&self, id: u64) -> Result<Vec<u8>> {
-        let read = |pages: u64| {
-            let damaged = || self.damaged("a page");
-            let at = id.checked_mul(self.page_size).ok_or_else(damaged)?;
-            let length = pages * self.page_size;
-            if at.saturating_add(length) > self.size {
-                return Err(damaged());
-            }
-            let mut page = vec![0; usize::try_from(length).map_err(|_| damaged())?];
-            let read = self.file.read_exact_at(&mut page, at);
-            read.map_err(file_error("read", &self.path))?;
-            Ok::<_, StorageError>(page)
-        };
-        let first = read(1)?;
-        match number(&first, 12, 4).unwrap_or_default() {
-            0 => Ok(first),
-            more => read(more + 1),
-        }
-    }
-
-    /// Returns the elements of a bucket; none if it does not exist.
-    fn bucket(&self, name: &[u8]) -> Result<Elements<'_>> {
-        let start = |page| Elements {
-            store: self,
-            pages: vec![(page, 0)],
-        };
-        let mut buckets = start(self.page(self.root)?);
-        while let Some(element) = buckets.next()? {
-            if element.key == name && element.flags & BUCKET != 0 {
-                // A small bucket is in its element, behind its header.
-                let page = match number(element.value, 0, 8) {
-                    Some(0) => element.value.get(HEADER..).map(<[u8]>::to_vec),
-                    Some(root) => Some(self.page(root)?),
-                    None => None,
-                };
-                return page.map(start).ok_or_else(|| self.damaged("a bucket"));
-            }
-        }
-        Ok(buckets)
-    }
-}
-
-/// The elements of a bucket in the order of their keys.
-struct Elements<'store> {
-    store: &'store Store,
-    /// The pages from the root to the current leaf, each with its next element.
-    pages: Vec<(Vec<u8>, usize)>,
-}
-
-impl Elements<'_> {
-    fn next(&mut self) -> Result<Option<Element<'_>>> {
-        loop {
-            let Some((page, next)) = self.pages.last_mut() else {
-                return Ok(None);
-            };
-            let at = HEADER + *next * HEADER;
-            if *next as u64 >= number(page, 10, 2).unwrap_or_default() {
-                self.pages.pop();
-                continue;
-            }
-            *next += 1;
-            match number(page, 8, 2) {
-                Some(LEAF) => break,
-                Some(BRANCH) if self.pages.len() < MAX_DEPTH => {
-                    let (page, _) = &self.pages[self.pages.len() - 1];
-                    let child = number(page, at + 8, 8);
-                    let child = child.ok_or_else(|| self.store.damaged("a branch"))?;
-                    self.pages.push((self.store.page(child)?, 0));
-                }
-                _ => return Err(self.store.damaged("a page")),
-            }
-        }
-        let leaf = self.pages.last();
-        let element = leaf.and_then(|(page, next)| parse_element(page, HEADER * *next));
-        Ok(Some(element.ok_or_else(|| self.store.damaged("a leaf"))?))
-    }
-}
-
-impl DigestSource for Elements<'_> {
-    fn next_digest(&mut self, key: &mut String) -> Result<Option<Digest>> {
-        let store = self.store;
-        let Some(entry) = self.next()? else {
-            return Ok(None);
-        };
-        let text = std::str::from_utf8(entry.key).map_err(|_| store.damaged("a key"))?;
-        text.clone_into(key);
-        Ok(Some(Digest::of(entry.value)))
-    }
-}
-
-/// Returns the element of a leaf whose description is at this offset.
-fn parse_element(page: &[u8], at: usize) -> Option<Element<'_>> {
-    let field = |index: usize| usize::try_from(number(page, at + 4 * index, 4)?).ok();
-    let (key, value) = (at + field(1)?, at + field(1)? + field(2)?);
-    Some(Element {
-        flags: number(page, at, 4)?,
-        key: page.get(key..value)?,
-        value: page.get(value..value + field(3)?)?,
-    })
-}
-
-/// Returns transaction, page size and root of a valid meta page.
-fn parse_meta(meta: &[u8]) -> Option<(u64, u64, u64)> {
-    let is_known = number(meta, 0, 4)? == MAGIC && number(meta, 4, 4)? == VERSION;
-    let is_valid = is_known && number(meta, CHECKED, 8)? == checksum(&meta[..CHECKED]);
-    let (transaction, root) = (number(meta, 48, 8)?, number(meta, 16, 8)?);
-    is_valid.then_some((transaction, number(meta, 8, 4)?, root))
-}
-
-/// Returns the FNV-1a hash.
-pub(super) fn checksum(bytes: &[u8]) -> u64 {
-    let add = |sum: u64, byte: &u8| (sum ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
-    bytes.iter().fold(0xcbf2_9ce4_8422_2325, add)
-}
-
-/// Reads a little-endian number of up to 8 bytes.
-fn number(bytes: &[u8], at: usize, length: usize) -> Option<u64> {
-    let bytes = bytes.get(at..at.checked_add(length)?)?;
-    let mut word = [0; 8];
-    word[..length].copy_from_slice(bytes);
-    Some(u64::from_le_bytes(word))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::storage::SnapshotReader;
+    use crate::storage::bolt::{BRANCH, BUCKET, HEADER, LEAF, MAGIC, VERSION, checksum};
 
     const PAGE: usize = 4096;
 

@@ -11,10 +11,10 @@ use std::path::Path;
 use prost::Message;
 
 use super::barrier::offline::EntryEdits;
+use super::bolt::{BRANCH, BUCKET, HEADER, LEAF, MAGIC, VERSION, checksum};
 use super::error::{Result, StorageError};
 use super::raft_store::{
-    BRANCH, BUCKET, CONFIG, ConfigurationValue, DATA, HEADER, IndexValue, LAST_INDEX, LEAF, MAGIC,
-    MEMBERS, Server, VERSION, checksum, read_store,
+    CONFIG, ConfigurationValue, DATA, IndexValue, LAST_INDEX, MEMBERS, Server, read_store,
 };
 use super::snapshot::{RAFT_TLS, SnapshotDigests, SnapshotReader, merge_digests};
 use crate::files::{PrivateFile, file_error};
@@ -58,19 +58,21 @@ pub(crate) fn write_edited_store(
 /// Writes the store that a lost cluster continues from, and compares it with the snapshot.
 ///
 /// It has no Raft TLS keyring, so its server makes a new one. That keeps out members of the lost
-/// cluster, which could elect a leader and overwrite it.
+/// cluster, which could elect a leader and overwrite it. The `damaged` entries are left out too.
 pub(crate) fn write_recovered_store(
     snapshot: &Path,
+    damaged: &[String],
     voter: StoreVoter,
     index: u64,
     out: &Path,
 ) -> Result<()> {
-    let edits = [(RAFT_TLS.to_owned(), None)].into();
+    let left_out = damaged.iter().cloned().chain([RAFT_TLS.to_owned()]);
+    let edits: EntryEdits = left_out.map(|key| (key, None)).collect();
     write_store_at(snapshot, &edits, (&[voter], index), out)?;
     let (mut source, mut is_same) = (SnapshotDigests(SnapshotReader::open(snapshot)?), true);
     read_store(out, |store| {
         merge_digests(&mut source, store, &mut |key, one, other| {
-            is_same &= one == other || key == RAFT_TLS;
+            is_same &= one == other || edits.contains_key(key);
         })
     })?;
     let (path, part) = (out.to_owned(), "an entry");

@@ -110,6 +110,96 @@ pub fn damaged_store_and_two_lost_disks_are_repaired() -> Figures {
     }
 }
 
+/// Applies the values from before the migration again, as Terraform or helmfile would.
+pub fn full_old_values_are_named_and_repaired_also_after_a_restart() -> Figures {
+    let release = Release::install("repair-old-values", PLAIN);
+    run(&release, &["migrate-raft", "--runbook=migrate-raft-direct"]);
+    let (chart, values) = (
+        cluster().chart.display().to_string(),
+        cluster().values("standalone-file"),
+    );
+    for restarts in [false, true] {
+        let upgrade = ["upgrade", "openbao", &chart, "-n", &release.namespace];
+        cluster().helm(&[&upgrade[..], &["-f", values.to_str().unwrap()]].concat());
+        if restarts {
+            release.kubectl(&["delete", "pod", &release.member(0)]);
+        }
+        wait_for("the outage", || {
+            release
+                .members()
+                .iter()
+                .all(|it| release.health_status(it) != Some(200))
+        });
+        for (command, code) in [("check", 5), ("status", 0)] {
+            let said = release.run(&[command]).expect(code).text;
+            let verdict = "clients are not served: no member leads (the release was set back";
+            assert!(said.lines().next().unwrap().contains(verdict), "{said}");
+        }
+        repair_as_printed(&release, "save the values of revision");
+        release.run(&["check"]).expect(0);
+    }
+    release.expect_helm_agrees();
+    Figures::default()
+}
+
+/// The first member loses its volume in the middle of a run, and a Job would initialise it.
+pub fn full_run_continues_after_the_repair_of_its_first_volume() -> Figures {
+    let overlays = &["ha-raft"];
+    let release = Release::install("repair-in-a-run", Kind { overlays, ..PLAIN });
+    await_serving(&release);
+    let job = json!({
+        "apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "set-up"},
+        "spec": {"suspend": true, "template": {"spec": {"restartPolicy": "Never", "containers": [
+            {"name": "it", "image": "none", "imagePullPolicy": "Never", "command": ["bao", "operator", "init"]},
+        ]}}},
+    });
+    cluster().apply(&release.namespace, &job.to_string());
+    let said = release.run(&["check"]).expect(0).text;
+    assert!(
+        said.contains("set-up initialises an empty server"),
+        "{said}"
+    );
+    release.kubectl(&["delete", "job", "set-up"]);
+
+    let out = format!(
+        "--out={}",
+        release.directory.path().join("new.json").display()
+    );
+    run(
+        &release,
+        &[
+            "rotate-keys",
+            "--shares=1",
+            "--threshold=1",
+            &out,
+            "--until=rotate",
+        ],
+    );
+    let first = release.member(0);
+    release.kubectl(&["delete", "--wait=false", &format!("pvc/data-{first}")]);
+    release.kubectl(&["delete", "pod", &first]);
+    cluster().renew_volumes();
+    wait_for("the first member", || {
+        is_running(&release.namespace, &first)
+    });
+    let said = release
+        .run(&release.with_consent(&["repair"]))
+        .expect(0)
+        .text;
+    assert!(
+        said.contains("the run of `rotate-keys` that has waited"),
+        "{said}"
+    );
+    let said = release
+        .run(&release.with_consent(&["resume"]))
+        .expect(0)
+        .text;
+    assert!(said.contains("are in force"), "{said}");
+    release.verify();
+    release.run(&["check"]).expect(0);
+    Figures::default()
+}
+
 /// With the chart's readiness probe, no pod is created while one ahead of it is sealed.
 pub fn full_repair_of_members_that_start_in_order_survives_kills_and_a_rollback() -> Figures {
     let overlays = &["ha-raft", "exec-probe"];

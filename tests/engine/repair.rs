@@ -176,7 +176,10 @@ fn repair_asks_for_one_consent_and_for_none_if_members_were_only_sealed() {
     for (damage, said) in [
         (Damage::Sealed, None),
         (Damage::Member, Some("files of openbao-1 move aside")),
-        (Damage::Quorum, Some("all that openbao-2 had not applied")),
+        (
+            Damage::Quorum,
+            Some("continues from the store of openbao-2"),
+        ),
     ] {
         in_virtual_time(async {
             let lab = damaged(damage);

@@ -133,12 +133,13 @@ fn configuration_that_was_set_back_is_named_with_commands_that_lose_nothing() {
         fs::write(files.path("openbao.hcl"), CONFIG).unwrap();
         run(&["podman", "restart", &server.0]);
         files.assert_ends(&server, &["status"], 0, &[&named]);
-        for words in [
-            &["check"][..],
-            &["migrate-raft"],
-            &["cleanup"],
-            &["rollback", &export],
-        ] {
+        files.assert_ends(
+            &server,
+            &["check"],
+            5,
+            &["clients are not served", "set back", "baoctl repair"],
+        );
+        for words in [&["migrate-raft"][..], &["cleanup"], &["rollback", &export]] {
             files.assert_ends(&server, words, 5, &[&named]);
         }
         let said = files.assert_ends(&server, &["resume"], 5, &[&named]);

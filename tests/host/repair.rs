@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
 use crate::cluster::Machines;
-use crate::machine::{Container, assert_ends};
+use crate::machine::{Container, assert_ends, run};
 use crate::unit::{LOG_IN, LOST, WRITER};
 
 const DAMAGE: &str = "systemctl stop openbao; yes | head -c 16384 >/opt/openbao/data/vault.db";
@@ -165,6 +165,60 @@ fn full_machines_that_are_installed_again_join_the_survivor() {
     }
     machines.baoctl(&["migrate-raft"]);
     machines.assert_one_cluster();
+}
+
+/// Runs `nft` in the network of a machine.
+fn filter(machine: &Container, rules: &str) {
+    let pid = run(&["podman", "inspect", "--format={{.State.Pid}}", &machine.0]);
+    run(&["nsenter", "--net", "--target", pid.trim(), "nft", rules]);
+}
+
+#[test]
+fn full_closed_port_is_named_and_no_store_is_replaced_for_it() {
+    let machines = start_cluster();
+    let machine = list_followers(&machines)[0];
+    let name = machine.shell("hostname");
+    let unreached = format!("cannot connect to {}", name.trim());
+    let process = || machine.shell("systemctl show -P MainPID openbao; ls /opt/openbao/data");
+    let before = process();
+    for hook in ["input", "output"] {
+        let chain =
+            format!("chain {hook} {{ type filter hook {hook} priority 0; tcp dport 8201 drop; }};");
+        filter(machine, &format!("table inet closed {{ {chain} }}"));
+        std::thread::sleep(Duration::from_secs(10));
+        for command in ["check", "repair"] {
+            assert_ends(
+                &machines.command(&[command]),
+                5,
+                &[&unreached, ":8201", "open that port"],
+            );
+        }
+        assert_eq!(process(), before);
+    }
+    filter(machine, "delete table inet closed");
+    let repaired = machines.baoctl(&["repair"]);
+    assert!(!repaired.contains("move aside"), "{repaired}");
+    machines.assert_one_cluster();
+}
+
+#[test]
+fn full_sealed_machines_are_unsealed_without_a_run_and_an_old_configuration_is_repaired() {
+    let machines = Machines::start();
+    machines.machines[0].shell("cp /etc/openbao/openbao.hcl /root/file.hcl");
+    machines.baoctl(&["migrate-raft"]);
+    let history = machines.baoctl(&["history"]).lines().count();
+    for machine in &machines.machines {
+        machine.shell(": >/etc/openbao/openbao.env; systemctl restart openbao");
+    }
+    let said = assert_ends(&machines.command(&["repair"]), 0, &["clients are served"]);
+    assert!(said.lines().count() < 15, "{said}");
+    assert_eq!(machines.baoctl(&["history"]).lines().count(), history);
+    machines.assert_one_cluster();
+
+    machines.machines[0]
+        .shell("cp /root/file.hcl /etc/openbao/openbao.hcl; systemctl restart openbao || true");
+    repair_as_printed(&machines, "was set back");
+    machines.baoctl(&["check"]);
 }
 
 /// Sends the share to each empty machine 50 times a second, until the result is dropped.

@@ -108,13 +108,12 @@ fn full_member_that_stays_active_beside_the_leader_is_found_and_restarted() {
         .run(&["check"])
         .expect_code(5)
         .expect_words(&[&found]);
-    target.run(&REPAIR).expect_code(5).expect_words(&[&found]);
-    assert_eq!(target.pid(&stale), pid);
-    wait(target.platform().restart_server(&stale, &armed())).unwrap();
-    target
-        .run(&REPAIR)
-        .expect_code(0)
-        .expect_words(&["unsealed twice as", "0 joined again"]);
+    target.run(&REPAIR).expect_code(0).expect_words(&[
+        &found,
+        "unsealed twice as",
+        "0 joined again",
+    ]);
+    assert_ne!(target.pid(&stale), pid);
     assert_sound(&target);
     target.run(&["check"]).expect_code(0);
 }

@@ -17,7 +17,7 @@ fn sources(directory: &Path, into: &mut Vec<PathBuf>) {
 
 /// The compiler keeps every other layer from [`Armed::by_record`](baoctl::journal::Armed).
 #[test]
-fn only_the_sample_servers_and_backups_are_changed_without_a_journal() {
+fn only_the_sample_servers_backups_and_unseals_are_changed_without_a_journal() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
     let mut files = Vec::new();
     sources(&root, &mut files);
@@ -32,7 +32,9 @@ fn only_the_sample_servers_and_backups_are_changed_without_a_journal() {
         let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
         let is_backup = name.with_extension("").starts_with("cli/backup");
         assert!(
-            is_backup || !code.contains("Armed::for_backup"),
+            (is_backup || !code.contains("Armed::for_backup"))
+                && (name == Path::new("cli/repair/unseal.rs")
+                    || !code.contains("Armed::for_unseal")),
             "{}",
             name.display()
         );

@@ -1,94 +1,26 @@
-//! Finds out which members are broken, by trying to start and unseal each.
+//! Finds out which members are broken, after the cures that replace no store.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
-
-use tokio::time::timeout;
-
-use super::list_lost_machines;
-use super::stores::{describe_stores, read_store, read_stores};
+use super::followers::{check_peers, examine_followers};
+use super::leader::{await_leader, find_leader};
+use super::small_cures::{open_members, restart, restart_stuck, return_to_raft};
+use super::stores::{describe_stores, list_backups, read_snapshot, read_stores};
 use crate::action::prelude::*;
-use crate::action::support::cluster::active_member;
-use crate::action::support::opening::{read_file, save_member};
-use crate::action::support::rolling::open_server;
+use crate::action::support::opening::read_file;
+use crate::action::support::run_files::MEMBER_STORES;
 use crate::action::support::trial::{TrialData, test_seal};
-use crate::action::support::voters::read_raft_id;
-use crate::bao::{self, Node};
-use crate::files::remove_file;
+use crate::bao::Node;
 use crate::model::counted;
 use crate::platform::SuspendedBy;
 
-/// Time for a member to start and be unsealed.
-const OPEN_LIMIT: Duration = Duration::from_mins(2);
-/// Time for two elections with OpenBao's default `performance_multiplier`.
-const ELECTIONS: Duration = Duration::from_secs(25);
-
-/// Returns the leader, or a member that forwards to the leader on another machine.
-pub(super) async fn find_leader(ctx: &Context) -> Result<Option<Arc<dyn Node>>> {
-    let node: Arc<dyn Node> = match (&ctx.cluster_address, active_member(ctx).await?) {
-        (Some(cluster), _) => Arc::new(cluster.connect()?),
-        (None, Some(leader)) => return ctx.node(&leader).map(Some),
-        (None, None) if ctx.running().await? == [ctx.first()?] => ctx.node(&ctx.first()?)?,
-        (None, None) => return Ok(None),
-    };
-    let token = Keys::of_source(ctx).await?.token;
-    // A standby forwards calls only a moment after the election.
-    let state = node.autopilot_state(&token).await;
-    let is_reached = !matches!(state, Err(bao::Error::Redirected { .. }));
-    Ok((is_reached && has_quorum(node.as_ref(), &token).await).then_some(node))
-}
-
-/// Waits through an election.
-pub(super) async fn await_leader(ctx: &Context) -> Result<Arc<dyn Node>> {
-    let observe = async || {
-        let none = Readiness::NotYet("none leads".to_owned());
-        Ok(find_leader(ctx).await?.map_or(none, Readiness::Ready))
-    };
-    let pause = Duration::from_millis(500);
-    ctx.wait_for("a leader", ELECTIONS, pause, observe).await
-}
-
-/// Starts and unseals the members. Returns the fault of each with which that fails.
-pub(super) async fn open_members(
-    ctx: &Context,
-    gone: &[String],
-    armed: &Armed,
-) -> Result<BTreeMap<String, String>> {
-    let (platform, keys) = (&ctx.platform, Keys::of_source(ctx).await?);
-    let (is_ordered, mut broken) = (platform.has_ordered_start().await?, BTreeMap::new());
-    for member in platform.members() {
-        let open = async {
-            let name = platform.node_id(&member)?;
-            ensure!(!gone.contains(&name), "--gone names it");
-            if platform.instance(&member).await?.is_none() {
-                let can_start = !is_ordered || broken.is_empty();
-                ensure!(can_start, "it cannot start before those ahead of it");
-                ensure!(
-                    platform.has_controller() || platform.volume(&member).await?.raft_files,
-                    "it has no store"
-                );
-            }
-            // One that runs may be starting, or about to end again.
-            if !ctx.reports(&member, |_| true).await? {
-                platform.start_server(&member, armed).await?;
-            }
-            open_server(ctx, ctx.node(&member)?.as_ref(), &keys, false, armed).await
-        };
-        let fault = match timeout(OPEN_LIMIT, open).await {
-            Ok(Ok(())) => continue,
-            Ok(Err(error @ Error::Platform(crate::platform::Error::Cluster { .. }))) => {
-                return Err(error);
-            }
-            Ok(Err(error)) => error.to_string(),
-            Err(_) => "it does not start, or stays sealed".to_owned(),
-        };
-        broken.insert(platform.node_id(&member)?, fault);
-    }
-    Ok(broken)
-}
+/// The words of a server whose peers refuse its Raft certificate.
+const REFUSED_CERTIFICATE: [&str; 2] = ["tls: ", "x509: "];
 
 /// Refuses a mistyped name. One machine of several cannot tell: another may have removed that peer.
-fn check_gone(ctx: &Context, found: &Diagnosis, is_peer: impl Fn(&String) -> bool) -> Result<()> {
+pub(super) fn check_gone(
+    ctx: &Context,
+    found: &Diagnosis,
+    is_peer: impl Fn(&String) -> bool,
+) -> Result<()> {
     for name in ctx.list_gone() {
         ensure!(
             found.members.len() == 1 || found.members.contains(&name) || is_peer(&name),
@@ -97,62 +29,6 @@ fn check_gone(ctx: &Context, found: &Diagnosis, is_peer: impl Fn(&String) -> boo
         );
     }
     Ok(())
-}
-
-/// Refuses a member whose data may be that of another cluster than the leader's.
-///
-/// A Job may have initialised an empty member, or machines that were given up have returned.
-async fn check_peers(ctx: &Context, leader: &dyn Node) -> Result<()> {
-    let (keys, gone) = (Keys::of_source(ctx).await?, ctx.list_gone());
-    let peers = leader.raft_configuration(&keys.token).await?.servers;
-    for member in &ctx.platform.members() {
-        let id = read_raft_id(ctx, member).await?;
-        let name = ctx.platform.node_id(member)?;
-        ensure!(
-            peers.iter().any(|it| it.node_id == id)
-                || gone.contains(&name)
-                || read_store(ctx, member, CLUSTER_SNAPSHOT).await?.is_none(),
-            "{name} has data, and is no peer of {}: it was removed, or one of them is in another cluster. If its data is the \
-             wrong one, add {}. If not, stop the others and move their Raft files away",
-            leader.name(),
-            format_gone(&gone, &[&name])
-        );
-    }
-    Ok(())
-}
-
-/// Adds the members that run, and yet do not follow the leader or have damaged entries.
-async fn examine_followers(ctx: &Context, leader: &dyn Node, found: &mut Diagnosis) -> Result<()> {
-    let keys = Keys::of_source(ctx).await?;
-    let known: Vec<_> = found.broken.keys().cloned().collect();
-    let health = observe_member_health(ctx, leader, &keys.token, &known).await?;
-    let is_peer = |it: &String| health.up.contains(it) || health.down.contains(it);
-    check_gone(ctx, found, is_peer)?;
-    for name in list_lost_machines(ctx, found) {
-        let is_up = health.up.contains(&name);
-        ensure!(!is_up, "{name} is not gone: it follows the leader");
-    }
-    for (member, name) in ctx.platform.members().iter().zip(&found.members) {
-        let (id, leads) = (read_raft_id(ctx, member).await?, member == leader.name());
-        let fault = if known.contains(name) {
-            found.broken.remove(name)
-        } else if health.up.contains(&id) {
-            match save_member(ctx, member, &keys).await {
-                Ok(snapshot) => snapshot.find_flaw(&keys)?,
-                // A standby may give none. The run ends with a test of each.
-                Err(error) => matches!(error, Error::Storage(_)).then(|| error.to_string()),
-            }
-        } else {
-            Some("it does not follow the leader".to_owned())
-        };
-        let Some(fault) = fault else { continue };
-        ensure!(
-            !leads,
-            "the others would get their data from {name}, but {fault}. `bao operator step-down` lets another member lead"
-        );
-        found.broken.insert(name.clone(), fault);
-    }
-    Ok(remove_file(&ctx.file(CLUSTER_SNAPSHOT))?)
 }
 
 /// Refuses a member whose files cannot move aside. It has to be replaced before the run stops any.
@@ -170,56 +46,221 @@ async fn check_volume(ctx: &Context, member: &str, is_needed: bool) -> Result<()
     )
 }
 
+/// Surveys the members after a write, which shows those that do not follow.
+async fn observe(ctx: &Context, armed: &Armed) -> Result<Situation> {
+    let keys = Keys::of_source(ctx).await?;
+    let token = keys.has_token().then_some(&keys.token);
+    if let Some((leader, token)) = find_leader(ctx).await?.zip(token) {
+        // A leader of another cluster refuses the token, and one without a quorum the write.
+        let _ = leader.write_probe(token, armed).await;
+    }
+    let survey = Survey::observe(ctx, token, FOLLOW_LIMIT).await?;
+    let situation = diagnose(&survey, &ctx.list_gone());
+    situation.check_consent(&ctx.list_gone())?;
+    situation.check_no_task(&ctx.list_gone())?;
+    Ok(situation)
+}
+
+/// Opens the members, and waits for an election that they can win. Returns the situation then.
+async fn open_and_observe(
+    ctx: &Context,
+    found: &mut Diagnosis,
+    armed: &Armed,
+) -> Result<Situation> {
+    found.broken = open_members(ctx, &ctx.list_gone(), armed).await?;
+    if 2 * found.broken.len() < found.members.len() && ctx.cluster_address.is_none() {
+        let _ = await_leader(ctx).await;
+    }
+    observe(ctx, armed).await
+}
+
+/// Refuses to empty a member that runs and gets no writes, unless it could join again.
+async fn check_is_reached(ctx: &Context, fault: &Fault, armed: &Armed) -> Result<()> {
+    let network = &ctx.platform;
+    let closed = network.closed_ports().await?.join("; ");
+    ensure!(
+        closed.is_empty(),
+        "{fault}: between the members, {closed}. Allow that in the network policies"
+    );
+    if let Err(error) = network.test_connections(&[].into(), armed).await {
+        bail!("{fault}: {error}");
+    }
+    // A machine cannot see whether its own port is open to others.
+    let log = ctx.read_log(&fault.member, 200).await.join("\n");
+    if !network.stops_sealed_source() || REFUSED_CERTIFICATE.iter().any(|it| log.contains(it)) {
+        return Ok(());
+    }
+    let flag = format_gone(&[&fault.name]);
+    let why = format!(
+        "{fault}, also after a restart. Open its cluster port (usually 8201) to the other members: `baoctl check` on \
+         them tests that. If it is open, add {flag} to replace its store"
+    );
+    Err(Error::with_remedy(
+        Remedy::RepairWith(vec![flag + "    # only if its port is open"]),
+        why,
+    ))
+}
+
+/// Adds the faults that only a new store cures. Returns that of the leader, if it has one.
+async fn add_faults(
+    ctx: &Context,
+    situation: &Situation,
+    found: &mut Diagnosis,
+    armed: &Armed,
+) -> Result<Option<String>> {
+    let mut of_leader = None;
+    for fault in &situation.faults {
+        let (name, is_known) = (fault.name.clone(), found.broken.contains_key(&fault.name));
+        match &fault.problem {
+            Problem::OtherId { stored, .. } => {
+                drop(found.stored_ids.insert(name.clone(), stored.clone()))
+            }
+            Problem::Lags if !is_known => check_is_reached(ctx, fault, armed).await?,
+            Problem::FalseLeader => ensure!(is_known, "{fault}, also after a restart"),
+            Problem::OtherCluster { .. } | Problem::NoPeer => found.given_up.push(name.clone()),
+            Problem::WrongAddress { .. } | Problem::DamagedStore => {}
+            _ => continue,
+        }
+        let why = format!("it {}", fault.problem);
+        if situation.leader.as_ref() == Some(&fault.member) {
+            of_leader = Some(why);
+        } else {
+            found.broken.insert(name, why);
+        }
+    }
+    Ok(of_leader)
+}
+
+/// Lets another member lead in place of a broken one. False if the others are no majority.
+async fn replace_leader(
+    ctx: &Context,
+    leader: &dyn Node,
+    why: &str,
+    found: &Diagnosis,
+    armed: &Armed,
+) -> Result<bool> {
+    let (keys, name) = (
+        Keys::of_source(ctx).await?,
+        ctx.platform.node_id(leader.name())?,
+    );
+    let peers = leader.raft_configuration(&keys.token).await?.servers.len();
+    let refusal = format!(
+        "the others would get their data from {name}, but {why}. `bao operator step-down` lets another member lead"
+    );
+    ensure!(peers <= found.members.len(), "{refusal}");
+    if 2 * (found.members.len() - found.broken.len()) <= peers {
+        return Ok(false);
+    }
+    ctx.note(Level::Info, format!("{name} steps down: {why}"));
+    crate::action::support::rolling::step_down(ctx, leader.name(), &keys, armed).await?;
+    let next = ctx.platform.node_id(await_leader(ctx).await?.name())?;
+    ensure!(!found.broken.contains_key(&next), "{refusal}");
+    Ok(true)
+}
+
+/// Examines a cluster that has a leader. If that needs a new store, its snapshot stands for it.
+async fn examine_with_leader(
+    ctx: &Context,
+    leader: &dyn Node,
+    of_leader: Option<String>,
+    found: &mut Diagnosis,
+    armed: &Armed,
+) -> Result<()> {
+    found.has_leader = true;
+    for name in check_peers(ctx, leader, found).await? {
+        found
+            .given_up
+            .extend((!found.given_up.contains(&name)).then_some(name));
+    }
+    let Some(why) = examine_followers(ctx, leader, found).await?.or(of_leader) else {
+        return Ok(());
+    };
+    found
+        .broken
+        .insert(ctx.platform.node_id(leader.name())?, why.clone());
+    if !replace_leader(ctx, leader, &why, found, armed).await? {
+        (found.has_leader, found.rewrites_leader) = (false, true);
+        let (token, file) = (Keys::of_source(ctx).await?.token, MEMBER_STORES[0]);
+        ctx.save_cluster(leader, &token, &ctx.file(file)).await?;
+        found.stores = vec![read_snapshot(ctx, leader.name(), file).await?];
+    }
+    Ok(())
+}
+
+async fn examine_stores(ctx: &Context, found: &mut Diagnosis, armed: &Armed) -> Result<()> {
+    found.stores = read_stores(ctx).await?;
+    let is_peer = |name: &String| found.stores.iter().any(|it| it.peers.contains(name));
+    check_gone(ctx, found, is_peer)?;
+    found.given_up = ctx.list_gone();
+    found.given_up.retain(|it| found.members.contains(it));
+    found.backups = list_backups(ctx, found, armed).await?;
+    // A member that is unsealed now may never be again (trap 71).
+    if let Some(newest) = found.find_newest().filter(|_| ctx.auto_seal().is_some()) {
+        let snapshot = read_file(ctx, ctx.file(&newest.file)).await?.to_snapshot();
+        test_seal(ctx, TrialData::Snapshot(snapshot), None, armed).await?;
+    }
+    Ok(())
+}
+
+/// Lists the automation that another run has suspended, and still needs so.
+async fn list_held(ctx: &Context) -> Result<Vec<String>> {
+    let (mut held, has_waiting) = (
+        ctx.platform.find_automation().await?,
+        ctx.arguments.history.waiting.is_some(),
+    );
+    held.retain(|it| (it.reconciles || has_waiting) && it.suspended == Some(SuspendedBy::Run));
+    Ok(held.iter().map(ToString::to_string).collect())
+}
+
 pub(super) async fn examine_members(ctx: &Context, armed: &Armed) -> Result<Outcome> {
-    let (members, mut found) = (ctx.platform.members(), Diagnosis::default());
+    let members = ctx.platform.members();
+    let names = members.iter().map(|it| ctx.platform.node_id(it));
+    let mut found = Diagnosis {
+        members: names.collect::<std::result::Result<_, _>>()?,
+        task: return_to_raft(ctx, armed).await?,
+        ..Diagnosis::default()
+    };
     // Former members that start would elect a leader of their own.
     if ctx.cluster_address.is_some()
         && let Some(leader) = find_leader(ctx).await?
     {
-        check_peers(ctx, leader.as_ref()).await?;
+        check_peers(ctx, leader.as_ref(), &found).await?;
     }
-    found.broken = open_members(ctx, &ctx.list_gone(), armed).await?;
-    let may_elect = 2 * found.broken.len() < members.len() && ctx.cluster_address.is_none();
-    let leader = match find_leader(ctx).await? {
-        None if may_elect => await_leader(ctx).await.ok(),
-        leader => leader,
+    restart_stuck(ctx, armed).await?;
+    let mut situation = open_and_observe(ctx, &mut found, armed).await?;
+    let mut stuck: Vec<Fault> = situation.list_faults(Cure::Restart).cloned().collect();
+    stuck.retain(|it| !found.broken.contains_key(&it.name));
+    for fault in &stuck {
+        restart(ctx, &fault.member, &fault.to_string(), armed).await?;
+    }
+    if !stuck.is_empty() {
+        situation = open_and_observe(ctx, &mut found, armed).await?;
+    }
+    found.cluster_id.clone_from(&situation.cluster_id);
+    let of_leader = add_faults(ctx, &situation, &mut found, armed).await?;
+    let leader = match &situation.leader {
+        Some(member) if ctx.cluster_address.is_none() => Some(ctx.node(member)?),
+        _ if ctx.followers().is_empty() => find_leader(ctx).await?,
+        _ => None,
     };
-    let keys = Keys::of_source(ctx).await?;
-    for member in &members {
-        let name = ctx.platform.node_id(member)?;
-        if found.broken.contains_key(&name) {
+    for (member, name) in members.iter().zip(&found.members) {
+        if found.broken.contains_key(name) {
             check_volume(ctx, member, leader.is_none() && *member == members[0]).await?;
-        } else if is_false_leader(ctx.node(member)?.as_ref(), &keys.token).await {
-            // It would call all others broken.
-            bail!("{member} {FALSE_LEADER}. Restart it first: `baoctl check` says how");
         }
-        found.members.push(name);
     }
     let summary = if let Some(leader) = leader {
-        found.has_leader = true;
-        check_peers(ctx, leader.as_ref()).await?;
-        examine_followers(ctx, leader.as_ref(), &mut found).await?;
-        let broken = found.broken.len();
+        examine_with_leader(ctx, leader.as_ref(), of_leader, &mut found, armed).await?;
         format!(
             "there is a leader, and {}",
-            counted(broken, "broken member")
+            counted(found.broken.len(), "broken member")
         )
     } else {
-        found.stores = read_stores(ctx).await?;
-        let is_peer = |name: &String| found.stores.iter().any(|it| it.peers.contains(name));
-        check_gone(ctx, &found, is_peer)?;
-        // A member that is unsealed now may never be again (trap 71).
-        if let Some(newest) = found.find_newest().filter(|_| ctx.auto_seal().is_some()) {
-            let snapshot = read_file(ctx, ctx.file(&newest.file)).await?.to_snapshot();
-            test_seal(ctx, TrialData::Snapshot(snapshot), None, armed).await?;
-        }
+        examine_stores(ctx, &mut found, armed).await?;
         format!("there is no leader; {}", describe_stores(&found.stores))
     };
     for (name, fault) in &found.broken {
         ctx.note(Level::Warn, format!("{name} is broken: {fault}"));
     }
-    let mut held = ctx.platform.find_automation().await?;
-    held.retain(|it| it.reconciles && it.suspended == Some(SuspendedBy::Run));
-    found.held = held.iter().map(ToString::to_string).collect();
+    found.held = list_held(ctx).await?;
     Ok(Evidence::new(summary).with(&found).into())
 }

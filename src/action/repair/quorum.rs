@@ -2,7 +2,8 @@
 //!
 //! The first member always gets it: a StatefulSet may start no other pod before that one.
 
-use super::diagnosis::find_leader;
+use super::given_up::keep_given_up;
+use super::leader::find_leader;
 use super::stores::{describe_stores, read_stores};
 use super::{broken_label, is_recovery};
 use crate::action::prelude::*;
@@ -12,14 +13,10 @@ use crate::action::support::run_files::{BACKUP_SNAPSHOT, WRITTEN_STORE};
 use crate::files::remove_file;
 use crate::storage::write_recovered_store;
 
-/// The distance of the new store's Raft index from the old one.
-///
-/// It tells the stores apart after a crash, and a lost member that returns is not taken for newer.
-const INDEX_GAP: u64 = 1_000_000;
-
 /// Saves a snapshot of the leader. Without one, stops all members and saves their stores.
 pub(super) async fn save_stores(ctx: &Context, armed: &Armed) -> Result<Outcome> {
-    let (mut found, leader) = (ctx.fact::<Diagnosis>()?, find_leader(ctx).await?);
+    let mut found = ctx.fact::<Diagnosis>()?;
+    let leader = find_leader(ctx).await?.filter(|_| !found.rewrites_leader);
     ensure!(
         found.has_leader == leader.is_some(),
         Remedy::RepairAgain,
@@ -33,7 +30,11 @@ pub(super) async fn save_stores(ctx: &Context, armed: &Armed) -> Result<Outcome>
         if let Some(flaw) = read_file(ctx, file).await?.find_flaw(&keys)? {
             bail!("{summary}, but {flaw}");
         }
-        return Ok(Evidence::new(summary).with(&ChosenStore(None)).into());
+        let given_up = keep_given_up(ctx, &found, None).await?;
+        return Ok(Evidence::new(summary)
+            .with(&ChosenStore(None))
+            .with(&given_up)
+            .into());
     }
     let agreed = found.find_newest().map(|it| it.index);
     ctx.stop_members(armed).await?;
@@ -43,9 +44,11 @@ pub(super) async fn save_stores(ctx: &Context, armed: &Armed) -> Result<Outcome>
         Remedy::RepairAgain,
         "the most advanced store is gone"
     );
-    let chosen = is_recovery(ctx, &found).then(|| found.choose_store(&ctx.list_gone()).cloned());
+    let chosen = is_recovery(ctx, &found).then(|| found.choose_store(&ctx.arguments).cloned());
+    let chosen = chosen.transpose()?;
+    let given_up = keep_given_up(ctx, &found, chosen.as_ref()).await?;
     let evidence = Evidence::new(describe_stores(&found.stores)).with(&found);
-    Ok(evidence.with(&ChosenStore(chosen.transpose()?)).into())
+    Ok(evidence.with(&ChosenStore(chosen)).with(&given_up).into())
 }
 
 fn find_chosen(ctx: &Context) -> Result<MemberStore> {
@@ -74,7 +77,12 @@ async fn read_index(ctx: &Context, member: &str) -> Result<u64> {
 pub(super) async fn place_store(ctx: &Context, armed: &Armed) -> Result<Outcome> {
     let (platform, first, chosen) = (&ctx.platform, ctx.first()?, find_chosen(ctx)?);
     let index = chosen.index + INDEX_GAP;
-    let summary = format!("{first} has each entry of the store of {}", chosen.member);
+    let sound = if chosen.details.damaged.is_empty() {
+        ""
+    } else {
+        "sound "
+    };
+    let summary = format!("{first} has each {sound}entry of {}", chosen.name());
     let done = Evidence::new(summary).with(&RecoveredIndex(index));
     if ctx.state.was_done_earlier("save-stores") || ctx.earlier_intents() > 0 {
         ensure!(
@@ -99,7 +107,8 @@ pub(super) async fn place_store(ctx: &Context, armed: &Armed) -> Result<Outcome>
     let (exists, path) = (snapshot.is_file(), snapshot.display());
     ensure!(exists, Remedy::RepairAgain, "this machine lacks {path}");
     let (voter, out) = (platform.identify_voter(&first).await?, store.clone());
-    blocking(move || write_recovered_store(&snapshot, voter, index, &out)).await?;
+    blocking(move || write_recovered_store(&snapshot, &chosen.details.damaged, voter, index, &out))
+        .await?;
     let (members, label) = (platform.members(), broken_label(ctx));
     platform
         .stop_and_move_raft_aside(&members, &label, armed)

@@ -1,6 +1,7 @@
 //! Lets members join the leader without their old Raft files, one at a time.
 
-use super::diagnosis::{await_leader, find_leader, open_members};
+use super::leader::{await_leader, find_leader};
+use super::small_cures::open_members;
 use super::{broken_label, is_recovery, list_lost_machines};
 use crate::action::prelude::*;
 use crate::action::support::cluster::{
@@ -68,7 +69,13 @@ async fn replace_member(
     {
         return Ok(());
     }
-    remove_peer(ctx, &read_raft_id(ctx, member).await?, keys, armed).await?;
+    let stored = ctx
+        .fact::<Diagnosis>()?
+        .stored_ids
+        .remove(&ctx.platform.node_id(member)?);
+    for id in stored.into_iter().chain([read_raft_id(ctx, member).await?]) {
+        remove_peer(ctx, &id, keys, armed).await?;
+    }
     ctx.platform.restart_empty(member, &label, armed).await?;
     join(ctx, member, keys, armed).await
 }

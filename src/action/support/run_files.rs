@@ -17,6 +17,8 @@ pub const STORE_SNAPSHOT: &str = "trial-store.snap";
 pub const WRITTEN_STORE: &str = "final.db";
 /// The files that `rollback --keep-writes` sends to the volume.
 pub const RETURNED_FILES: &str = "returned.tar";
+/// The copy of the file of `repair --from-backup`.
+pub(crate) const GIVEN_SNAPSHOT: &str = "given.snap";
 /// The store of each member, as a repair has found it.
 pub const MEMBER_STORES: [&str; 5] = [
     "member-0.snap",

@@ -1,65 +1,141 @@
 //! The members of a cluster: by their own answers, and as Raft sees them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::time::Duration;
 
 use itertools::Itertools;
 
-use super::HealthCheck;
+use super::{HealthCheck, NextStep};
 use crate::bao::{SealStatus, VoterState};
 use crate::check::Findings;
 use crate::check::reachable::NO_LEADER;
-use crate::context::internal::{Result, observe_member_health};
-use crate::context::{FALSE_LEADER, Keys, RaftLog, UNSEALED_TWICE, has_quorum, is_false_leader};
-use crate::model::counted;
-use crate::model::{Finding, parse_version, quote};
+use crate::context::internal::Result;
+use crate::context::{
+    Cure, Fault, Keys, MemberSurvey, Problem, ProcessState, RaftLog, Situation, Survey,
+    UNSEALED_TWICE, diagnose,
+};
+use crate::model::{CheckStatus, Finding, counted, parse_version, quote};
 use crate::platform::describe_unseal;
 
 /// Autopilot's default of `max_trailing_logs`. An operator may have raised it.
 const MAX_LAG: u64 = 1000;
 
+/// The members as they are, and what that means.
+pub(super) struct Members {
+    survey: Survey,
+    pub(super) situation: Situation,
+}
+
+impl Members {
+    /// True if it answers clients with the leader's data.
+    fn serves(&self, member: &MemberSurvey) -> bool {
+        let mut own = self
+            .situation
+            .faults
+            .iter()
+            .filter(|it| it.member == member.member);
+        let leads = self.situation.leader.as_ref() == Some(&member.member);
+        leads || self.situation.is_served && own.all(|it| it.problem.cure() == Cure::None)
+    }
+
+    /// Lists the members that serve clients, the leader first.
+    pub(super) fn list_serving(&self) -> Vec<(String, SealStatus)> {
+        let serving = self.survey.members.iter().filter(|it| self.serves(it));
+        let serving = serving.sorted_by_key(|it| it.process != ProcessState::Active);
+        serving
+            .filter_map(|it| Some((it.member.clone(), it.status.clone()?)))
+            .collect()
+    }
+}
+
 impl HealthCheck<'_> {
-    /// Returns the members that serve clients, the leader first.
+    pub(super) async fn observe_members(&self, keys: &Keys, patience: Duration) -> Result<Members> {
+        let token = keys.has_token().then_some(&keys.token);
+        let survey = Survey::observe(self.ctx, token, patience).await?;
+        let situation = diagnose(&survey, &[]);
+        Ok(Members { survey, situation })
+    }
+
+    /// Says what cures a fault.
+    fn describe_cure(&self, members: &Members, fault: &Fault) -> Result<String> {
+        let (platform, repair) = (
+            self.ctx.platform.as_ref(),
+            self.format_repair(&members.situation),
+        );
+        let member = members
+            .survey
+            .members
+            .iter()
+            .find(|it| it.member == fault.member);
+        let status = member.and_then(|it| it.status.as_ref());
+        Ok(match (&fault.problem, fault.problem.describe_task()) {
+            (problem, Some(task)) if problem.cure() == Cure::None => task,
+            (problem, Some(task)) if problem.cure() == Cure::SetRelease => {
+                format!("`{repair}`; then {task}")
+            }
+            (_, Some(task)) => format!("{task}; then `{repair}`"),
+            (Problem::Sealed, _) if let Some(status) = status => {
+                format!(
+                    "{}; or `{repair}`",
+                    describe_unseal(platform, &fault.member, status)?
+                )
+            }
+            (Problem::Down | Problem::Silent(_) | Problem::Empty, _) => {
+                format!(
+                    "{}; then `{repair}`",
+                    platform.diagnosis_hint(&fault.member)
+                )
+            }
+            (problem, _) if problem.cure() == Cure::GiveUp => {
+                format!("`{repair}` keeps a snapshot of its data, and lets it join the others")
+            }
+            _ => format!("`{repair}`"),
+        })
+    }
+
+    /// Reports each member, and each fault with its cure.
     pub(super) async fn check_members(
         &self,
+        members: &Members,
         found: &mut Findings,
-    ) -> Result<Vec<(String, SealStatus)>> {
-        let (id, platform) = ("server-reachable", self.ctx.platform.as_ref());
-        let (running, mut serving) = (self.ctx.running().await?, Vec::new());
-        let repair = self.repair_command();
-        for member in platform.members() {
-            let node = self.ctx.node(&member)?;
-            let mut hint = format!("{}; then `{repair}`", platform.diagnosis_hint(&member));
-            if !running.contains(&member) {
-                found.fail(id, format!("{member} is down"), hint);
-                continue;
-            }
-            let problem = match (node.seal_status().await, node.leader().await) {
-                (Ok(status), _) if status.sealed && status.initialized => {
-                    let unseal = describe_unseal(platform, &member, &status)?;
-                    hint = format!("{unseal}; or `{repair}`");
-                    "is sealed".to_owned()
-                }
-                (Ok(status), _) if status.sealed => "is empty: it has joined no cluster".to_owned(),
-                (Err(error), _) | (_, Err(error)) => format!("does not answer: {error}"),
-                (_, Ok(leader)) if leader.leader_address.is_empty() => "has no leader".to_owned(),
-                (Ok(status), Ok(leader)) => {
-                    let role = if leader.is_self { "leads" } else { "follows" };
-                    let at = if leader.is_self { 0 } else { serving.len() };
-                    found.pass(id, format!("{member} {role}, OpenBao {}", status.version));
-                    serving.insert(at, (member, status));
-                    continue;
-                }
-            };
-            found.fail(id, format!("{member} {problem}"), hint);
+    ) -> Result<()> {
+        let (platform, serving) = (self.ctx.platform.as_ref(), members.list_serving());
+        for (member, status) in &serving {
+            let leads = members.situation.leader.as_ref() == Some(member);
+            let role = if leads { "leads" } else { "follows" };
+            found.pass(
+                "server-reachable",
+                format!("{member} {role}, OpenBao {}", status.version),
+            );
         }
-        let clusters: BTreeSet<_> = serving.iter().flat_map(|it| &it.1.cluster_id).collect();
-        if serving.is_empty() {
-            found.fail("raft-leader", NO_LEADER, format!("`{repair}`"));
-        } else if clusters.len() > 1 {
-            let why = format!("the members serve {} different clusters", clusters.len());
-            let status = self.suggest("status");
-            let hint = format!("stop those with the wrong data: {status} shows them");
-            found.fail("raft-leader", why, hint);
+        for fault in &members.situation.faults {
+            let (id, hint) = (
+                fault.problem.check_id(),
+                self.describe_cure(members, fault)?,
+            );
+            match fault.problem.cure() {
+                Cure::None => found.warn(id, fault.to_string(), hint),
+                _ => found.fail(id, fault.to_string(), hint),
+            }
+        }
+        let unsealed = members.survey.members.iter().filter(|it| it.is_unsealed());
+        for it in unsealed.filter(|it| it.status.is_none()) {
+            let why = format!(
+                "{} gives no seal status, as a member with another seal than the data does",
+                it.name
+            );
+            let hint = format!(
+                "finish the change of the seal, which restarts it: {}",
+                self.suggest("status")
+            );
+            found.fail("server-seal", why, hint);
+        }
+        if !members.situation.is_served {
+            found.fail(
+                "raft-leader",
+                NO_LEADER,
+                format!("`{}`", self.format_repair(&members.situation)),
+            );
         }
         let wanted = platform.release().await?.version;
         // A tag may have fewer numbers than a version, or none.
@@ -77,64 +153,74 @@ impl HealthCheck<'_> {
             };
             found.warn("server-version", why, hint);
         }
-        Ok(serving)
+        Ok(())
     }
 
-    fn repair_command(&self) -> String {
+    fn format_repair(&self, situation: &Situation) -> String {
         // A host has no Secret with the keys.
         let lacks_keys =
             self.ctx.platform.stops_sealed_source() && Keys::find_given(self.ctx).is_empty();
-        (self.command)(if lacks_keys {
-            "repair --keys-file FILE"
-        } else {
-            "repair"
-        })
+        let keys = if lacks_keys { " --keys-file FILE" } else { "" };
+        (self.command)(&(situation.format_repair() + keys))
     }
 
-    /// Checks that a member stops being active when Raft elects another. False if it has not.
-    pub(super) async fn check_leadership(
-        &self,
-        member: &str,
-        keys: &Keys,
-        found: &mut Findings,
-    ) -> Result<bool> {
-        let repair = self.repair_command();
-        let is_false = is_false_leader(self.ctx.node(member)?.as_ref(), &keys.token).await;
-        if is_false {
-            let restart = match self.kubernetes {
-                Some(it) => format!("`{} delete pod {member}`", it.cluster().kubectl()),
-                None => "restart its server".to_owned(),
-            };
-            let hint = format!("{restart}, then `{repair}`");
-            found.fail("raft-leader", format!("{member} {FALSE_LEADER}"), hint);
-        } else if RaftLog::read(self.ctx, member).await.is_unsealed_twice() {
-            let hint = format!("`{repair}` restarts it");
+    /// Returns the repair, if a member or a peer is broken.
+    pub(super) fn suggest_repair(&self, members: &Members, found: &Findings) -> Option<NextStep> {
+        let situation = &members.situation;
+        let has_fault = situation
+            .faults
+            .iter()
+            .any(|it| it.problem.cure() != Cure::None);
+        let lacks_voter = found
+            .list
+            .iter()
+            .any(|it| it.id == "raft-voters" && it.status == CheckStatus::Fail);
+        let why = match situation.list_faults(Cure::ByHand).next() {
+            Some(_) => "once you have done what the hints say",
+            None => "to repair it",
+        };
+        (has_fault || lacks_voter).then(|| (why, self.format_repair(situation)))
+    }
+
+    /// Warns of a member that would stay active when Raft elects another.
+    pub(super) async fn check_unseals(&self, member: &str, found: &mut Findings) {
+        if RaftLog::read(self.ctx, member).await.is_unsealed_twice() {
+            let hint = format!(
+                "`{}` restarts it",
+                self.format_repair(&Situation::default())
+            );
             found.warn("raft-leader", format!("{member} {UNSEALED_TWICE}"), hint);
         }
-        Ok(!is_false)
     }
 
     /// Checks all peers, also those on other machines. Returns the number of voters.
     pub(super) async fn check_voters(
         &self,
+        members: &Members,
         member: &str,
         keys: &Keys,
         found: &mut Findings,
     ) -> Result<usize> {
-        let node = self.ctx.node(member)?;
-        // A new leader needs a moment to learn who is up.
-        observe_member_health(self.ctx, node.as_ref(), &keys.token, &[]).await?;
-        let peers = node.autopilot_state(&keys.token).await?;
+        let peers = match &members.survey.view {
+            Some(view) => view.states.clone(),
+            None => self.ctx.node(member)?.autopilot_state(&keys.token).await?,
+        };
         let add = if self.ctx.platform.stops_sealed_source() {
             "baoctl docs hosts".to_owned()
         } else {
             (self.command)("scale")
         };
-        if !has_quorum(node.as_ref(), &keys.token).await {
-            let hint = format!("`{}`", self.repair_command());
-            found.fail("raft-leader", NO_LEADER, hint);
-        }
-        found.add(judge_voters(&peers, &add));
+        // `scale` adds no member while one is broken.
+        let is_broken = members
+            .situation
+            .faults
+            .iter()
+            .any(|it| it.problem.cure() != Cure::None);
+        let cure = match is_broken {
+            true => format!("`{}`", self.format_repair(&members.situation)),
+            false => format!("add voters: `{add}`"),
+        };
+        found.add(judge_voters(&peers, &cure));
         found.add(judge_lag(&peers));
         Ok(peers.values().filter(|it| is_voter(it)).count())
     }
@@ -144,8 +230,8 @@ fn is_voter(peer: &VoterState) -> bool {
     ["leader", "voter"].contains(&&*peer.status)
 }
 
-/// Judges how many voters may fail. `add` is the command for more of them.
-fn judge_voters(peers: &BTreeMap<String, VoterState>, add: &str) -> Finding {
+/// Judges how many voters may fail. `cure` says how to get more of them.
+fn judge_voters(peers: &BTreeMap<String, VoterState>, cure: &str) -> Finding {
     let voters: Vec<_> = peers.values().filter(|it| is_voter(it)).collect();
     let (id, all) = ("raft-voters", voters.len());
     let up = voters.iter().filter(|it| it.healthy).count();
@@ -160,7 +246,7 @@ fn judge_voters(peers: &BTreeMap<String, VoterState>, add: &str) -> Finding {
         let hint = "`baoctl repair` brings it back, and with `--gone NAME` removes a lost machine";
         Finding::fail(id, format!("{found}; not healthy: {down}"), hint)
     } else if tolerance == 0 {
-        Finding::warn(id, found, format!("add voters: `{add}`"))
+        Finding::warn(id, found, cure)
     } else {
         Finding::pass(id, found)
     }

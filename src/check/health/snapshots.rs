@@ -7,9 +7,8 @@ use crate::bao::{self, SealStatus, read_shares};
 use crate::check::keys::{OTHER_TOKEN, TOKEN};
 use crate::check::reads::ObservedReads;
 use crate::check::{Findings, KEYS_SNAPSHOT, RETIRED_KEY, SealedSums, SnapshotFile};
-use crate::context::Keys;
-use crate::context::Remedy;
 use crate::context::internal::{Error, Result, blocking};
+use crate::context::{FOLLOW_LIMIT, Keys, Remedy, Source};
 use crate::event::Fanout;
 use crate::files::file_error;
 use crate::model::counted;
@@ -23,9 +22,12 @@ impl HealthCheck<'_> {
         &self,
     ) -> Result<std::result::Result<(String, SealStatus, Keys), Vec<Finding>>> {
         let mut found = Findings::new(Arc::new(Fanout::default()));
-        if let Some((member, status)) = self.check_members(&mut found).await?.into_iter().next()
-            && found.list.iter().all(|it| it.id != "raft-leader")
-            && let Some(keys) = self.find_keys(&member, &mut found).await?
+        let keys = self.read_keys().await?;
+        // A follower that has just started may need a moment.
+        let members = self.observe_members(&keys, FOLLOW_LIMIT / 5).await?;
+        self.check_members(&members, &mut found).await?;
+        if let Some((member, status)) = members.list_serving().into_iter().next()
+            && let Some(keys) = self.check_token(&member, keys, &mut found).await?
         {
             return Ok(Ok((member, status, keys)));
         }
@@ -37,12 +39,8 @@ impl HealthCheck<'_> {
         judge_snapshot(member, file, keys, &self.suggest("check"))
     }
 
-    /// Returns keys with a token that the member accepts. They may have no shares.
-    pub(super) async fn find_keys(
-        &self,
-        member: &str,
-        found: &mut Findings,
-    ) -> Result<Option<Keys>> {
+    /// Returns the operator's keys. They may have no shares, and no token.
+    pub(super) async fn read_keys(&self) -> Result<Keys> {
         let ctx = self.ctx;
         let mut keys = match Keys::find_stored(ctx).await {
             Err(Error::Refused { .. }) if Keys::find_given(ctx).is_empty() => {
@@ -53,24 +51,34 @@ impl HealthCheck<'_> {
         if let Some(token) = &ctx.cli_token {
             token.complete(&mut keys);
         }
+        Ok(keys)
+    }
+
+    /// Returns the keys, if the member accepts their token.
+    pub(super) async fn check_token(
+        &self,
+        member: &str,
+        keys: Keys,
+        found: &mut Findings,
+    ) -> Result<Option<Keys>> {
         let unknown = "voters, lag and snapshots are not checked";
         if !keys.has_token() {
             found.warn(TOKEN, format!("there is no token: {unknown}"), OTHER_TOKEN);
             return Ok(None);
         }
-        let asked = ctx.node(member)?.lookup_self(&keys.token).await;
+        let asked = self.ctx.node(member)?.lookup_self(&keys.token).await;
         let asked = asked.map_err(|it| format!("{it}: {unknown}"));
         Ok(found.accept(TOKEN, asked, OTHER_TOKEN).map(|_| keys))
     }
 
-    /// Reads a snapshot of the member, and keeps no file. Returns the size of its data.
+    /// Reads a snapshot of the member, and keeps no file. Returns the numbers and sizes of its data.
     pub(super) async fn check_snapshot(
         &self,
         member: &str,
         keys: &Keys,
         seen: &mut ObservedReads,
         found: &mut Findings,
-    ) -> Result<u64> {
+    ) -> Result<Option<Source>> {
         let (node, parent) = (self.ctx.node(member)?, self.ctx.platform.run_dir());
         // A run or another check may read a snapshot at the same time.
         let directory = tempfile::tempdir_in(parent).map_err(file_error("write to", parent))?;
@@ -84,7 +92,7 @@ impl HealthCheck<'_> {
             if let Err(error) = self.ctx.save_running_store(member, &path).await {
                 let hint = "repeat the command when clients write less; see `baoctl docs consistent-reads`";
                 found.warn(KEYS_SNAPSHOT, format!("not checked: {error}"), hint);
-                return Ok(0);
+                return Ok(None);
             }
             saved = Ok(());
         } else if saved.is_ok() && !node.leader().await?.is_self {
@@ -98,7 +106,7 @@ impl HealthCheck<'_> {
         };
         let hint = self.ctx.platform.diagnosis_hint(member);
         let Some(file) = found.accept(KEYS_SNAPSHOT, read, &hint) else {
-            return Ok(0);
+            return Ok(None);
         };
         found.add(judge_snapshot(member, &file, keys, &hint));
         if file.open(keys).is_ok_and(|it| it.has_retired_key) {
@@ -112,7 +120,7 @@ impl HealthCheck<'_> {
             let why = format!("the shares in the unseal Secret would not unseal {member}");
             found.fail("keys-unseal-secret", why, "write today's shares into it");
         }
-        Ok(file.statistics.summarize().bytes)
+        Ok(Some(file.statistics.summarize()))
     }
 }
 

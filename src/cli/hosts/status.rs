@@ -11,6 +11,7 @@ use crate::model::{ClusterAddress, StorageKind};
 pub(super) struct Status {
     pub run: Option<Run>,
     members: Vec<Member>,
+    pub survey: Option<crate::context::Survey>,
     /// True if its configuration has `disable_standby_reads`.
     pub consistent_reads: Option<bool>,
     pub cluster_address: Option<ClusterAddress>,

@@ -54,10 +54,11 @@ impl TargetArgs {
         chain.selected_journal().clone_into(&mut target.journal);
         let seal = find_seal(&chain);
         if let Some((why, next)) = find_set_back(&platform, &chain, seal.as_ref()) {
-            if !accepts_set_back {
+            if !accepts_set_back && !self.judges_set_back {
                 return Err(CommandError::new(Exit::Preflight, why).hints(next));
+            } else if !self.judges_set_back {
+                ui::print_note(&format!("warning: {why}:\n  {}", next.join("\n  ")));
             }
-            ui::print_note(&format!("warning: {why}:\n  {}", next.join("\n  ")));
         } else if let Some(Ok(Some(why))) = seal.map(|it| platform.describe_lost_seal(&it)) {
             // No refusal: the seal may have been migrated by hand since.
             ui::print_note(&format!("warning: {why}"));

@@ -13,6 +13,9 @@ pub(crate) const UNTIL_ACTION: &str = "action:";
 /// Flags that the operator's command can take over from one for a machine.
 const SHARED: [&str; 4] = ["--yes", "--confirm-outage", "--keys-file", "--dry-run"];
 
+/// Flags of `repair` that give up data, and mean the same on each machine.
+const CONSENTS: [&str; 4] = ["--gone", "--from-backup", "--lose-writes", "--lose-entries"];
+
 /// The operator's command.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct RemoteCaller {
@@ -82,14 +85,18 @@ impl RemoteCaller {
                 start.clone_from(&self.typed);
                 flags.retain(|it| it[0] == "--keys-file");
             }
-            ("join", "migrate-raft") | ("repair", "repair") => {
+            ("join", "migrate-raft") => {
                 start.clone_from(&self.typed);
                 flags.retain(is_shared);
+            }
+            ("repair", "repair") => {
+                start.clone_from(&self.typed);
+                flags.retain(|it| is_shared(it) || CONSENTS.contains(&&*it[0]));
             }
             ("join", _) => start = vec!["migrate-raft".to_owned()],
             ("repair", _) => {
                 start.truncate(1);
-                flags.retain(is_shared);
+                flags.retain(|it| is_shared(it) || CONSENTS.contains(&&*it[0]));
             }
             // Other machines may have no run to resume yet.
             ("resume", "upgrade" | "migrate-seal" | "repair") if flags.iter().all(is_shared) => {

@@ -14,6 +14,7 @@ mod platform;
 mod process;
 mod program;
 mod release;
+mod repairs;
 mod settings;
 mod standbys;
 mod start;

@@ -195,6 +195,10 @@ impl Machine for HostPlatform {
 
 #[async_trait]
 impl Platform for HostPlatform {
+    fn repairs(&self) -> Option<&dyn crate::platform::Repairs> {
+        Some(self)
+    }
+
     fn target(&self) -> Target {
         let name = &self.installation.name;
         let data = self.configuration().map(|config| config.parsed.path);

@@ -25,6 +25,8 @@ use crate::platform::{
 
 /// The beginning of the names of replaced configuration files.
 const SAVED: &str = "configuration-";
+/// The name of the repaired text of a file that was set back.
+pub(super) const ON_RAFT: &str = "on-raft";
 /// Variables that would overrule the configuration on Raft.
 const VARIABLES: [&str; 3] = ["RAFT_PATH", "RAFT_NODE_ID", "CLUSTER_ADDR"];
 
@@ -275,7 +277,7 @@ impl HostPlatform {
             }
             _ => text,
         };
-        let repaired = self.saved("on-raft");
+        let repaired = self.saved(ON_RAFT);
         files::write_private(&repaired, text.as_bytes())?;
         let why = format!(
             "{} was set back to {} storage after the migration. The current data is in {}: leave \

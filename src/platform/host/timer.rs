@@ -48,6 +48,19 @@ pub(crate) fn check_timer(server: &str, schedule: &str) -> Finding {
     finding
 }
 
+/// Returns the newest snapshot in the directory that the timer's script names.
+pub(super) fn find_newest_snapshot(server: &str) -> Option<PathBuf> {
+    let script = fs::read_to_string(format!("/var/lib/{}/save.sh", name_unit(server))).ok()?;
+    let read = |name: &str| {
+        let line = script
+            .lines()
+            .find_map(|it| it.strip_prefix(&format!("export {name}=")));
+        shlex::split(line?)?.pop()
+    };
+    let all = files::list_snapshots(read("DIRECTORY")?.as_ref(), &read("PREFIX")?);
+    all.ok()?.into_iter().next()
+}
+
 impl HostPlatform {
     fn backup_directory(&self, schedule: &Schedule) -> PathBuf {
         let default = Path::new("/var/backups").join(&self.installation.name);

@@ -10,6 +10,7 @@ mod network;
 mod platform;
 mod pods;
 mod release;
+mod repairs;
 mod secrets;
 mod trial;
 mod volume;

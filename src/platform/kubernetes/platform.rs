@@ -390,6 +390,10 @@ impl KubernetesPlatform {
 
 #[async_trait]
 impl Platform for KubernetesPlatform {
+    fn repairs(&self) -> Option<&dyn crate::platform::Repairs> {
+        Some(self)
+    }
+
     fn target(&self) -> Target {
         Target {
             platform: "kubernetes".to_owned(),

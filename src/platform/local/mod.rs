@@ -15,6 +15,7 @@ mod process;
 mod protection;
 mod relay;
 mod release;
+mod repairs;
 mod sample;
 mod sandbox;
 mod secrets;

@@ -268,6 +268,10 @@ impl Machine for LocalPlatform {
 
 #[async_trait]
 impl Platform for LocalPlatform {
+    fn repairs(&self) -> Option<&dyn crate::platform::Repairs> {
+        Some(self)
+    }
+
     fn target(&self) -> Target {
         Target {
             platform: "local".to_owned(),

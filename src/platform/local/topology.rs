@@ -149,6 +149,15 @@ impl Topology {
         self.history.len()
     }
 
+    /// Returns the last revision on Raft, and its replicas.
+    pub(super) fn find_revision_on_raft(&self) -> Option<(usize, u32)> {
+        let at = self
+            .history
+            .iter()
+            .rposition(|it| it.storage == StorageKind::Raft)?;
+        Some((at + 1, self.history[at].replicas()))
+    }
+
     /// Returns the storage of the source, also when the release is on Raft.
     pub fn source(&self) -> StorageKind {
         self.history[0].storage

@@ -57,10 +57,12 @@ impl Chain {
 
     /// Returns the run that has acted on the servers last, or was to.
     pub(crate) fn find_current(&self) -> Option<&ChainRun> {
-        self.find_unfinished().or_else(|| {
-            let newest = self.runs.last().filter(|it| it.is_newest)?;
-            Some(self.find_undone_ancestor(newest).unwrap_or(newest))
-        })
+        self.find_running_repair()
+            .or(self.find_unfinished())
+            .or_else(|| {
+                let newest = self.runs.last().filter(|it| it.is_newest)?;
+                Some(self.find_undone_ancestor(newest).unwrap_or(newest))
+            })
     }
 
     /// Returns the last run whose change Git may need.

@@ -65,13 +65,14 @@ impl Chain {
             self.add_copy(copy);
         }
         self.runs.sort_by_key(|it| it.id);
+        self.adopt_targets();
         if let Some(last) = self.runs.last_mut() {
             if last.newer_copy.is_some() && !last.journal.exists() {
                 last.journal.clone_from(&self.journal);
             }
             // Otherwise the newest journal was moved or is damaged.
             last.is_newest = last.journal == self.journal;
-            if let Some(target) = last.state.header().map(|it| it.target.clone()) {
+            if let Some(target) = last.target.clone() {
                 self.close_others(&target);
             }
         }
@@ -175,6 +176,23 @@ impl Chain {
         let _ = write_report(&journal);
         let _ = std::os::unix::fs::symlink(&journal, self.link_of(top.id));
         Ok(files::rename(&self.next_journal(), &self.journal)?)
+    }
+
+    /// Gives the journal that `write` creates the directory of a run, and returns its path.
+    pub(in crate::session) fn nest(
+        &self,
+        run: Uuid,
+        write: impl FnOnce(&Path) -> journal::Result<()>,
+    ) -> journal::Result<PathBuf> {
+        let directory = self.directory_of(run);
+        // A directory without a journal would count as a damaged run.
+        let next = directory.with_file_name("next");
+        files::remove_directory(&next)?;
+        files::create_private_directory(&next)?;
+        files::sync_directory(&self.directory)?;
+        write(&next.join(JOURNAL))?;
+        files::rename(&next, &directory)?;
+        Ok(directory.join(JOURNAL))
     }
 
     /// Writes the journal of an earlier run into its directory.

@@ -5,6 +5,7 @@
 mod choice;
 mod directory;
 mod run;
+mod waiting;
 
 use std::path::{Path, PathBuf};
 
@@ -37,6 +38,8 @@ pub(crate) struct Chain {
     selected: Option<Uuid>,
     /// Set if its rollback keeps writes.
     pub(super) keep: Option<KeepWrites>,
+    /// The unfinished run inside which a repair is about to start.
+    pub(super) waiting: Option<Uuid>,
 }
 
 /// Why a run cannot be rolled back now.
@@ -65,8 +68,7 @@ impl Chain {
     /// Leaves out the runs on another server of the same name.
     pub(super) fn close_others(&mut self, target: &Target) {
         for run in &mut self.runs {
-            let header = run.state.header();
-            run.is_foreign = header.is_some_and(|it| !it.target.is_same(target));
+            run.is_foreign = run.target.as_ref().is_some_and(|it| !it.is_same(target));
         }
     }
 
@@ -86,6 +88,9 @@ impl Chain {
 
     /// Returns an id after all others, even if this clock is behind: the ids order the runs.
     pub(super) fn next_id(&self) -> Uuid {
+        if let Some(waiting) = self.waiting {
+            return self.next_id_before(waiting);
+        }
         let last = self.runs.last().map_or(0, |it| it.id.as_u128());
         Uuid::now_v7().max(Uuid::from_u128(last.saturating_add(1)))
     }
@@ -132,12 +137,13 @@ impl Chain {
 
     /// Returns the run that must end before any other acts.
     ///
-    /// An unfinished cleanup of an earlier run is none: it may wait for the rollback of a later one.
+    /// A repair inside another run comes first. An unfinished cleanup of an earlier run is none: it may wait for the rollback of a later one.
     pub(crate) fn find_unfinished(&self) -> Option<&ChainRun> {
         let may_wait = |run: &ChainRun| run.state.is_cleaning_up() && !run.is_newest;
         let is_open = |it: &&ChainRun| (it.is_newest || !it.is_closed()) && !it.has_ended();
-        let mut runs = self.runs.iter().filter(is_open);
-        runs.rfind(|it| it.has_changes && !may_wait(it))
+        let runs = self.runs.iter().filter(is_open);
+        let runs = runs.filter(|it| it.has_changes && !may_wait(it));
+        runs.max_by_key(|it| it.find_waiting().is_some())
     }
 
     /// Lists the runs that have leftovers to clean up.
@@ -168,6 +174,14 @@ impl Chain {
         let own = run.explain_no_rollback().or(missing).map(str::to_owned);
         let own = own.map(RollbackObstacle::Final);
         own.or_else(|| self.find_later_obstacle(run, false))
+    }
+
+    /// True if neither a run itself nor a later one rules out `rollback --keep-writes`.
+    pub(crate) fn can_keep_writes(&self, run: &ChainRun) -> bool {
+        let is_whole = self.runs.iter().any(|it| it.is_newest);
+        is_whole
+            && run.explain_no_rollback().is_none()
+            && self.find_later_obstacle(run, true).is_none()
     }
 
     /// Runs are rolled back from the newest on: each undo expects the servers as its run left them.

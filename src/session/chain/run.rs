@@ -10,6 +10,7 @@ use crate::action::cleanup::list_copies_in;
 use crate::context::{CheckedCluster, Request, fact};
 use crate::engine::ExecutionPlan;
 use crate::journal::State;
+use crate::model::Target;
 use crate::operation::{self, Profile};
 use crate::runbook::Loaded;
 use crate::session::find_request;
@@ -32,6 +33,8 @@ pub(crate) struct ChainRun {
     pub(crate) newer_copy: Option<Vec<u8>>,
     pub(crate) profile: &'static Profile,
     pub(crate) voters: Option<u32>,
+    /// The servers that it acts on. A repair inside it may have changed their first volume.
+    pub(crate) target: Option<Target>,
     /// True if it did more than check, back up and restore on trial.
     pub(super) has_changes: bool,
     pub(crate) is_newest: bool,
@@ -54,6 +57,7 @@ impl ChainRun {
             newer_copy: None,
             profile: operation.profile(),
             voters: loaded.map(|it| it.runbook.replicas),
+            target: state.header().map(|it| it.target.clone()),
             has_changes: plan.is_none_or(|it| it.progress(&state).has_changed_target()),
             is_newest: false,
             is_foreign: false,

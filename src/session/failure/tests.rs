@@ -62,7 +62,7 @@ fn rewording_a_refusal_changes_no_decision() {
         (Remedy::RepairAgain, "rollback", Exit::Failed, false),
         (Remedy::Restore, "docs restore", Exit::Failed, false),
     ] {
-        let decided = decide(remedy, "no");
+        let decided = decide(remedy.clone(), "no");
         assert!(
             decided.0[0].ends_with(&format!("baoctl {first}")),
             "{remedy:?}: {decided:?}"
@@ -74,7 +74,7 @@ fn rewording_a_refusal_changes_no_decision() {
             "the keys file x, --keys-file",
             "name it with --seal-key-file",
         ] {
-            assert_eq!(decide(remedy, why), decided, "{remedy:?}: {why}");
+            assert_eq!(decide(remedy.clone(), why), decided, "{remedy:?}: {why}");
         }
     }
 }

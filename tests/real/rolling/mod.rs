@@ -1,5 +1,6 @@
 //! A cluster on Raft gets another version, seal or keys, while a client writes.
 
+mod accidents;
 mod chain;
 mod keep_writes;
 mod keys;

@@ -5,16 +5,16 @@ use std::path::PathBuf;
 
 use super::*;
 
-fn data(target: &TestTarget, member: &str) -> PathBuf {
+pub(super) fn data(target: &TestTarget, member: &str) -> PathBuf {
     target.work().join("nodes").join(member).join("data")
 }
 
-fn damage(target: &TestTarget, member: &str) {
+pub(super) fn damage(target: &TestTarget, member: &str) {
     kill(target, member);
     fs::write(data(target, member).join("vault.db"), [7; 16384]).unwrap();
 }
 
-fn assert_healthy(target: &TestTarget) {
+pub(super) fn assert_healthy(target: &TestTarget) {
     let health = target.run(&["check"]);
     health.expect_code(0).expect_words(&["3 of 3 voters"]);
     assert_each(target, |_| true);
@@ -64,6 +64,7 @@ fn full_lost_quorum_continues_from_the_most_advanced_store_after_a_rollback() {
     call(&target, "POST", "legacy/last", &json!({"v": 1}));
     std::thread::sleep(Duration::from_secs(2));
     damage(&target, "openbao-1");
+    fs::remove_dir_all(data(&target, "openbao-1").join("raft")).unwrap();
     kill(&target, "openbao-2");
     let last = data(&target, "openbao-2");
     fs::write(last.join("raft/raft.db"), [7; 16384]).unwrap();

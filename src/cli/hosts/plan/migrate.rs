@@ -5,6 +5,7 @@ use super::{
     require_success,
 };
 use crate::cli::hosts::flags::OF_FIRST;
+use crate::context::{Cure, Problem};
 use crate::operation::RunKind;
 use crate::platform::standbys::CONSISTENT_READS;
 use crate::session::{CommandError, Exit};
@@ -50,7 +51,16 @@ impl Planner<'_> {
             .list_all()?
             .into_iter()
             .filter(|(at, it)| *at == FIRST || it.next() != Next::Start);
-        let exit = self.read_each(&members.map(|it| it.0).collect::<Vec<_>>())?;
+        let mut exit = self.read_each(&members.map(|it| it.0).collect::<Vec<_>>())?;
+        let situation = self.judge_machines(&[])?.unwrap_or_default();
+        let closed = situation.list_faults(Cure::ByHand);
+        let closed = closed.filter(|it| matches!(it.problem, Problem::ClosedPort { .. }));
+        let mut notes: Vec<String> = closed
+            .map(|it| format!("{it}: {}", it.problem.describe_task().unwrap_or_default()))
+            .collect();
+        if !notes.is_empty() {
+            exit = Exit::Preflight;
+        }
         if let Some(error) = self.describe_absent() {
             return Err(CommandError {
                 exit: Exit::Preflight,
@@ -59,11 +69,9 @@ impl Planner<'_> {
             .into());
         }
         if exit != Exit::Done && self.status(FIRST)?.next() != Next::Start {
-            let next = format!(
-                "next, if a member does not serve: `{}`",
-                self.format("repair")
-            );
-            return Err(Decision::End(exit, vec![next]));
+            let repair = self.format(&situation.format_repair());
+            notes.push(format!("next, if a member does not serve: `{repair}`"));
+            return Err(Decision::End(exit, notes));
         }
         require_success(exit)?;
         self.try_joins()

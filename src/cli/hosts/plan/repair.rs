@@ -1,7 +1,13 @@
 //! `repair` on several machines: each examines its server, then the others join the one with the data.
 
+use itertools::Itertools;
+
 use super::{Flow, Next, Planner, Status};
-use crate::context::{Diagnosis, EXAMINE_MEMBERS, GONE, Remedy};
+use crate::context::internal::Error;
+use crate::context::{
+    Diagnosis, EXAMINE_MEMBERS, FROM_BACKUP, GONE, LOSE_ENTRIES, LOSE_WRITES, Problem, Remedy,
+    RunArguments, Situation, Survey, diagnose,
+};
 use crate::model::UNTIL_ACTION;
 use crate::operation::RunKind;
 use crate::session::{CommandError, Exit};
@@ -24,6 +30,12 @@ fn leads(status: &Status) -> bool {
     status.leads() && (diagnosis_of(status).has_leader || is_under_way(status))
 }
 
+/// True if the operator gives up the data of this machine.
+fn is_gone(status: &Status, gone: &[String]) -> bool {
+    let mut members = status.survey.iter().flat_map(|it| &it.members);
+    members.any(|it| gone.contains(&it.name))
+}
+
 impl Planner<'_> {
     /// Does what is missing of a repair. Any number of its runs may have started.
     pub(super) fn repair(&mut self) -> Flow {
@@ -37,12 +49,17 @@ impl Planner<'_> {
             "certificate",
         ];
         self.refuse_flags(&refused, "is not for a repair of several machines")?;
-        for &at in &self.present {
-            self.check_is_free(at, REPAIR)?;
-        }
         for at in self.present.clone() {
+            let run = self.status(at)?.run;
+            if !run.is_some_and(|it| it.is_on_raft() && it.command != REPAIR) {
+                self.check_is_free(at, REPAIR)?;
+            }
             self.await_run(at, &[])?;
         }
+        if self.unseal_all(&gone)? {
+            return Ok(());
+        }
+        self.check_situation(&gone)?;
         self.diagnose(&gone)?;
         if self.request.is_dry_run() {
             return Ok(());
@@ -89,20 +106,95 @@ impl Planner<'_> {
         Ok(())
     }
 
+    /// Judges the machines together: only that shows a port that is closed in one direction.
+    pub(super) fn judge_machines(&self, gone: &[String]) -> Flow<Option<Situation>> {
+        let all: Option<Vec<Survey>> = self.list_all()?.into_iter().map(|it| it.1.survey).collect();
+        let is_partial = self.present.len() < self.request.machines.len();
+        Ok(all.map(|it| diagnose(&Survey::join(it, is_partial), gone)))
+    }
+
+    /// Unseals all servers before any waits for an election. True if that was all to do.
+    fn unseal_all(&mut self, gone: &[String]) -> Flow<bool> {
+        let has_run = self
+            .list_all()?
+            .iter()
+            .any(|it| it.1.run_with_changes().is_some());
+        let is_only_sealed = self
+            .judge_machines(gone)?
+            .is_some_and(|it| it.is_only_sealed());
+        if !is_only_sealed || has_run || self.request.is_dry_run() {
+            return Ok(false);
+        }
+        for (at, status) in self.list_all()? {
+            if status.cluster_id().is_none() {
+                self.run(
+                    at,
+                    &[REPAIR.to_owned(), "--only-unseal".to_owned()],
+                    &[GONE],
+                )?;
+            }
+        }
+        let whole = self
+            .judge_machines(gone)?
+            .filter(|it| it.is_served && it.faults.is_empty() && gone.is_empty());
+        let note = whole.map(|it| format!("{}; next: {}", it.verdict, self.format("check")));
+        self.notes.extend(note.clone());
+        Ok(note.is_some())
+    }
+
+    /// Refuses what needs a person or a consent, before any machine changes.
+    fn check_situation(&self, gone: &[String]) -> Flow {
+        let has_run = self.list_all()?.iter().any(|it| is_under_way(&it.1));
+        let Some(mut situation) = self.judge_machines(gone)?.filter(|_| !has_run) else {
+            return Ok(());
+        };
+        // The run of that machine returns it to Raft, or says why not.
+        situation
+            .faults
+            .retain(|it| !matches!(it.problem, Problem::SetBack(_)));
+        let checked = situation
+            .check_no_task(gone)
+            .and_then(|()| situation.check_consent(gone));
+        Ok(checked.map_err(|it| self.describe_refusal(&it))?)
+    }
+
+    fn describe_refusal(&self, error: &Error) -> CommandError {
+        let caller = self.to_caller_of_present();
+        let next = match error.remedy() {
+            Remedy::Restore => vec!["baoctl docs restore".to_owned(), caller.repeat()],
+            Remedy::RepairWith(flags) => flags
+                .iter()
+                .map(|it| format!("{} {it}", caller.repeat()))
+                .collect(),
+            Remedy::RepairPlainly => vec![caller.format(REPAIR)],
+            _ => vec![caller.repeat()],
+        };
+        CommandError::new(Exit::Preflight, error).hints(next)
+    }
+
     /// Lets the machines examine their servers, the leader first.
     fn diagnose(&mut self, gone: &[String]) -> Flow {
         let (all, is_dry_run) = (self.order()?, self.request.is_dry_run());
-        if all.iter().filter(|it| it.1.leads()).count() > 1 {
+        if all
+            .iter()
+            .filter(|it| it.1.leads() && !is_gone(&it.1, gone))
+            .count()
+            > 1
+        {
             let why = "two machines lead. Restart the one that `baoctl check` names. If they are two clusters, stop the \
                        servers with the wrong data, and name them with --gone";
             return self.refuse(why, "check");
         }
-        for (at, status) in all.into_iter().rev() {
+        for (at, status) in all
+            .into_iter()
+            .rev()
+            .sorted_by_key(|it| is_gone(&it.1, gone))
+        {
             if is_dry_run || !is_under_way(&status) {
                 self.repair_one(at, &[], gone, (!is_dry_run).then_some(EXAMINE_MEMBERS))?;
             }
             // No other server starts before this one knows it as a peer.
-            if !is_dry_run && leads(&self.status(at)?) {
+            if !is_dry_run && leads(&self.status(at)?) && !is_gone(&status, gone) {
                 break;
             }
         }
@@ -117,20 +209,26 @@ impl Planner<'_> {
             found.members.extend(own.members);
             found.broken.extend(own.broken);
             found.stores.extend(own.stores);
+            found.backups.extend(own.backups);
+            found.stored_ids.extend(own.stored_ids);
         }
         // A server may have been elected since its own diagnosis, which a later one has seen.
         let is_elected = all.iter().any(|it| diagnosis_of(it).has_leader);
-        let is_leader = |it: &Status| leads(it) || it.leads() && is_elected;
+        let is_leader = |it: &Status| (leads(it) || it.leads() && is_elected) && !is_gone(it, gone);
         let mut at = all.iter().position(is_leader);
         found.has_leader = at.is_some();
         if at.is_none() {
-            let store = found.choose_store(gone);
-            let store = store.map_err(|error| {
-                let restore = (error.remedy() == Remedy::Restore).then_some("baoctl docs restore");
-                CommandError::new(Exit::Preflight, error)
-                    .hints(restore)
-                    .hint(self.to_caller_of_present().repeat())
-            })?;
+            let flags = &self.request.flags;
+            let arguments = RunArguments {
+                gone: gone.to_vec(),
+                backup: flags.list_values(FROM_BACKUP).first().map(Into::into),
+                loses_writes: flags.has(&[LOSE_WRITES]),
+                loses_entries: flags.has(&[LOSE_ENTRIES]),
+                ..RunArguments::default()
+            };
+            let store = found
+                .choose_store(&arguments)
+                .map_err(|it| self.describe_refusal(&it))?;
             let has_store = |it: &Status| diagnosis_of(it).members.contains(&store.member);
             at = all.iter().position(has_store);
         }

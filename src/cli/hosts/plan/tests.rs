@@ -254,8 +254,10 @@ fn all_machines_are_tried_before_one_is_changed() {
             "rotate-keys --shares=3 --threshold=3",
         ] {
             let (calls, end) = run(line, &format!("migrate-raft:done new {last}"));
-            assert!(
+            let is_inside_a_run = (line, last) == ("repair", "migrate-seal:stopped");
+            assert_eq!(
                 calls.is_empty() && matches!(end, Decision::Refuse(_)),
+                !is_inside_a_run,
                 "{line}, {last}: {calls}"
             );
         }

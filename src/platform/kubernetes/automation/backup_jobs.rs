@@ -1,12 +1,12 @@
 //! CronJobs that look like backups of the server, and what they really copy.
 
 use itertools::Itertools;
-use k8s_openapi::api::batch::v1::CronJob;
+use k8s_openapi::api::batch::v1::{CronJob, Job};
 use k8s_openapi::api::core::v1::{ConfigMap, Container, PodSpec, PodTemplateSpec};
 use kube::ResourceExt;
 
 use crate::platform::kubernetes::KubernetesPlatform;
-use crate::platform::kubernetes::usage::code_of;
+use crate::platform::kubernetes::usage::{Use, code_of};
 use crate::platform::{Result, Servers};
 
 /// The effect of a CronJob that looks like a backup.
@@ -28,6 +28,8 @@ pub(crate) struct BackupJob {
     pub(crate) name: String,
     pub(crate) method: BackupMethod,
     pub(crate) is_suspended: bool,
+    /// True if it has ever succeeded.
+    pub(crate) has_run: bool,
     /// The template of its pods.
     pub(crate) template: PodTemplateSpec,
     /// The volume that it writes to, and its PVC.
@@ -74,6 +76,36 @@ impl KubernetesPlatform {
                 maps.extend(self.cluster.find(name).await?);
             }
             found.extend(recognize(&job, maps, &sources));
+        }
+        Ok(found)
+    }
+
+    /// Names the Jobs and CronJobs of the namespace that initialise an empty server.
+    pub(crate) async fn list_initializers(&self) -> Result<Vec<String>> {
+        let (jobs, schedules) = (
+            self.cluster.list::<Job>().await?,
+            self.cluster.list::<CronJob>().await?,
+        );
+        let jobs = jobs.iter().filter_map(|it| {
+            Some((
+                format!("Job {}", it.name_any()),
+                &it.spec.as_ref()?.template,
+            ))
+        });
+        let schedules = schedules
+            .iter()
+            .filter_map(|it| Some((format!("CronJob {}", it.name_any()), template_of(it)?)));
+        let mut found = Vec::new();
+        for (name, template) in jobs.chain(schedules).collect::<Vec<_>>() {
+            let mut maps = Vec::new();
+            for map in mounted_maps(template).collect::<Vec<_>>() {
+                maps.extend(self.cluster.find(map).await?);
+            }
+            let text = template.spec.as_ref().map(|pod| text_of(pod, maps));
+            found.extend(
+                text.filter(|it| Use::of(it) == Use::Initialises)
+                    .map(|_| name),
+            );
         }
         Ok(found)
     }
@@ -144,6 +176,10 @@ fn recognize(job: &CronJob, maps: Vec<ConfigMap>, sources: &[String]) -> Option<
         name,
         method,
         is_suspended: job.spec.as_ref()?.suspend == Some(true),
+        has_run: job
+            .status
+            .as_ref()
+            .is_some_and(|it| it.last_successful_time.is_some()),
         template: template.clone(),
         target: target.map(|(_, (volume, pvc))| (volume.to_owned(), pvc.to_owned())),
     })

@@ -158,6 +158,7 @@ mod tests {
                 name: "nightly".to_owned(),
                 method,
                 is_suspended: false,
+                has_run: true,
                 template: PodTemplateSpec::default(),
                 target: None,
             };

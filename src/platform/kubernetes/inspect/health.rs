@@ -27,6 +27,29 @@ impl KubernetesPlatform {
         Ok(found.0)
     }
 
+    /// Warns of each Job that would make a second cluster of a member that has lost its volume.
+    pub(crate) async fn inspect_initializers(&self) -> Vec<Finding> {
+        let judge = |names: Vec<String>| {
+            if names.is_empty() {
+                return pass("no Job of the namespace initialises a server");
+            }
+            warn(
+                format!(
+                    "{} initialises an empty server: after the loss of a volume it makes a second cluster, and may \
+                     overwrite the keys",
+                    name_some(&names)
+                ),
+                "keep a copy of the keys outside this cluster, and let the Job stop if any member has data",
+            )
+        };
+        let mut found = Findings(Vec::new());
+        found.add_result(
+            "raft-initializer",
+            self.list_initializers().await.map(judge),
+        );
+        found.0
+    }
+
     /// Names what gives the shares to a member that restarts.
     pub(crate) async fn find_unsealer(&self) -> Result<Option<String>> {
         if has_unseal_script(&self.stateful_set().await?) {

@@ -416,6 +416,12 @@ impl Helm {
         format!("helm history {} {flags}", self.release)
     }
 
+    /// Returns the command that prints the own values of a revision.
+    pub(crate) fn values_command(&self, revision: u64) -> String {
+        let (release, flags) = (&self.release, self.describe_flags(false));
+        format!("helm get values {release} --revision {revision} -o yaml {flags}")
+    }
+
     async fn query<T: DeserializeOwned>(&self, name: &str, options: &[&str]) -> Result<T> {
         let mut command = self.command(name);
         command.args(options).args(["-o", "json"]);

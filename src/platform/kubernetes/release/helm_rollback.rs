@@ -155,7 +155,7 @@ impl KubernetesPlatform {
     }
 
     /// Calls `helm rollback`.
-    pub(super) async fn roll_back_revision(&self, revision: u64, armed: &Armed) -> Result<()> {
+    pub(crate) async fn roll_back_revision(&self, revision: u64, armed: &Armed) -> Result<()> {
         let webhooks = list_webhooks(&self.read_objects(revision).await?);
         let rollback = self.helm.rollback(revision, armed);
         keep_ca_bundles(&self.cluster, &webhooks, rollback, armed).await

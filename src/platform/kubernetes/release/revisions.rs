@@ -13,6 +13,8 @@ use serde_json::Value;
 
 use super::helm::{History, Revision, parse_manifest};
 use super::record::{self, RevisionValues};
+use crate::model::StorageKind;
+use crate::platform::config::ServerConfig;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::client::{Cluster, call};
 use crate::platform::kubernetes::api::wait::wait_for;
@@ -20,6 +22,13 @@ use crate::platform::{Result, refused};
 
 /// Time for an earlier operation to end: its program may still run.
 const PENDING_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A revision on Raft, and the one that has replaced it.
+pub(crate) struct RevisionOnRaft {
+    pub(crate) number: u64,
+    pub(crate) next: u64,
+    pub(crate) replicas: u32,
+}
 
 impl KubernetesPlatform {
     /// Returns the namespace with the records.
@@ -92,6 +101,28 @@ impl KubernetesPlatform {
             if self.read_values(number).await?.own != old {
                 return Ok(Some(number));
             }
+        }
+        Ok(None)
+    }
+
+    /// Finds the last revision on Raft, if a later one has replaced it.
+    pub(crate) async fn find_revision_on_raft(&self) -> Result<Option<RevisionOnRaft>> {
+        if !self.driver.uses_helm() {
+            return Ok(None);
+        }
+        let applied = self.list_revisions().await?.list_applied();
+        let mut next = None;
+        for number in applied.into_iter().rev() {
+            let release = self.release_in(&self.read_objects(number).await?)?.spec();
+            if ServerConfig::parse(&release.config)?.storage == StorageKind::Raft.name() {
+                let replicas = release.replicas;
+                return Ok(next.map(|next| RevisionOnRaft {
+                    number,
+                    next,
+                    replicas,
+                }));
+            }
+            next = Some(number);
         }
         Ok(None)
     }

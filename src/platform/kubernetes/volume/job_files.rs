@@ -18,6 +18,8 @@ use crate::platform::{Result, bail};
 
 /// Prints the largest file that was written in so many minutes: a checksum may be beside it.
 const FIND_FILE: &str = r#"find "$1" -type f -size +0 -mmin "-$2" -exec ls -S {} + | head -n 1"#;
+/// Prints the newest such file that is too large for a checksum, and nothing if there is none.
+const FIND_RECENT: &str = r#"find "$1" -type f -size +2 -mmin "-$2" -exec ls -t {} + | head -n 1"#;
 const FIND_NEWEST: &str = r#"ls -t "$1"/scheduled-*.snap | grep -F -m 1 -e "$2" ||
     { echo "no such snapshot; the PVC has:" $(ls -t "$1" | head -n 30) >&2; exit 1; }"#;
 const PROGRAMS: [&str; 4] = ["find", "ls", "head", "cat"];
@@ -26,6 +28,8 @@ const PROGRAMS: [&str; 4] = ["find", "ls", "head", "cat"];
 pub(crate) enum JobFile<'a> {
     /// The largest one that is not older.
     Within(Duration),
+    /// The newest one that is not older, if there is one. Otherwise its path is empty.
+    NewestWithin(Duration),
     /// The newest scheduled snapshot with this text in its name.
     Newest(&'a str),
 }
@@ -103,12 +107,15 @@ async fn fetch_file(
     // The clocks of this machine and of the node are not compared.
     let (script, argument) = match wanted {
         JobFile::Within(age) => (FIND_FILE, (age.as_secs() / 60 + 1).to_string()),
+        JobFile::NewestWithin(age) => (FIND_RECENT, (age.as_secs() / 60 + 1).to_string()),
         JobFile::Newest(text) => (FIND_NEWEST, text.to_owned()),
     };
     let found = shell.run(script, &[directory, &argument]).await?;
     let found = String::from_utf8_lossy(&found);
     let found = found.trim_end_matches('\n');
-    if found.is_empty() {
+    if found.is_empty() && script == FIND_RECENT {
+        return Ok(String::new());
+    } else if found.is_empty() {
         bail!("its Job completed, but wrote no file to {directory} on its PVC");
     }
     copy_output(shell, r#"cat "$1""#, found, to, meter).await?;

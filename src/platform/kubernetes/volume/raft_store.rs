@@ -11,11 +11,12 @@ use super::job_files::copy_output;
 use crate::files::{PrivateFile, file_error, remove_file};
 use crate::model::Meter;
 use crate::platform::kubernetes::KubernetesPlatform;
-use crate::platform::{Result, refused};
+use crate::platform::{RaftFiles, Result, refused};
 use crate::storage::{self, SavedStore};
 
 /// Even an empty store has 16 MiB, an exec stream carries a few MB/s, and clients are waiting.
 const PACK: &str = "if command -v gzip >/dev/null; then gzip -1; else cat; fi";
+const MEASURE: &str = r#"stat -c %s "$1/vault.db" "$1/raft/raft.db""#;
 const COPY_RUNNING: &str = include_str!("scripts/copy_running_store.sh");
 /// The first bytes of a gzip file. A store starts with zeros.
 const GZIP: [u8; 2] = [0x1f, 0x8b];
@@ -32,6 +33,41 @@ impl KubernetesPlatform {
         let saved = save_output(&data, &format!("{COPY_RUNNING}{PACK}"), to, meter).await;
         self.remove_unneeded_helper(member).await?;
         saved?.map(drop).ok_or_else(|| refused!("it is empty"))
+    }
+
+    /// Copies the store and the log of a member that does not write, as far as it has them.
+    pub(crate) async fn copy_raft_files(
+        &self,
+        member: &str,
+        to: &RaftFiles,
+        meter: &dyn Meter,
+    ) -> Result<()> {
+        let data = super::require_data(member, self.volumes.open(member).await?)?;
+        let copy = async {
+            for (name, to) in [("vault.db", &to.store), ("raft/raft.db", &to.log)] {
+                let script = format!(r#"[ ! -e "$1" ] || {{ {PACK}; }} <"$1""#);
+                let (path, file) = (format!("{}/{name}", data.path), to.clone());
+                copy_output(&data.shell, &script, &path, to, meter).await?;
+                let unpacked = crate::model::spawn_blocking(move || unpack(&file)).await;
+                unpacked.map_err(|error| refused!("unpacking {path}: {error}"))??;
+                if to.metadata().is_ok_and(|it| it.len() == 0) {
+                    remove_file(to)?;
+                }
+            }
+            Ok(())
+        };
+        let copied = copy.await;
+        self.remove_unneeded_helper(member).await?;
+        copied
+    }
+
+    /// Returns the length of a member's store and log, in bytes.
+    pub(crate) async fn read_raft_length(&self, member: &str) -> Result<u64> {
+        let data = super::require_data(member, self.volumes.open(member).await?)?;
+        let printed = data.shell.run(MEASURE, &[&data.path]).await;
+        self.remove_unneeded_helper(member).await?;
+        let lengths = String::from_utf8_lossy(&printed?).into_owned();
+        Ok(lengths.split_whitespace().flat_map(str::parse::<u64>).sum())
     }
 }
 

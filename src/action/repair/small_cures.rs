@@ -1,0 +1,120 @@
+//! The cures that replace no store: the release on Raft again, a start, an unseal and a restart.
+
+use std::collections::BTreeMap;
+
+use tokio::time::timeout;
+
+use crate::action::prelude::*;
+use crate::action::support::rolling::open_server;
+
+/// Time for a member to start and be unsealed.
+const OPEN_LIMIT: Duration = Duration::from_mins(2);
+
+/// Gives a release that was set back its configuration on Raft. Returns the operator's task.
+pub(super) async fn return_to_raft(ctx: &Context, armed: &Armed) -> Result<Option<String>> {
+    let Some(repairs) = ctx.platform.repairs() else {
+        return Ok(None);
+    };
+    if !is_set_back(ctx).await? {
+        return Ok(None);
+    }
+    let (plan, first) = (repairs.plan_return_to_raft().await?, ctx.first()?);
+    let is_down = !ctx.reports(&first, |_| true).await?;
+    ctx.note(
+        Level::Warn,
+        format!("the release was set back by {}: {}", plan.cause, plan.task),
+    );
+    repairs.return_to_raft(armed).await?;
+    // A pod that has ended on the old storage would wait for its next try.
+    if is_down && ctx.platform.has_controller() {
+        ctx.platform.restart_server(&first, armed).await?;
+    }
+    Ok(Some(plan.task))
+}
+
+/// Restarts a member, and leaves it sealed. An orderly shutdown may wait for ever.
+pub(super) async fn restart(ctx: &Context, member: &str, why: &str, armed: &Armed) -> Result<()> {
+    ctx.note(Level::Info, format!("{why}: restarting it"));
+    if !ctx.platform.force_restart(member, armed).await? {
+        ctx.platform.restart_server(member, armed).await?;
+    }
+    Ok(())
+}
+
+/// Restarts the members that hang, or that run on the old storage.
+pub(super) async fn restart_stuck(ctx: &Context, armed: &Armed) -> Result<()> {
+    for it in Survey::observe_servers(ctx).await?.members {
+        let restarted = match it.find_old_storage() {
+            _ if ctx.list_gone().contains(&it.name) => continue,
+            // A container that only restarts keeps the old arguments.
+            Some(_) => ctx
+                .platform
+                .restart_server(&it.member, armed)
+                .await
+                .map_err(Into::into),
+            None if it.is_hung => {
+                restart(ctx, &it.member, &format!("{} hangs", it.name), armed).await
+            }
+            None => continue,
+        };
+        if let Err(error) = restarted {
+            ctx.note(
+                Level::Warn,
+                format!("{} does not restart: {error}", it.name),
+            );
+        }
+    }
+    Ok(())
+}
+
+/// Starts and unseals the members. Returns the fault of each with which that fails.
+pub(super) async fn open_members(
+    ctx: &Context,
+    gone: &[String],
+    armed: &Armed,
+) -> Result<BTreeMap<String, String>> {
+    let (platform, keys) = (&ctx.platform, Keys::of_source(ctx).await?);
+    let (is_ordered, mut broken) = (platform.has_ordered_start().await?, BTreeMap::new());
+    for member in platform.members() {
+        let open = async {
+            let name = platform.node_id(&member)?;
+            ensure!(!gone.contains(&name), "--gone names it");
+            if platform.instance(&member).await?.is_none() {
+                let can_start = !is_ordered || broken.is_empty();
+                ensure!(can_start, "it cannot start before those ahead of it");
+                ensure!(
+                    platform.has_controller() || platform.volume(&member).await?.raft_files,
+                    "it has no store"
+                );
+            }
+            // One that runs may be starting, or about to end again.
+            if !ctx.reports(&member, |_| true).await? {
+                platform.start_server(&member, armed).await?;
+            }
+            open_server(ctx, ctx.node(&member)?.as_ref(), &keys, false, armed).await
+        };
+        let fault = match timeout(OPEN_LIMIT, open).await {
+            Ok(Ok(())) => continue,
+            Ok(Err(error @ Error::Platform(crate::platform::Error::Cluster { .. }))) => {
+                return Err(error);
+            }
+            Ok(Err(error)) => error.to_string(),
+            Err(_) => "it does not start, or stays sealed".to_owned(),
+        };
+        broken.insert(platform.node_id(&member)?, fault);
+    }
+    Ok(broken)
+}
+
+/// Unseals these members, which run.
+pub(crate) async fn unseal_members(
+    ctx: &Context,
+    members: &[String],
+    keys: &Keys,
+    armed: &Armed,
+) -> Result<()> {
+    for member in members {
+        open_server(ctx, ctx.node(member)?.as_ref(), keys, false, armed).await?;
+    }
+    Ok(())
+}

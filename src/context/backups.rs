@@ -1,0 +1,83 @@
+//! The snapshots of a target that `baoctl` knows of, which a repair compares with the stores.
+
+use std::path::{Path, PathBuf};
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::internal::Result;
+use crate::files::{EARLIER_RUNS, read_if_exists, write_private};
+use crate::storage::raft_store::CLUSTER;
+use crate::storage::{SnapshotReader, StoreLabel};
+
+/// The file in the target's run directory that lists what `baoctl backup` has saved.
+const RECORD: &str = "backups.json";
+/// The number of snapshots in that list.
+const RECORDED: usize = 20;
+
+/// A snapshot, which may have been moved since.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct KnownBackup {
+    pub(crate) path: PathBuf,
+    pub(crate) index: u64,
+    pub(crate) saved_at: Timestamp,
+    /// See [`StoreLabel::identity`].
+    pub(crate) identity: String,
+    /// The Raft ids of the peers that it names.
+    pub(crate) peers: Vec<String>,
+}
+
+impl KnownBackup {
+    /// Reads the beginning of a snapshot; `None` if it is none.
+    pub(crate) fn read(path: &Path) -> Option<Self> {
+        let (mut snapshot, mut identity) = (SnapshotReader::open(path).ok()?, None);
+        while identity.is_none() || snapshot.meta().is_none() {
+            match snapshot.next_entry().ok()? {
+                Some((CLUSTER, value)) => identity = Some(StoreLabel::identify(value)),
+                Some(_) => {}
+                None => break,
+            }
+        }
+        let meta = snapshot.meta()?;
+        let peers = meta.configuration.servers.iter().flatten();
+        Some(Self {
+            path: std::path::absolute(path).ok()?,
+            index: meta.index,
+            saved_at: path.metadata().ok()?.modified().ok()?.try_into().ok()?,
+            identity: identity?,
+            peers: peers
+                .filter(|_| !meta.is_of_store())
+                .map(|it| it.id.clone())
+                .collect(),
+        })
+    }
+
+    /// Adds a snapshot to the list of a target.
+    pub(crate) fn record(run_dir: &Path, snapshot: &Path) -> Result<()> {
+        let all = Self::read(snapshot).into_iter().chain(read_record(run_dir));
+        let text = serde_json::json!(all.take(RECORDED).collect::<Vec<_>>()).to_string();
+        Ok(write_private(&run_dir.join(RECORD), text.as_bytes())?)
+    }
+
+    /// Lists the recorded snapshots of a target, and those with these names that its runs have saved.
+    pub(crate) fn list(run_dir: &Path, names: &[&str]) -> Vec<Self> {
+        let earlier = std::fs::read_dir(run_dir.join(EARLIER_RUNS))
+            .into_iter()
+            .flatten();
+        let directories = earlier
+            .flatten()
+            .map(|it| it.path())
+            .chain([run_dir.to_owned()]);
+        let files = directories.flat_map(|it| names.iter().map(move |name| it.join(name)));
+        files
+            .filter_map(|it| Self::read(&it))
+            .chain(read_record(run_dir))
+            .collect()
+    }
+}
+
+fn read_record(run_dir: &Path) -> Vec<KnownBackup> {
+    let text = read_if_exists(&run_dir.join(RECORD)).ok().flatten();
+    serde_json::from_slice(&text.unwrap_or_default()).unwrap_or_default()
+}

@@ -1,0 +1,385 @@
+//! Makes a survey. It changes nothing, starts no pod, and needs no token.
+
+use std::io::ErrorKind;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::{join_all, try_join_all};
+use secrecy::SecretString;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::{
+    Connection, ConnectionResult, LeaderView, MemberSurvey, ProcessState, Survey, is_same_address,
+    strip_scheme,
+};
+use crate::bao::{self, Health, Node, lookup};
+use crate::context::internal::{Context, Result};
+use crate::context::{RaftLog, diagnose, is_false_leader, own_lock};
+use crate::model::StorageKind;
+use crate::storage::{StorageError, StoreLabel};
+
+/// Time for a follower to reach the leader's Raft index. It covers an election.
+pub(crate) const FOLLOW_LIMIT: Duration = Duration::from_secs(15);
+const PAUSE: Duration = Duration::from_millis(250);
+const CONNECT: Duration = Duration::from_secs(3);
+/// Lines of a log that cover the last start of a server that has ended.
+const LOG_LINES: usize = 40;
+/// The words of a server that ends for these reasons.
+const FULL: &str = "no space left on device";
+const DAMAGED: [&str; 2] = ["invalid database", "checksum error"];
+const LOCKED: &str = "migration in progress";
+
+impl Survey {
+    /// Observes the target. A follower has `patience` to reach the leader's Raft index.
+    pub(crate) async fn observe(
+        ctx: &Context,
+        token: Option<&SecretString>,
+        patience: Duration,
+    ) -> Result<Self> {
+        let mut survey = Self::observe_servers(ctx).await?;
+        let version = ctx.platform.release().await?.version;
+        if let Some(repairs) = ctx.platform.repairs()
+            && is_set_back(ctx).await?
+        {
+            survey.set_back = Some(repairs.plan_return_to_raft().await?);
+        }
+        for member in &mut survey.members {
+            member.next_version.clone_from(&version);
+        }
+        let all = survey.members.iter_mut();
+        try_join_all(all.map(|it| it.add_details(ctx, token))).await?;
+        if let Some(spokesman) = survey.find_spokesman(ctx).await? {
+            let end = Instant::now() + patience;
+            survey
+                .add_followers(ctx, spokesman.as_ref(), token, end)
+                .await?;
+            if let Some(token) = token {
+                survey.view = survey.read_view(spokesman.as_ref(), token, end).await;
+            }
+        }
+        let view = survey.view.as_ref();
+        let all = survey.members.iter_mut();
+        join_all(all.map(|it| it.add_network(ctx, view))).await;
+        Ok(survey)
+    }
+
+    /// Asks the servers alone, each twice.
+    pub(crate) async fn observe_servers(ctx: &Context) -> Result<Self> {
+        let members = ctx.platform.members().into_iter();
+        Ok(Self {
+            members: try_join_all(members.map(|it| MemberSurvey::observe(ctx, it))).await?,
+            cluster_of_runs: ctx.arguments.history.cluster_id.clone(),
+            is_partial: ctx.platform.stops_sealed_source(),
+            ..Self::default()
+        })
+    }
+
+    /// Returns the leader, or a server that forwards to the leader on another machine.
+    async fn find_spokesman(&mut self, ctx: &Context) -> Result<Option<Arc<dyn Node>>> {
+        if let Some(cluster) = &ctx.cluster_address {
+            let node = cluster.connect()?;
+            self.named_cluster = node.seal_status().await.ok().and_then(|it| it.cluster_id);
+            let node: Arc<dyn Node> = Arc::new(node);
+            return Ok(self.named_cluster.as_ref().map(|_| node));
+        }
+        let member = match (diagnose(self, &ctx.list_gone()).leader, &self.members[..]) {
+            (Some(leader), _) => leader,
+            (None, [only]) if self.is_partial && only.cluster_id().is_some() => only.member.clone(),
+            (None, _) => return Ok(None),
+        };
+        ctx.node(&member).map(Some)
+    }
+
+    /// Waits until each standby of that cluster has its Raft index, and knows a leader.
+    async fn add_followers(
+        &mut self,
+        ctx: &Context,
+        spokesman: &dyn Node,
+        token: Option<&SecretString>,
+        end: Instant,
+    ) -> Result<()> {
+        let (Ok(leader), Ok(status)) = (spokesman.leader().await, spokesman.seal_status().await)
+        else {
+            return Ok(());
+        };
+        let is_asked = |it: &&mut MemberSurvey| {
+            matches!(it.process, ProcessState::Standby(_))
+                && it.member != spokesman.name()
+                && it.cluster_id() == status.cluster_id.as_ref()
+        };
+        let followers = self.members.iter_mut().filter(is_asked);
+        let waits = followers.map(|it| it.await_index(ctx, leader.raft_applied_index, token, end));
+        try_join_all(waits.collect::<Vec<_>>()).await.map(drop)
+    }
+
+    /// Reads the peers. It waits for those that are not known to be away.
+    async fn read_view(
+        &self,
+        spokesman: &dyn Node,
+        token: &SecretString,
+        end: Instant,
+    ) -> Option<LeaderView> {
+        let mut view = LeaderView {
+            cluster_id: spokesman.seal_status().await.ok()?.cluster_id,
+            peers: spokesman.raft_configuration(token).await.ok()?.servers,
+            ..LeaderView::default()
+        };
+        let own = spokesman.leader().await.ok()?.raft_applied_index;
+        let find_member = |view: &LeaderView, id: &str| {
+            let has_id = |it: &&MemberSurvey| it.find_peer(view).is_some_and(|it| it.node_id == id);
+            self.members.iter().find(has_id)
+        };
+        let mut wanted = None;
+        loop {
+            let mut states = spokesman.autopilot_state(token).await.ok()?;
+            // Followers report the index that they have applied, which the leader's own may exceed.
+            let followers = states.values().filter(|it| it.status != "leader");
+            let wanted =
+                *wanted.get_or_insert(followers.map(|it| it.last_index).fold(own, u64::max));
+            let mut is_settled = true;
+            states.retain(|id, _| view.peers.iter().any(|it| it.node_id == *id));
+            for state in states.values_mut() {
+                let member = find_member(&view, &state.id);
+                let follows = member.and_then(|it| it.follows);
+                let has_index =
+                    state.status == "leader" || !self.is_partial || state.last_index >= wanted;
+                state.healthy &= follows.unwrap_or(has_index);
+                let is_away = member.is_some_and(|it| it.cluster_id() != view.cluster_id.as_ref());
+                is_settled &= state.healthy || is_away || follows == Some(false);
+            }
+            if is_settled && !states.is_empty() || Instant::now() >= end {
+                view.states = states;
+                return Some(view);
+            }
+            sleep(2 * PAUSE).await;
+        }
+    }
+}
+
+impl MemberSurvey {
+    async fn observe(ctx: &Context, member: String) -> Result<Self> {
+        let mut found = Self {
+            name: ctx.platform.node_id(&member)?,
+            member,
+            ..Self::default()
+        };
+        if ctx.platform.instance(&found.member).await?.is_some() {
+            let node = ctx.node(&found.member)?;
+            let asked = found.ask_server(node.as_ref()).await;
+            found.is_hung = matches!(asked, Err(bao::Error::Timeout { .. }));
+            found.process = asked.unwrap_or_else(|it| ProcessState::Silent(it.to_string()));
+        }
+        Ok(found)
+    }
+
+    async fn ask_server(&mut self, node: &dyn Node) -> bao::Result<ProcessState> {
+        self.status = match node.seal_status().await {
+            // It serves all the same, while its cluster gets another seal.
+            Err(error) if error.status() == Some(500) && node.leader().await.is_ok() => None,
+            status => Some(status?),
+        };
+        match &self.status {
+            Some(status) if !status.initialized => return Ok(ProcessState::Empty),
+            Some(status) if status.sealed => return Ok(ProcessState::Sealed),
+            _ => {}
+        }
+        let (leads, address) = if self.find_old_storage().is_some() {
+            (node.health().await? == Health::Active, String::new())
+        } else {
+            let leader = node.leader().await?;
+            self.index = Some(leader.raft_applied_index);
+            (leader.is_self, leader.leader_address)
+        };
+        Ok(if leads {
+            ProcessState::Active
+        } else {
+            ProcessState::Standby(address)
+        })
+    }
+
+    /// Adds what its configuration, its volume, its log and Raft itself say.
+    async fn add_details(&mut self, ctx: &Context, token: Option<&SecretString>) -> Result<()> {
+        let (platform, member) = (&ctx.platform, &self.member.clone());
+        let files = platform
+            .repairs()
+            .and_then(|it| it.locate_raft_files(member));
+        // The volume of a pod that is down needs a helper pod, which may wait for a dead node.
+        let has_volume = files.is_some() || self.status.is_some() && token.is_some();
+        if has_volume && let Ok(voter) = platform.identify_voter(member).await {
+            (self.raft_id, self.address) = (Some(voter.id), Some(voter.address));
+        }
+        match files.map(|it| StoreLabel::read(&it.store)) {
+            Some(Ok(label)) => self.store = label,
+            Some(Err(StorageError::RaftStore { .. })) => {
+                self.has_damaged_store = !self.is_unsealed()
+            }
+            Some(Err(_)) | None => {}
+        }
+        if has_volume {
+            self.free_bytes = platform.volume(member).await.ok().map(|it| it.free_bytes);
+        }
+        if self.process == ProcessState::Down {
+            let log = ctx.read_log(member, LOG_LINES).await.join("\n");
+            self.has_damaged_store |= DAMAGED.iter().any(|it| log.contains(it));
+            self.free_bytes = self.free_bytes.or(log.contains(FULL).then_some(0));
+        }
+        if self.cluster_id().is_none() {
+            return Ok(());
+        }
+        let (node, is_active) = (ctx.node(member)?, self.process == ProcessState::Active);
+        if let Some(token) = token {
+            self.has_quorum = ask_quorum(node.as_ref(), token).await;
+            self.is_false_leader = is_active && is_false_leader(node.as_ref(), token).await;
+        }
+        if is_active
+            && self.has_quorum.is_none()
+            && RaftLog::read(ctx, member).await.is_unsealed_twice()
+        {
+            // Only such a member stays active without a majority.
+            let open = ctx.find_members(|it| !it.sealed).await?.len();
+            self.has_quorum = (2 * open <= platform.members().len()).then_some(false);
+        }
+        if is_active
+            && let Ok(Some(leader)) = node.read(&SecretString::default(), "sys/leader").await
+        {
+            // The server knows the address that its variables and templates have made.
+            let running = leader["leader_cluster_address"].as_str().map(str::to_owned);
+            self.address = running.or(self.address.take());
+        }
+        Ok(())
+    }
+
+    async fn await_index(
+        &mut self,
+        ctx: &Context,
+        wanted: u64,
+        token: Option<&SecretString>,
+        end: Instant,
+    ) -> Result<()> {
+        let (node, first) = (ctx.node(&self.member)?, self.index);
+        loop {
+            let has_index = self.index >= Some(wanted);
+            let is_over = Instant::now() >= end;
+            if has_index && self.has_quorum != Some(false) || is_over {
+                // One that is catching up follows too.
+                self.follows =
+                    Some((has_index || self.index > first) && self.has_quorum != Some(false));
+                return Ok(());
+            }
+            sleep(PAUSE).await;
+            self.index = node
+                .leader()
+                .await
+                .ok()
+                .map(|it| it.raft_applied_index)
+                .or(self.index);
+            if let Some(token) = token {
+                self.has_quorum = ask_quorum(node.as_ref(), token).await;
+            }
+        }
+    }
+
+    /// Compares its address with that in Raft. From a host it also connects to the other peers.
+    async fn add_network(&mut self, ctx: &Context, view: Option<&LeaderView>) {
+        let view = view.filter(|it| {
+            self.cluster_id()
+                .is_none_or(|own| Some(own) == it.cluster_id.as_ref())
+        });
+        let peers: Vec<(String, String)> = match (view, &self.store) {
+            (Some(view), _) => view
+                .peers
+                .iter()
+                .map(|it| (it.node_id.clone(), it.address.clone()))
+                .collect(),
+            (None, Some(store)) => store.addresses.clone().into_iter().collect(),
+            (None, None) => return,
+        };
+        let own = self.find_in(&peers, |it| (&it.0, &it.1));
+        if let (Some((_, stored)), Some(address)) = (own, &self.address)
+            && !leads_to_same_port(stored, address).await
+        {
+            self.other_address = Some(stored.clone());
+        }
+        if ctx.platform.stops_sealed_source() && own.is_some() {
+            let others = peers.iter().filter(|it| Some(*it) != own);
+            let tried = join_all(others.map(|it| connect(it.clone())).collect::<Vec<_>>()).await;
+            self.connections = tried.into_iter().flatten().collect();
+        }
+    }
+}
+
+/// True if the release is on its old storage, and the current data in Raft files beside that.
+///
+/// A rollback moves those files aside, be it by hand.
+pub(crate) async fn is_set_back(ctx: &Context) -> Result<bool> {
+    if ctx.platform.release().await?.storage == StorageKind::Raft {
+        return Ok(false);
+    }
+    let (first, was_moved) = (ctx.first()?, ctx.arguments.history.is_moved);
+    let runs = ctx.platform.instance(&first).await?.is_some();
+    if runs
+        && ctx
+            .reports(&first, |it| {
+                it.initialized && it.storage_type == StorageKind::Raft.name()
+            })
+            .await?
+    {
+        return Ok(true);
+    }
+    let volume = match runs || !ctx.platform.has_controller() {
+        true => ctx.platform.volume(&first).await.ok(),
+        false => None,
+    };
+    let Some(volume) = volume else {
+        let log = ctx.read_log(&first, LOG_LINES).await;
+        return Ok(was_moved
+            || log.iter().any(|it| it.contains(LOCKED))
+                && ctx.arguments.history.cluster_id.is_some());
+    };
+    Ok(volume.raft_files
+        && (was_moved
+            || ctx
+                .platform
+                .read_entry(&first, own_lock::KEY)
+                .await?
+                .is_some()))
+}
+
+/// Asks Raft itself whether it knows a leader; `None` if this token or this standby does not tell.
+async fn ask_quorum(node: &dyn Node, token: &SecretString) -> Option<bool> {
+    match node.raft_configuration(token).await {
+        Ok(peers) => Some(peers.servers.iter().any(|it| it.leader)),
+        Err(bao::Error::Redirected { .. }) => None,
+        Err(error) if matches!(error.status(), Some(400 | 403)) => None,
+        Err(_) => Some(false),
+    }
+}
+
+/// True for the same address, and for two names of one.
+async fn leads_to_same_port(one: &str, other: &str) -> bool {
+    let resolve = async |address: &str| {
+        let (host, port) = strip_scheme(address).rsplit_once(':')?;
+        let found = lookup::resolve(host.to_owned(), port.parse().ok()?).await;
+        found.ok().map(Vec::from_iter)
+    };
+    is_same_address(one, other) || {
+        let (one, other) = (resolve(one).await, resolve(other).await);
+        one.zip(other)
+            .is_some_and(|(one, other)| one.iter().any(|it| other.contains(it)))
+    }
+}
+
+/// Connects to a peer; `None` if this machine does not know its name, as that of a container.
+async fn connect((peer, address): (String, String)) -> Option<Connection> {
+    let result = match timeout(CONNECT, lookup::connect(&address)).await {
+        Ok(Ok(_)) => ConnectionResult::Open,
+        Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused => ConnectionResult::Refused,
+        Ok(Err(error)) if error.raw_os_error().is_none() => return None,
+        Ok(Err(_)) | Err(_) => ConnectionResult::NoAnswer,
+    };
+    Some(Connection {
+        peer,
+        address,
+        result,
+    })
+}

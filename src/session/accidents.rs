@@ -1,0 +1,114 @@
+//! Surveys a target for the commands that an accident concerns.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::next_command::continue_command;
+use super::{Chain, OpenTarget, RunOptions, RunSession};
+use crate::check;
+use crate::context::internal::{Context, Result};
+use crate::context::{
+    Achievement, Cure, Keys, Problem, Request, RunArguments, Survey, diagnose, fact, is_set_back,
+};
+use crate::event::Fanout;
+use crate::model::{Failure, StorageKind};
+
+/// The longest wait for a survey that only completes a message.
+const PATIENCE: Duration = Duration::from_secs(15);
+
+impl OpenTarget {
+    /// Creates a context that surveys the target's own members, before there is a run.
+    pub(crate) fn survey(&self, chain: &Chain, options: &RunOptions) -> Context {
+        let mut ctx = self.observe(options);
+        (ctx.platform, ctx.source) = (self.platform.clone(), None);
+        ctx.arguments.history = chain.summarize();
+        ctx
+    }
+
+    /// Returns the number of members on Raft, also if the release was set back to a single server.
+    pub(crate) async fn count_members(&self, chain: &Chain) -> Result<u32> {
+        let (own, ctx) = (
+            self.platform.release().await?.replicas,
+            self.survey(chain, &RunOptions::default()),
+        );
+        let Some(repairs) = self.platform.repairs() else {
+            return Ok(own);
+        };
+        if !is_set_back(&ctx).await? {
+            return Ok(own);
+        }
+        let last = chain.list_in_force().next_back().and_then(|it| it.voters);
+        let on_raft = repairs.plan_return_to_raft().await?.replicas;
+        Ok(on_raft
+            .or(last.filter(|_| self.platform.has_controller()))
+            .unwrap_or(own))
+    }
+}
+
+impl RunSession {
+    /// Gives a new repair what the other runs know.
+    pub(super) async fn add_history(&mut self) {
+        let (mut arguments, mut history) = (
+            RunArguments::read(&self.target.inputs),
+            self.chain.summarize(),
+        );
+        if let Some(waiting) = &mut history.waiting
+            && let Some(run) = self.chain.find(waiting.id)
+            && let Some(Request::Keys(request)) = run.request()
+            && let Ok(new) = Keys::read_file(&request.out)
+        {
+            let ctx = self.create_context(Arc::new(Fanout::default()));
+            let are_in_force = fact::<Achievement>(&run.state).is_some()
+                || run.state.count_intents("activate-keys") > 0
+                    && check::are_shares_in_force(&ctx, &new).await;
+            waiting.new_shares = are_in_force.then_some(request.out);
+        }
+        arguments.history = history;
+        arguments.write(&mut self.target.inputs);
+    }
+
+    /// Adds `repair` to the next commands of a run that has failed on a broken cluster.
+    pub(super) async fn offer_repair(&self, ctx: &Context, failure: &mut Failure) {
+        let Some(state) = self.state() else { return };
+        let chain = Chain::read(
+            self.target.platform.run_dir(),
+            &self.chain.journal,
+            Vec::new(),
+        );
+        if chain.summarize().waiting.is_none_or(|it| it.id != self.run)
+            || !ctx
+                .platform
+                .release()
+                .await
+                .is_ok_and(|it| it.storage == StorageKind::Raft)
+        {
+            return;
+        }
+        let ctx = &self.target.survey(&chain, &self.options);
+        let token = Keys::find_any(ctx)
+            .await
+            .ok()
+            .filter(Keys::has_token)
+            .map(|it| it.token);
+        let survey = Survey::observe(ctx, token.as_ref(), PATIENCE / 3);
+        let Ok(Ok(survey)) = tokio::time::timeout(PATIENCE, survey).await else {
+            return;
+        };
+        let situation = diagnose(&survey, &[]);
+        // The run itself starts and unseals members, and may have left them so.
+        let is_lasting = |problem: &Problem| {
+            matches!(problem.cure(), Cure::Rejoin | Cure::GiveUp) || *problem == Problem::Empty
+        };
+        let faults = situation
+            .faults
+            .iter()
+            .filter(|it| it.problem.cure() != Cure::None);
+        let Some(fault) = faults.rev().max_by_key(|it| is_lasting(&it.problem)) else {
+            return;
+        };
+        let repair = continue_command("repair", &self.current_inputs(Some(&state)));
+        let repair = self.target.flags.command(&format!("{repair}    # {fault}"));
+        let at = usize::from(!is_lasting(&fault.problem)).min(failure.next.len());
+        failure.next.insert(at, repair);
+    }
+}

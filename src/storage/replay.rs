@@ -1,0 +1,265 @@
+//! Saves the store of a stopped Raft server with the writes that only its log has.
+//!
+//! A write is acknowledged once a majority has it in its log. A follower applies it to its store
+//! later. Sources: `ApplyBatch` in `physical/raft/fsm.go` and `transaction.go` of OpenBao, and
+//! go-raftchunking.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use jiff::Timestamp;
+use prost::Message;
+use serde_json::Value;
+use sha2::{Digest, Sha384};
+
+use super::barrier::offline::EntryEdits;
+use super::bolt::Store;
+use super::error::Result;
+use super::raft_log::{LogEntry, read_log};
+use super::raft_store::{DATA, EditedEntries, SavedStore, read_position, save_edited};
+
+const DELETE: u32 = 1;
+const PUT: u32 = 2;
+const VERIFY_READ: u32 = 16;
+const VERIFY_LIST: u32 = 32;
+const BEGIN: u32 = 64;
+/// The first byte of a verification by SHA-384.
+const SHA_384: u8 = 1;
+
+/// A store with its log, saved as a snapshot.
+#[derive(Debug)]
+pub(crate) struct ReplayedStore {
+    /// Its index is that of the last entry of the log.
+    pub(crate) saved: SavedStore,
+    pub(crate) term: u64,
+    /// The number of entries that only a log had.
+    pub(crate) replayed: u64,
+    /// The time of the last entry, by its leader's clock.
+    pub(crate) written_at: Option<Timestamp>,
+    /// Why its own log was not replayed to its end.
+    pub(crate) log_problem: Option<String>,
+    /// The last index of another log that is ahead, and does not continue this store.
+    pub(crate) unreplayed_index: Option<u64>,
+}
+
+/// Saves a store as a snapshot, with the most advanced log that continues it.
+///
+/// `others` are the logs of members whose own store is lost. `None` if its server was never initialised.
+pub(crate) fn save_replayed_store(
+    store: &Path,
+    log: &Path,
+    others: &[PathBuf],
+    out: &Path,
+) -> Result<Option<ReplayedStore>> {
+    let store = Store::open(store)?;
+    let applied = read_position(&store)?.0;
+    let mut replay = Replay::new(&store, applied.term, applied.index);
+    let (mut entries, mut log_problem) = (Vec::new(), None);
+    match read_log(log, applied.index) {
+        Ok(own) => entries = own,
+        // A store that baoctl has written has no log until its server starts.
+        Err(_) if !log.exists() => log_problem = Some("its log is missing".to_owned()),
+        Err(_) => log_problem = Some("its log is damaged".to_owned()),
+    }
+    let end = |it: &[LogEntry]| it.last().map(|it| (it.term, it.index));
+    let mut ahead = None;
+    for other in others.iter().flat_map(|it| read_log(it, applied.index)) {
+        // Logs with one equal entry are equal up to it. Its time tells two clusters apart.
+        if other.first() != entries.first() {
+            ahead = ahead.max(end(&other));
+        } else if end(&other) > end(&entries) {
+            entries = other;
+        }
+    }
+    for entry in &entries {
+        if entry.index == applied.index {
+            replay.written_at = entry.appended_at;
+        } else if entry.term < replay.term {
+            // It is of a leader whose entries a snapshot has replaced.
+            break;
+        } else if entry.index != replay.index + 1 || !replay.apply(entry)? {
+            log_problem = Some(format!("its log lacks entry {}", replay.index + 1));
+            break;
+        }
+    }
+    let saved = save_edited(&store, &replay.edits, replay.index, out)?;
+    let ahead = ahead.filter(|it| *it > (replay.term, replay.index));
+    Ok(saved.map(|saved| ReplayedStore {
+        saved,
+        term: replay.term,
+        replayed: replay.index - applied.index,
+        written_at: replay.written_at,
+        log_problem,
+        unreplayed_index: ahead.map(|it| it.1),
+    }))
+}
+
+/// The data of an entry of the log.
+#[derive(Message)]
+struct LogCommand {
+    #[prost(message, repeated, tag = "1")]
+    operations: Vec<LogOperation>,
+}
+
+#[derive(Message)]
+struct LogOperation {
+    #[prost(uint32, tag = "1")]
+    kind: u32,
+    #[prost(string, tag = "3")]
+    key: String,
+    #[prost(bytes, tag = "4")]
+    value: Vec<u8>,
+}
+
+/// Says which part of a command an entry has.
+#[derive(Message)]
+struct ChunkInfo {
+    #[prost(uint64, tag = "1")]
+    command: u64,
+    #[prost(uint32, tag = "2")]
+    number: u32,
+    #[prost(uint32, tag = "3")]
+    count: u32,
+}
+
+/// A store, and what the entries so far have changed in it.
+struct Replay<'a> {
+    store: &'a Store,
+    /// The last index in the store itself.
+    applied: u64,
+    term: u64,
+    index: u64,
+    written_at: Option<Timestamp>,
+    edits: EntryEdits,
+    /// The index of the last entry that has written each key.
+    writers: BTreeMap<String, u64>,
+    /// The parts of commands that are not complete yet, by the keys that a server gives them.
+    chunks: BTreeMap<String, Vec<u8>>,
+}
+
+impl<'a> Replay<'a> {
+    const fn new(store: &'a Store, term: u64, index: u64) -> Self {
+        Self {
+            store,
+            applied: index,
+            term,
+            index,
+            written_at: None,
+            edits: EntryEdits::new(),
+            writers: BTreeMap::new(),
+            chunks: BTreeMap::new(),
+        }
+    }
+
+    /// Applies the next entry. Returns false if it is damaged.
+    fn apply(&mut self, entry: &LogEntry) -> Result<bool> {
+        let data = match ChunkInfo::decode(&*entry.extensions) {
+            _ if !entry.is_command => Vec::new(),
+            _ if entry.extensions.is_empty() => entry.data.clone(),
+            Ok(chunk) => self.join_chunks(&chunk, &entry.data)?.unwrap_or_default(),
+            Err(_) => return Ok(false),
+        };
+        let Ok(LogCommand { operations }) = LogCommand::decode(&*data) else {
+            return Ok(false);
+        };
+        (self.term, self.index, self.written_at) = (entry.term, entry.index, entry.appended_at);
+        if !self.has_conflict(&operations)? {
+            for it in operations {
+                if [PUT, DELETE].contains(&it.kind) {
+                    self.writers.insert(it.key.clone(), entry.index);
+                    self.edits
+                        .insert(it.key, (it.kind == PUT).then_some(it.value));
+                }
+            }
+        }
+        Ok(true)
+    }
+
+    /// Adds a part of a command, and returns the command once it is whole.
+    fn join_chunks(&mut self, chunk: &ChunkInfo, data: &[u8]) -> Result<Option<Vec<u8>>> {
+        let name = |number: u32| format!("raftchunking/{}/{number}", chunk.command);
+        self.chunks.insert(name(chunk.number), data.to_vec());
+        let mut whole = Vec::new();
+        for key in (0..chunk.count).map(name) {
+            let stored = self.store.get(DATA, key.as_bytes())?;
+            let stored = stored.and_then(|it| decode_stored_chunk(&it));
+            let Some(part) = self.chunks.get(&key).or(stored.as_ref()) else {
+                return Ok(None);
+            };
+            whole.extend_from_slice(part);
+        }
+        for key in (0..chunk.count).map(name) {
+            self.chunks.remove(&key);
+            self.edits.insert(key, None);
+        }
+        Ok(Some(whole))
+    }
+
+    /// True for a transaction that its leader has refused: what it had read has changed since.
+    fn has_conflict(&self, operations: &[LogOperation]) -> Result<bool> {
+        let Some(begin) = operations.first().filter(|it| it.kind == BEGIN) else {
+            return Ok(false);
+        };
+        let parse = |text: &[u8]| serde_json::from_slice::<Value>(text).unwrap_or_default();
+        let start = parse(&begin.value)["i"].as_u64().unwrap_or_default();
+        // A server writes its index after its data, so the store may have this very transaction.
+        let may_have_changed = |prefix: &str| {
+            let mut later = self.writers.iter().filter(|it| *it.1 > start);
+            start < self.applied || later.any(|it| it.0.starts_with(prefix))
+        };
+        for it in operations {
+            let found = if it.kind == VERIFY_READ && may_have_changed(&it.key) {
+                let edited = self.edits.get(&it.key).cloned();
+                let value = edited.map_or_else(|| self.store.get(DATA, it.key.as_bytes()), Ok);
+                value?.unwrap_or_default()
+            } else if it.kind == VERIFY_LIST
+                && let list = parse(it.key.as_bytes())
+                && let [prefix, after] = ["p", "a"].map(|it| list[it].as_str().unwrap_or_default())
+                && may_have_changed(prefix)
+            {
+                let limit = list["l"].as_u64().filter(|it| *it > 0);
+                self.list(prefix, after, limit)?.join("\n").into_bytes()
+            } else {
+                continue;
+            };
+            if it.value != digest_for_verification(&it.key, &found) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Lists the entries and directories right below a prefix, as the server does.
+    fn list(&self, prefix: &str, after: &str, limit: Option<u64>) -> Result<Vec<String>> {
+        let mut entries = EditedEntries::new(self.store, &self.edits, prefix)?;
+        let (mut names, mut is_below) = (Vec::<String>::new(), true);
+        while is_below && limit != Some(names.len() as u64) {
+            let has_more = entries.pass_next(&mut |key, _| match key.strip_prefix(prefix) {
+                Some(rest) => {
+                    let name = rest.split_inclusive('/').next().unwrap_or_default();
+                    let is_new = names.last().is_none_or(|it| it != name);
+                    if is_new && (after.is_empty() || name > after) {
+                        names.push(name.to_owned());
+                    }
+                }
+                None => is_below = false,
+            })?;
+            is_below &= has_more;
+        }
+        Ok(names)
+    }
+}
+
+fn digest_for_verification(key: &str, value: &[u8]) -> Vec<u8> {
+    let digest = Sha384::new_with_prefix(format!("{{{key}}}")).chain_update(value);
+    [&[SHA_384], &digest.finalize()[..]].concat()
+}
+
+fn decode_stored_chunk(json: &[u8]) -> Option<Vec<u8>> {
+    let chunk: Value = serde_json::from_slice(json).ok()?;
+    let data = chunk["Data"].as_str()?;
+    base64_simd::STANDARD.decode_to_vec(data).ok()
+}
+
+#[cfg(test)]
+mod tests;
