@@ -39,6 +39,7 @@ def parse_arguments() -> argparse.Namespace:
         "--replay", type=read_replay, default=[], metavar="FILE", help="repeat a script; - is stdin"
     )
     add("--logs", type=Path, metavar="DIR", help="keep the script and the logs of each failure")
+    add("--accidents", action="store_true", help="draw faults that last, and follow `check`")
     add("--verbose", action="store_true", help="print each step and command")
     arguments = parser.parse_args()
     if not arguments.binary.is_file():
@@ -64,6 +65,7 @@ def summarize(outcomes: list[Outcome]) -> str:
         f"{sum(1 for it in outcomes if it.steps or it.failure)} seeds",
         f"{sum(it.steps for it in outcomes)} checked steps",
         f"{sum(it.refusals for it in outcomes)} of them refused",
+        f"{sum(it.accidents for it in outcomes)} accidents",
         f"{sum(it.commands for it in outcomes)} commands of baoctl",
         f"{sum(it.changes for it in outcomes)} acknowledged changes",
         f"{len(failed)} violations" + (f" (seeds {', '.join(failed)})" if failed else ""),
@@ -79,6 +81,7 @@ def main() -> int:
         steps=arguments.steps,
         known=frozenset(arguments.known.split(",")),
         is_verbose=arguments.verbose or bool(arguments.replay),
+        draws_accidents=arguments.accidents,
         logs=arguments.logs,
         replay=arguments.replay,
     )

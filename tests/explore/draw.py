@@ -2,6 +2,7 @@
 
 from random import Random
 
+from accidents import ACCIDENTS
 from script import Step
 from servers import OLD_VERSION
 from world import World
@@ -126,3 +127,23 @@ def draw_step(seed: int, world: World, earlier: list[Step]) -> Step:
     [name] = random.choices(list(weights), list(weights.values()))
     options = draw_options(random, world, name, number)
     return Step(name, options | draw_fault(random, world, name, options.get("writes") == "keep"))
+
+
+def draw_accident(seed: int, world: World, earlier: list[Step]) -> Step:
+    """Draws one or two accidents of three voters, or one inside a run that is killed."""
+    random, cluster = Random(f"{seed}/{len(earlier)}"), world.cluster
+    if cluster.storage == "file":
+        return Step("migrate-raft", {"runbook": "migrate-raft-direct", "voters": "3"})
+    where = {"member": str(random.randrange(3))}
+    runs = ["upgrade"] * (cluster.version == OLD_VERSION)
+    runs += ["rotate-keys", "migrate-seal"] * bool(cluster.shares.values)
+    if runs and random.random() < 0.2:
+        name = random.choice(runs)
+        fault = {"kill": "baoctl", "after": random.choice(MOMENTS[name].split())}
+        accident = {"meanwhile": "accident", "what": random.choice(["lost-disk", "damaged-store"])}
+        return Step(name, draw_options(random, world, name, 0) | fault | accident | where)
+    # Nothing serves after the old configuration, so nothing can follow it.
+    first = random.choice([it for it in ACCIDENTS if it != "old-configuration"])
+    second = random.choice([it for it in ACCIDENTS if it not in ("old-disk", "no-peer")])
+    kinds = random.choice([[first, second], [first, second], [first], [second]])
+    return Step("accident", {"what": ",".join(kinds)} | where)

@@ -6,16 +6,17 @@ import traceback
 from dataclasses import dataclass, field
 from pathlib import Path
 
+import accidents
 import by_hand
 import commands
 import model
-from draw import draw_source, draw_step
+from draw import draw_accident, draw_source, draw_step
 from script import Step, Transcript
 from servers import end_processes
 from verdicts import Inconclusive, NotYet, Stopped, Violation
 from world import World
 
-STEPS = commands.STEPS | by_hand.STEPS
+STEPS = commands.STEPS | by_hand.STEPS | accidents.STEPS
 
 
 @dataclass(frozen=True)
@@ -26,6 +27,7 @@ class Settings:
     steps: int
     known: frozenset[str]
     is_verbose: bool
+    draws_accidents: bool
     logs: Path | None
     replay: list[Step]
 
@@ -38,6 +40,7 @@ class Outcome:
     steps: int = 0
     commands: int = 0
     refusals: int = 0
+    accidents: int = 0
     changes: int = 0
     known: list[str] = field(default_factory=list)
     failure: str = ""
@@ -78,8 +81,9 @@ class Episode:
         steps = [replay[0] if replay else draw_source(seed)]
         self.transcript.add_step(steps[0])
         self.world.start(steps[0], seed)
+        draw = draw_accident if self.settings.draws_accidents else draw_step
         for number in range(1, len(replay) or self.settings.steps + 1):
-            step = replay[number] if replay else draw_step(seed, self.world, steps)
+            step = replay[number] if replay else draw(seed, self.world, steps)
             steps.append(step)
             self.transcript.add_step(step)
             STEPS[step.name](self.world, step)
@@ -124,6 +128,7 @@ class Episode:
             self.outcome.changes = client.ledger.time
         self.outcome.commands = self.world.terminal.commands
         self.outcome.refusals = self.world.refusals
+        self.outcome.accidents = self.world.accidents
         # baoctl reserves the ports of a work directory by a link to it.
         for link in self.directory.parent.glob("baoctl-ports-*"):
             if self.directory in link.resolve().parents:

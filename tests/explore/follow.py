@@ -3,6 +3,7 @@
 import contextlib
 from pathlib import Path
 
+from accidents import lead_out
 from by_hand import open_members, unseal
 from faults import Fault
 from script import Step
@@ -118,6 +119,8 @@ class Attempt:
             self.other_keys = self.out
         elif meanwhile == "wait":
             self.wait()
+        elif meanwhile == "accident":
+            lead_out(self.world, self.step)
 
     def wait(self) -> None:
         """Waits. What the old servers acknowledge meanwhile must survive any rollback."""

@@ -116,6 +116,11 @@ class Servers:
         """Ends a member, and returns true if it ran."""
         return end_processes(self.argument(member), first) > 0
 
+    def send_signal(self, member: str, sent: signal.Signals) -> None:
+        for handle in open_processes(self.argument(member)):
+            signal.pidfd_send_signal(handle, sent)
+            os.close(handle)
+
     def start(self, member: str) -> None:
         """Starts a member on the configuration that is on its disk, as a supervisor does."""
         node = self.node(member)

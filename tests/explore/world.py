@@ -71,6 +71,7 @@ class World:
         self.runs: list[Run] = []
         self.loss: Loss | None = None
         self.refusals = 0
+        self.accidents = 0
         # By the number of the step after which they were saved.
         self.backups: dict[int, list[Backup]] = {}
         (directory / "explorer").mkdir()
