@@ -44,9 +44,10 @@ fn list_lost_machines(ctx: &Context, found: &Diagnosis) -> Vec<String> {
 
 /// Says which data the cluster continues from, and what that lacks.
 fn describe_recovery(found: &Diagnosis, store: &MemberStore) -> Vec<String> {
-    let why = match found.rewrites_leader {
-        true => "no other member can lead",
-        false => "the quorum is lost",
+    let why = if found.rewrites_leader {
+        "no other member can lead"
+    } else {
+        "the quorum is lost"
     };
     let (damaged, newer) = (&store.details.damaged, found.describe_newer(store));
     let mut lines = vec![format!(

@@ -163,9 +163,10 @@ impl SnapshotFile {
         let is_vital = |key: &String| {
             key.starts_with("core/") && !REWRITTEN.iter().any(|it| key.starts_with(it))
         };
-        Ok(match damaged.iter().any(is_vital) {
-            true => (Some(describe_damage(&damaged)), Vec::new()),
-            false => (None, damaged),
+        Ok(if damaged.iter().any(is_vital) {
+            (Some(describe_damage(&damaged)), Vec::new())
+        } else {
+            (None, damaged)
         })
     }
 

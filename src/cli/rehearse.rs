@@ -146,7 +146,7 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
     ];
     let bao = find_bao(args.bao.as_deref(), args.source).or_exit(Exit::Usage, &next)?;
     let work = async |host: &Host| rehearse(&args, runbook, keys, &bao, host).await;
-    args.output.host(work).await
+    Box::pin(args.output.host(work)).await
 }
 
 /// Creates the source, then migrates it.

@@ -168,7 +168,7 @@ impl StartArgs {
         };
         let session = RunSession::start(target, runbook, mode, options).await?;
         let output = self.run.output;
-        output.host(async |host| Ok(session.run(host).await)).await
+        Box::pin(output.host(async |host| Ok(session.run(host).await))).await
     }
 }
 

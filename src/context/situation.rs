@@ -183,9 +183,10 @@ impl Situation {
                     .filter(is_cause)
                     .map(Fault::to_string)
                     .join("; ");
-                let state = match has_lost_quorum && survey.set_back.is_none() {
-                    true => "the quorum is lost",
-                    false => "no member leads",
+                let state = if has_lost_quorum && survey.set_back.is_none() {
+                    "the quorum is lost"
+                } else {
+                    "no member leads"
                 };
                 let causes = Some(format!(" ({causes})")).filter(|_| !causes.is_empty());
                 format!(
@@ -276,14 +277,12 @@ impl<'a> KeptCluster<'a> {
     }
 
     fn is_stray(&self, member: &MemberSurvey) -> bool {
-        match member.cluster_id().zip(self.id) {
-            Some((own, kept)) => own != kept,
-            None => {
-                let all = self.survey.members.iter();
-                let known = all.filter(|it| self.id.is_some() && it.cluster_id() == self.id);
-                known.chain(self.reference).any(|it| are_apart(it, member))
-            }
+        if let Some((own, kept)) = member.cluster_id().zip(self.id) {
+            return own != kept;
         }
+        let all = self.survey.members.iter();
+        let known = all.filter(|it| self.id.is_some() && it.cluster_id() == self.id);
+        known.chain(self.reference).any(|it| are_apart(it, member))
     }
 
     fn view(&self) -> Option<&'a LeaderView> {
@@ -393,12 +392,11 @@ impl<'a> KeptCluster<'a> {
 
     /// Returns the id that Raft has for a member's address, if it is configured for another one.
     fn find_stored_id(&self, member: &MemberSurvey) -> Option<String> {
-        let stored = match self.view() {
-            Some(view) => member.find_peer(view)?.node_id.clone(),
-            None => {
-                let peers = Vec::from_iter(member.store.as_ref()?.addresses.clone());
-                member.find_in(&peers, |it| (&it.0, &it.1))?.0.clone()
-            }
+        let stored = if let Some(view) = self.view() {
+            member.find_peer(view)?.node_id.clone()
+        } else {
+            let peers = Vec::from_iter(member.store.as_ref()?.addresses.clone());
+            member.find_in(&peers, |it| (&it.0, &it.1))?.0.clone()
         };
         Some(stored).filter(|it| Some(it) != member.raft_id.as_ref())
     }

@@ -95,9 +95,11 @@ impl RunSession {
             return;
         };
         let situation = diagnose(&survey, &[]);
-        // The run itself starts and unseals members, and may have left them so.
+        // The run itself starts and unseals members, and one without a request adds empty ones.
+        let has_request = self.options.request.is_some();
         let is_lasting = |problem: &Problem| {
-            matches!(problem.cure(), Cure::Rejoin | Cure::GiveUp) || *problem == Problem::Empty
+            matches!(problem.cure(), Cure::Rejoin | Cure::GiveUp)
+                || has_request && *problem == Problem::Empty
         };
         let faults = situation
             .faults
@@ -108,7 +110,12 @@ impl RunSession {
         };
         let repair = continue_command("repair", &self.current_inputs(Some(&state)));
         let repair = self.target.flags.command(&format!("{repair}    # {fault}"));
-        let at = usize::from(!is_lasting(&fault.problem)).min(failure.next.len());
+        // The last command is `status`.
+        let at = if is_lasting(&fault.problem) {
+            0
+        } else {
+            failure.next.len().saturating_sub(1)
+        };
         failure.next.insert(at, repair);
     }
 }

@@ -104,22 +104,12 @@ fn next_commands(
             [keep_writes(), lose_writes(), vec![command("report")]].concat()
         }
         (Error::ExportFailed { .. }, _) => lose_writes(),
-        (_, Remedy::RepairWith(flags)) => {
-            let start = start_command(&session.runbook, &inputs);
-            let dry_run = if session.mode == Mode::DryRun {
-                " --dry-run"
-            } else {
-                ""
-            };
-            flags
-                .iter()
-                .map(|it| command(&format!("{start}{dry_run} {it}")))
-                .collect()
+        (_, remedy @ (Remedy::RepairWith(_) | Remedy::RepairPlainly)) => {
+            cure_commands(session, state, &remedy)
         }
-        (_, Remedy::RepairPlainly) => vec![command(&continue_command("repair", &inputs))],
         (_, Remedy::Restore) => vec!["baoctl docs restore".to_owned(), start()],
         (Error::Action { kind, .. }, _) if Property::Diagnosis.is_of(kind) => vec![start()],
-        _ if !failed_checks(error).is_empty() => cure_commands(session, state, error.remedy()),
+        _ if !failed_checks(error).is_empty() => cure_commands(session, state, &error.remedy()),
         (_, Remedy::OtherKeys) => vec![other_keys],
         (_, Remedy::SealKey) => keep_writes(),
         // No repair starts beside a rollback that has started.
@@ -242,7 +232,7 @@ fn answer_command(resume: &str, until: Option<String>, confirmation: &Confirmati
 }
 
 /// Returns the cure of failed checks or the operator's command again, and the checks alone.
-fn cure_commands(session: &RunSession, state: Option<&State>, remedy: Remedy) -> Vec<String> {
+fn cure_commands(session: &RunSession, state: Option<&State>, remedy: &Remedy) -> Vec<String> {
     let (target, mut inputs) = (&session.target, session.current_inputs(state));
     let until = join_flags([("until", session.options.range.until.clone())]);
     let dry_run = if session.mode == Mode::DryRun {
@@ -257,6 +247,12 @@ fn cure_commands(session: &RunSession, state: Option<&State>, remedy: Remedy) ->
     };
     match remedy {
         Remedy::Migrate => return first(RunKind::Migrate),
+        Remedy::RepairWith(flags) => {
+            let start = start_command(&session.runbook, &inputs);
+            let with = |flag| target.command(&format!("{start}{dry_run} {flag}"));
+            return flags.iter().map(with).collect();
+        }
+        Remedy::RepairPlainly => return first(RunKind::Repair),
         Remedy::Repair => {
             let repair = continue_command(&format!("repair{dry_run}"), &inputs);
             let again = format!(

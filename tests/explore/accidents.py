@@ -125,7 +125,8 @@ def strike(world: World, step: Step) -> set[str]:
             ACCIDENTS[kind](world, member)
         except NotYet as error:
             raise Inconclusive(f"{kind} cannot happen to {member}: {error}") from None
-        paused |= {member} if kind == "paused" else set()
+        if kind == "paused":
+            paused.add(member)
         world.accidents += 1
     return paused
 
@@ -135,7 +136,7 @@ def check(world: World, flags: list[str], paused: set[str]) -> Output:
     before = is_served(world, paused)
     output = world.terminal.run(["check", "--work-dir", "prod", *flags])
     world.terminal.last, first = output.text, output.text.partition("\n")[0]
-    world.transcript.add_note(f"$ baoctl check\n  {first}\n  exit {output.code}".replace("\n", " |"))
+    world.transcript.add_note(f"$ baoctl check\n  {first}\n  exit {output.code}")
     if before != is_served(world, paused):
         return output
     if not before and (output.code == 0 or "clients are served" in first):
@@ -177,6 +178,11 @@ def lead_out(world: World, step: Step) -> None:
             output, typed = world.terminal.type(offers[0]), typed + 1
             offers = output.list_next()
         paused.clear()
+    add_repairs(world)
+
+
+def add_repairs(world: World) -> None:
+    """Adds the repairs that printed commands have made to the runs that the operator knows."""
     known = {it.id for it in world.runs}
     for it in world.terminal.read_history():
         if it["command"] == "repair" and it["status"] == "finished" and it["run"] not in known:

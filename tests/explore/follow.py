@@ -3,7 +3,7 @@
 import contextlib
 from pathlib import Path
 
-from accidents import lead_out
+from accidents import add_repairs, lead_out
 from by_hand import open_members, unseal
 from faults import Fault
 from script import Step
@@ -73,7 +73,10 @@ class Attempt:
 
     def list_offers(self, output: Output) -> list[list[str]]:
         """Returns the commands to choose from; none if the step is over."""
-        if output.code == 0:
+        if output.code == 0 and output.words[0] == "repair" != self.step.name:
+            # The run that has waited for it is still to end.
+            add_repairs(self.world)
+        elif output.code == 0:
             return []
         if offers := output.list_next():
             return offers

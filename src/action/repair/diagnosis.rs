@@ -113,7 +113,7 @@ async fn add_faults(
         let (name, is_known) = (fault.name.clone(), found.broken.contains_key(&fault.name));
         match &fault.problem {
             Problem::OtherId { stored, .. } => {
-                drop(found.stored_ids.insert(name.clone(), stored.clone()))
+                found.stored_ids.insert(name.clone(), stored.clone());
             }
             Problem::Lags if !is_known => check_is_reached(ctx, fault, armed).await?,
             Problem::FalseLeader => ensure!(is_known, "{fault}, also after a restart"),

@@ -27,7 +27,8 @@ pub(super) async fn check_peers(
         let id = read_raft_id(ctx, member).await?;
         if peers.iter().any(|it| it.node_id == id) || found.stored_ids.contains_key(name) {
             continue;
-        } else if ctx.list_gone().contains(name) {
+        }
+        if ctx.list_gone().contains(name) {
             strays.push(name.clone());
         } else if save_store(ctx, member, &file).await? {
             remove_file(&file)?;

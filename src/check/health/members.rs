@@ -216,9 +216,10 @@ impl HealthCheck<'_> {
             .faults
             .iter()
             .any(|it| it.problem.cure() != Cure::None);
-        let cure = match is_broken {
-            true => format!("`{}`", self.format_repair(&members.situation)),
-            false => format!("add voters: `{add}`"),
+        let cure = if is_broken {
+            format!("`{}`", self.format_repair(&members.situation))
+        } else {
+            format!("add voters: `{add}`")
         };
         found.add(judge_voters(&peers, &cure));
         found.add(judge_lag(&peers));

@@ -42,6 +42,7 @@ impl HealthCheck<'_> {
     /// Returns the operator's keys. They may have no shares, and no token.
     pub(super) async fn read_keys(&self) -> Result<Keys> {
         let ctx = self.ctx;
+        ctx.observe_auto_seal().await;
         let mut keys = match Keys::find_stored(ctx).await {
             Err(Error::Refused { .. }) if Keys::find_given(ctx).is_empty() => {
                 Keys::of_shares(Vec::new())

@@ -211,7 +211,7 @@ impl MemberSurvey {
         match files.map(|it| StoreLabel::read(&it.store)) {
             Some(Ok(label)) => self.store = label,
             Some(Err(StorageError::RaftStore { .. })) => {
-                self.has_damaged_store = !self.is_unsealed()
+                self.has_damaged_store = !self.is_unsealed();
             }
             Some(Err(_)) | None => {}
         }
@@ -326,9 +326,10 @@ pub(crate) async fn is_set_back(ctx: &Context) -> Result<bool> {
     {
         return Ok(true);
     }
-    let volume = match runs || !ctx.platform.has_controller() {
-        true => ctx.platform.volume(&first).await.ok(),
-        false => None,
+    let volume = if runs || !ctx.platform.has_controller() {
+        ctx.platform.volume(&first).await.ok()
+    } else {
+        None
     };
     let Some(volume) = volume else {
         let log = ctx.read_log(&first, LOG_LINES).await;
