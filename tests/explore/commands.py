@@ -30,7 +30,9 @@ def operate(
     attempt = Attempt(world, step, run, out)
     attempt.carry_out([step.name, *flags, *world.holdings.make_flags(world.cluster.shares)])
     now = world.terminal.read_status()["run"] or {}
-    is_new = now.get("run") != last.get("run")
+    # A repair takes the place of a run that has changed nothing.
+    is_replaced = now.get("command") == "repair" != step.name
+    is_new = now.get("run") != last.get("run") and not is_replaced
     has_ended = is_new and now.get("finished", False)
     if has_ended:
         run.id = now["run"]
