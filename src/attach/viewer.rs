@@ -229,7 +229,10 @@ impl Viewer {
             ('d', close),
         ];
         let title = "the run continues while you choose. Enter: keep watching";
-        self.prompt.choose(title, &choices).await
+        self.output.set_unseen(true);
+        let chosen = self.prompt.choose(title, &choices).await;
+        self.output.set_unseen(false);
+        chosen
     }
 }
 

@@ -72,6 +72,10 @@ impl Console {
         command.clone_into(&mut lock(&self.inner.renderer).command);
     }
 
+    pub(super) fn set_unseen(&self, is_unseen: bool) {
+        lock(&self.inner.renderer).set_unseen(is_unseen);
+    }
+
     /// Removes the running actions of a run that continues without this output.
     pub(super) fn leave_run(&self) {
         lock(&self.inner.renderer).leave_run();

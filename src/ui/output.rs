@@ -87,6 +87,13 @@ impl Output {
         prompt
     }
 
+    /// Begins or ends a time in which the events of the run wait unread, and no action counts as stalled.
+    pub(crate) fn set_unseen(&self, is_unseen: bool) {
+        if let Some(console) = &self.console {
+            console.set_unseen(is_unseen);
+        }
+    }
+
     /// Removes the running actions of a run that continues without this output.
     pub fn leave_run(&self) {
         if let Some(console) = &self.console {

@@ -407,6 +407,13 @@ impl Renderer {
         }
     }
 
+    /// Begins or ends a time in which the events of the run wait unread.
+    pub(super) fn set_unseen(&mut self, is_unseen: bool) {
+        for running in &mut self.running {
+            running.stall.set_unseen(is_unseen, Instant::now());
+        }
+    }
+
     /// Removes the running actions without a trace: they have not failed.
     pub(super) fn leave_run(&mut self) {
         self.running.clear();

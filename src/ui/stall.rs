@@ -13,6 +13,8 @@ pub(super) struct Stall {
     pub(super) waiting: String,
     last_logged: Instant,
     has_hinted: bool,
+    /// True while nothing reads the events of the run.
+    is_unseen: bool,
 }
 
 impl Stall {
@@ -22,11 +24,17 @@ impl Stall {
             last_logged: now,
             waiting: String::new(),
             has_hinted: false,
+            is_unseen: false,
         }
     }
 
     pub(super) fn record_progress(&mut self, now: Instant) {
         self.last_progress = now;
+    }
+
+    /// Begins or ends a time in which progress is not seen. That time is no stall.
+    pub(super) fn set_unseen(&mut self, is_unseen: bool, now: Instant) {
+        (self.is_unseen, self.last_progress) = (is_unseen, now);
     }
 
     /// Records what the action waits for, as `subject: state`. Returns true if a log is to show it.
@@ -45,7 +53,7 @@ impl Stall {
 
     /// Returns the hint, once, after this time without progress.
     pub(super) fn hint_when_due(&mut self, now: Instant, patience: Duration) -> Option<String> {
-        if self.has_hinted || now.duration_since(self.last_progress) < patience {
+        if self.has_hinted || self.is_unseen || now.duration_since(self.last_progress) < patience {
             return None;
         }
         self.has_hinted = true;
@@ -115,5 +123,16 @@ mod tests {
         assert_eq!(stall.hint_when_due(at(18), TEN), None);
         let hint = stall.hint_when_due(at(19), TEN).unwrap();
         assert!(hint.starts_with("no progress for 10 s. "), "{hint}");
+    }
+
+    #[test]
+    fn time_at_a_menu_is_no_stall() {
+        let start = Instant::now();
+        let (at, mut stall) = (|it| start + Duration::from_secs(it), Stall::new(start));
+        stall.set_unseen(true, at(1));
+        assert_eq!(stall.hint_when_due(at(40), TEN), None);
+        stall.set_unseen(false, at(40));
+        assert_eq!(stall.hint_when_due(at(49), TEN), None);
+        assert!(stall.hint_when_due(at(50), TEN).is_some());
     }
 }
