@@ -177,7 +177,10 @@ pub async fn check_source_is_intact(ctx: &Context) -> Result<()> {
         DataOrigin::StoppedServer => (false, false),
         DataOrigin::Server | DataOrigin::OtherRelease => (true, false),
         DataOrigin::RaftRelease => (true, true),
-        DataOrigin::Cluster => return return_point::check_shares_open(ctx).await,
+        DataOrigin::Cluster => {
+            return_point::check_shares_open(ctx).await?;
+            return return_point::check_volumes_answer(ctx).await;
+        }
     };
     // A rescue returns to a server that did not run.
     if was_served {

@@ -78,6 +78,19 @@ pub async fn check_shares_open(ctx: &Context) -> Result<()> {
     Ok(())
 }
 
+/// Refuses a rollback that could not give each member that snapshot.
+pub async fn check_volumes_answer(ctx: &Context) -> Result<()> {
+    for member in ctx.platform.members() {
+        if let Err(error) = ctx.platform.volume(&member).await {
+            bail!(
+                Remedy::Repair,
+                "cannot reach the volume of {member}, which has to get the snapshot: {error}. Nothing was stopped"
+            );
+        }
+    }
+    Ok(())
+}
+
 /// Returns to the step that saved that snapshot, if the old version has served since without this process.
 pub async fn renew_if_outdated(ctx: &Context) -> Result<Option<Outcome>> {
     const SAVE: &str = "save-return-point";
@@ -123,12 +136,19 @@ pub async fn count_lost_writes(ctx: &Context, leader: &str) -> Result<ParityCoun
 pub async fn place_stores(ctx: &Context, armed: &Armed) -> Result<()> {
     let (snapshot, store) = (find_snapshot(ctx).await?.path, ctx.file(WRITTEN_STORE));
     let (members, label) = (ctx.platform.members(), rollback_label(ctx));
+    let write = async || {
+        let (from, to) = (snapshot.clone(), store.clone());
+        blocking(move || write_store(&from, &to)).await
+    };
+    write().await?;
     for member in members.iter().rev() {
         ctx.platform.stop_server(member, armed).await?;
     }
     for member in &members {
-        let (from, to) = (snapshot.clone(), store.clone());
-        blocking(move || write_store(&from, &to)).await?;
+        // A platform may take the file itself.
+        if !store.exists() {
+            write().await?;
+        }
         ctx.platform
             .place_raft_store(member, &store, &label, ctx.meter.as_ref(), armed)
             .await?;
