@@ -15,8 +15,9 @@ use super::opening::check_shares_are_valid;
 use super::voters::await_applied_index;
 use crate::action::prelude::*;
 use crate::action::{JOIN_CLUSTER, RollTo};
-use crate::bao::Node;
+use crate::bao::{Node, SealStatus};
 use crate::files::{read_if_exists, remove_file, write_private};
+use crate::platform::SealStage;
 use crate::platform::internal::ServerChange;
 
 /// The file with the name of a pass, and the servers that ran when it began.
@@ -307,8 +308,20 @@ impl<'a> Pass<'a> {
         };
         Ok(match self.change.version.as_deref() {
             Some(version) => self.ctx.node(member)?.seal_status().await?.version != version,
-            None => self.outdated.get(member) == Some(&instance.id),
+            None if self.outdated.get(member) == Some(&instance.id) => true,
+            None => self.has_other_seal(member).await?,
         })
+    }
+
+    /// True if a member says that it has the old seal. A supervisor may have started it with its old settings.
+    async fn has_other_seal(&self, member: &str) -> Result<bool> {
+        let Some((seal, SealStage::Forward)) = &self.change.seal else {
+            return Ok(false);
+        };
+        let status = self.ctx.node(member)?.seal_status().await;
+        let old = self.ctx.fact::<CheckedCluster>()?.seal;
+        let is_old = |it: SealStatus| it.initialized && !it.migration && it.kind == old;
+        Ok(old != seal.kind && status.is_ok_and(is_old))
     }
 
     /// Returns each member with its role, and true if it is outdated, in the order of the restarts.

@@ -9,7 +9,7 @@ use crate::seals::Seal;
 use crate::target::soon;
 
 /// Writes the stanza of a transit server with a token of these properties, and returns the flag.
-fn transit_flag(server: &TestTarget, token: &Value) -> String {
+pub(super) fn transit_flag(server: &TestTarget, token: &Value) -> String {
     let token = call(server, "POST", "auth/token/create-orphan", token);
     let (file, stanza) = (server.path("transit.token"), server.path("transit.hcl"));
     fs::write(&file, token["auth"]["client_token"].as_str().unwrap()).unwrap();
@@ -156,4 +156,33 @@ fn full_run_that_is_killed_among_standbys_that_look_broken_is_rolled_back_or_res
         });
         assert_each(&target, |it| it.kind == kind && !it.migration);
     }
+}
+
+#[test]
+fn full_member_that_a_supervisor_starts_with_the_old_seal_is_restarted_and_served_meanwhile() {
+    let (target, seal) = (cluster("3"), Seal::transit());
+    let flag = transit_flag(&seal.server, &json!({"ttl": "24h"}));
+    let file = target.work().join("local.json");
+    let before = fs::read(&file).unwrap();
+    let mut started = target.start(&[&["migrate-seal", &flag][..], &YES].concat());
+    started.until_action("migrate", "roll-members");
+    soon("the first restart", || {
+        target.work().join("run/outdated.json").exists()
+    });
+    started.signal(9);
+    started.end();
+    let changed = fs::read(&file).unwrap();
+    fs::write(&file, before).unwrap();
+    let keys = target.keys(SecretName::Unseal).unwrap();
+    for member in members(&target) {
+        assert!(keys::unseals(&target, &member, &keys));
+    }
+    fs::write(&file, changed).unwrap();
+    run(&target, &["resume", "--until=migrate"]).expect_code(0);
+    let status = target.run(&["status"]).out;
+    assert!(status.starts_with("clients are served"), "{status}");
+    let check = target.run(&["check"]);
+    assert!(!check.out.contains("does not answer"), "{}", check.out);
+    run(&target, &["resume"]).expect_code(0);
+    assert_each(&target, |it| it.kind == "transit");
 }
