@@ -63,7 +63,8 @@ pub use servers::{Instance, Servers};
 pub(crate) use settings::KEPT_SETTINGS;
 #[doc(hidden)]
 pub use settings::{NewSeal, SealStage, TransitAccess};
-pub(crate) use volumes::StagedData;
+#[doc(hidden)]
+pub use volumes::StagedData;
 pub use volumes::{Volume, Volumes};
 
 use crate::journal::Armed;

@@ -23,13 +23,13 @@ const NO_STAGED_DATA: &str = "this platform cannot replace a data directory";
 pub struct StagedData {
     pub(crate) member: String,
     /// Its name, which is one of [`Volume::raft_aside`].
-    pub(crate) directory: String,
+    pub directory: String,
     /// True if its files become a store of `pebbledb`.
     pub(crate) is_store: bool,
     /// The tar file on this machine with its new and changed files.
-    pub(crate) archive: PathBuf,
+    pub archive: PathBuf,
     /// The files that it no longer has.
-    pub(crate) removed: Vec<String>,
+    pub removed: Vec<String>,
 }
 
 /// The contents of a member's data volume.

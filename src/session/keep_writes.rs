@@ -8,6 +8,12 @@ use crate::engine::{RollbackOptions, RunOutcome};
 use crate::event::Level;
 
 impl RunSession {
+    /// Lets the rollback of this session keep the writes, as `--keep-writes` does.
+    #[doc(hidden)]
+    pub fn keep_writes(&mut self) {
+        self.chain.keep.get_or_insert_default();
+    }
+
     /// Rolls back. At a terminal, one that would lose writes asks whether to keep them.
     pub(super) async fn roll_back(
         &self,

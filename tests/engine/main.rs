@@ -17,6 +17,7 @@ mod exact;
 #[path = "../journal/common.rs"]
 mod journal;
 mod journal_copy;
+mod keep_writes;
 mod key_files;
 mod lasting_faults;
 mod migrate_seal;

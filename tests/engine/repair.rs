@@ -189,6 +189,8 @@ fn repair_asks_for_one_consent_and_for_none_if_members_were_only_sealed() {
             asked.retain(|it| matches!(it.confirmation, Confirmation::TypeName(_)));
             assert_eq!(asked.len(), usize::from(said.is_some()), "{asked:?}");
             assert!(said.is_none_or(|it| format!("{asked:?}").contains(it)));
+            let warns = format!("{asked:?}").contains("Later writes may be missing");
+            assert_eq!(warns, damage == Damage::Quorum);
             let has_moved = !lab.world().member(MEMBERS[2]).aside.is_empty();
             assert_eq!(has_moved, damage == Damage::Quorum);
         });

@@ -64,6 +64,7 @@ pub enum Consent {
 pub type Shares = (u32, u32);
 
 /// A simulated cluster with a run.
+#[allow(clippy::struct_excessive_bools)] // Each is a flag of its own.
 pub struct Lab {
     directory: tempfile::TempDir,
     loaded: Loaded,
@@ -76,6 +77,8 @@ pub struct Lab {
     pub copy: Option<Arc<dyn JournalCopy>>,
     /// Roll back with these options instead of running.
     pub rollback: Option<RollbackOptions>,
+    /// That rollback has `--keep-writes`.
+    pub keeps_writes: bool,
     /// Remove the leftovers of the run.
     pub cleanup: bool,
     /// Allow the run to leave the source's data behind.
@@ -109,6 +112,7 @@ impl Lab {
             consent: Consent::Always,
             copy: None,
             rollback: None,
+            keeps_writes: false,
             cleanup: false,
             lose_data: true,
             keys_file: None,
@@ -288,6 +292,9 @@ impl Lab {
             Err(error) => return Err(error.into()),
         };
         faults.point("after the journal is opened");
+        if self.keeps_writes {
+            session.keep_writes();
+        }
         session.replicator = self.copy.clone().map(JournalReplicator::new);
         let mut engine = session.engine(&self.io(faults));
         let (record, points) = (engine.ctx.marker.clone(), faults.clone());

@@ -78,6 +78,15 @@ pub fn source(keys: &KeySet) -> Entries {
     entries
 }
 
+/// Encrypts each row of a table of mounts or auth methods.
+pub fn encrypt_rows(entries: &mut Entries) {
+    for (key, value) in entries {
+        if value.starts_with(b"{\"namespace_id\"") {
+            *value = entry(&DATA, key, str::from_utf8(value).unwrap()).1;
+        }
+    }
+}
+
 fn encrypted(keys: &KeySet) -> [(String, Vec<u8>); 7] {
     let root = STANDARD.encode_to_string(ROOT);
     let data = STANDARD.encode_to_string(DATA);

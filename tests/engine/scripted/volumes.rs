@@ -1,14 +1,14 @@
 //! The volumes of the simulated platform.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use baoctl::journal::Armed;
 use baoctl::model::{Meter, StorageKind};
-use baoctl::platform::{Error, Result, Servers, Volume, Volumes};
+use baoctl::platform::{Error, Result, Servers, StagedData, Volume, Volumes};
 use baoctl::storage::{Digest, DigestList, SavedStore, SourceState};
 use baoctl::storage::{StoreVoter, save_store};
 
@@ -18,6 +18,20 @@ use super::raft::RaftFiles;
 use super::world::{MEMBERS, World};
 
 impl World {
+    fn create_beside_data(&mut self, name: &str) -> PathBuf {
+        if !self.beside_data.iter().any(|it| it == name) {
+            self.beside_data.push(name.to_owned());
+        }
+        let directory = self.data.with_file_name(name);
+        fs::create_dir_all(&directory).unwrap();
+        directory
+    }
+
+    fn remove_beside_data(&mut self, name: &str) {
+        self.beside_data.retain(|it| it != name);
+        let _ = fs::remove_dir_all(self.data.with_file_name(name));
+    }
+
     /// Saves the store that a member would start on.
     fn save_own_store(&self, member: &str, to: &Path) -> Result<Option<SavedStore>> {
         if self.is_damaged(member) {
@@ -52,6 +66,13 @@ impl Volumes for ScriptedPlatform {
                     .aside
                     .iter()
                     .map(|(label, _)| format!("raft-aside-{label}"))
+                    .chain(
+                        world
+                            .beside_data
+                            .iter()
+                            .filter(|_| member == MEMBERS[0])
+                            .cloned(),
+                    )
                     .collect(),
                 other_files: Vec::new(),
                 free_bytes: 1 << 40,
@@ -275,6 +296,57 @@ impl Volumes for ScriptedPlatform {
         .await
     }
 
+    async fn stage_data(
+        &self,
+        staged: &StagedData,
+        _: &dyn Meter,
+        _: &Armed,
+    ) -> Result<DigestList> {
+        self.act("stage the data", |world| {
+            let directory = world.create_beside_data(&staged.directory);
+            for path in &staged.removed {
+                fs::remove_file(directory.join(path)).unwrap();
+            }
+            let archive = fs::File::open(&staged.archive).unwrap();
+            tar::Archive::new(archive).unpack(&directory).unwrap();
+            Ok(data_dir::manifest(&directory, SourceState::Sealed)?)
+        })
+        .await
+    }
+
+    /// Each directory moves by a call of its own, so that a process can die between two.
+    async fn place_data(&self, staged: &StagedData, aside: &str, _: &Armed) -> Result<()> {
+        let prepare = |world: &mut World| {
+            if MEMBERS.iter().any(|it| world.server(it).is_some()) {
+                world.violation("the data was exchanged while a member ran");
+            }
+            let new = world.create_beside_data(&staged.directory);
+            if let Ok(lock) = fs::read(data_dir::file_of(&world.data, data_dir::MIGRATION)) {
+                data_dir::put(&new, data_dir::MIGRATION, &lock);
+            }
+            Ok((world.data.clone(), world.create_beside_data(aside), new))
+        };
+        let (data, aside, new) = self.act("prepare the exchange", prepare).await?;
+        for (from, to) in [(&data, &aside), (&new, &data)] {
+            let names = fs::read_dir(from)
+                .unwrap()
+                .map(|it| it.unwrap().file_name());
+            for name in names.collect::<BTreeSet<_>>() {
+                self.act("move a directory of the data", |world| {
+                    fs::rename(from.join(&name), to.join(&name)).unwrap();
+                    world.accept_data();
+                    Ok(())
+                })
+                .await?;
+            }
+        }
+        self.act("remove the staged directory", |world| {
+            world.remove_beside_data(&staged.directory);
+            Ok(())
+        })
+        .await
+    }
+
     async fn volume_files(&self, member: &str, _: &dyn Meter) -> Result<BTreeMap<String, Digest>> {
         assert_eq!(member, MEMBERS[0]);
         self.read(|world| data_dir::digests(&world.data)).await
@@ -302,6 +374,7 @@ impl Volumes for ScriptedPlatform {
         self.act(&format!("remove {directory} of {member}"), |world| {
             let aside = &mut world.member_mut(member).aside;
             aside.retain(|(label, _)| format!("raft-aside-{label}") != directory);
+            world.remove_beside_data(directory);
             Ok(())
         })
         .await

@@ -162,6 +162,10 @@ pub struct World {
     pub violations: Vec<String>,
     /// The source has a child namespace.
     pub namespaced: bool,
+    /// The source's tables and keyring are encrypted, as a server's are.
+    is_encrypted: bool,
+    /// The directories beside the source's data that `--keep-writes` has made.
+    pub beside_data: Vec<String>,
     /// The release was upgraded to a version without file storage.
     pub upgraded: bool,
     /// The release was switched to Raft without the data, and another cluster serves.
@@ -239,6 +243,8 @@ impl World {
             auto_seal: false,
             violations: Vec::new(),
             namespaced: false,
+            is_encrypted: false,
+            beside_data: Vec::new(),
             upgraded: false,
             replaced: false,
             may_stop: false,
@@ -304,9 +310,25 @@ impl World {
     /// Stops the source for good. Its data can be read without it.
     fn leave_data(&mut self) {
         self.stop(MEMBERS[0]);
+        self.encrypt_data();
+    }
+
+    /// Gives the source data that can be read without a server.
+    pub fn encrypt_data(&mut self) {
+        self.is_encrypted = true;
         self.use_native_key();
         data_dir::plant(&self.data, &self.data_entries());
+        self.accept_data();
+    }
+
+    /// Takes the data directory as it is now for the expected one.
+    pub fn accept_data(&mut self) {
         self.baseline = data_dir::files(&self.data);
+    }
+
+    /// Encrypts the rows of the mount tables, which the simulated leader has left plain.
+    pub fn encrypt_rows(&mut self) {
+        self.cluster_entries().for_each(native::encrypt_rows);
     }
 
     /// Takes the token from the operator.
@@ -480,7 +502,7 @@ impl World {
 
     /// Returns the entries of the data directory.
     pub fn data_entries(&self) -> Entries {
-        let mut entries = if self.upgraded || self.replaced {
+        let mut entries = if self.is_encrypted {
             native::source(&self.key_set("old"))
         } else {
             data_dir::source("old")
