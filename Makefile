@@ -129,9 +129,9 @@ IN_MAKE_TEST = (kind(lib) | $(call any_of,binary,$(PLAIN_SUITES))) & not test($(
 test-more: test-tools
 	$(call CRASH_POINTS,32) $(RUN_TESTS) -E 'not $(LONG)$(if $(ARGS),, & not ($(IN_MAKE_TEST)))' $(ARGS)
 
-## The test that mounts a file system.
-test-root:
-	cargo test --locked --test journal -- --ignored disk::
+## The tests that mount a file system.
+test-root: $(BAO)
+	cargo test --locked --test journal --test real -- --ignored _that_is_full_
 
 ## With the long ones, and at every point of a crash.
 test-full: test-tools

@@ -46,6 +46,8 @@ fn list_lost_machines(ctx: &Context, found: &Diagnosis) -> Vec<String> {
 fn describe_recovery(found: &Diagnosis, store: &MemberStore) -> Vec<String> {
     let why = if found.rewrites_leader {
         "no other member can lead"
+    } else if store.peers.len() == 1 && found.members.len() == 1 {
+        "the only voter does not lead"
     } else {
         "the quorum is lost"
     };
@@ -139,7 +141,10 @@ impl Action for Repair {
     fn describe_consequences(&self, ctx: &Context) -> Vec<String> {
         match self {
             Self::Examine => {
-                calls!["no member that serves today's data is stopped, and no store is replaced"]
+                calls![
+                    "a release that was set back returns to Raft, and a member that hangs or gets no writes restarts",
+                    "a leader with a broken store steps down; no store is replaced",
+                ]
             }
             Self::Save => plan_repair(ctx).unwrap_or_default(),
             Self::Rejoin => calls!["a member that was unsealed twice restarts, even if it leads"],
@@ -195,7 +200,8 @@ impl Action for Repair {
             ctx.platform.discard_scratch(&armed).await?;
             return Ok("there is no scratch node".to_owned());
         }
-        let broken = small_cures::open_members(ctx, &ctx.list_gone(), &armed).await?;
+        let gone = ctx.list_gone().into_iter().map(|it| (it, NAMED_GONE));
+        let broken = small_cures::open_members(ctx, &gone.collect(), &armed).await?;
         start_dependents(ctx, &armed).await?;
         Ok(match broken.keys().join(", ") {
             names if names.is_empty() => "each member is unsealed".to_owned(),

@@ -16,7 +16,7 @@ use crate::bao::{SealStatus, read_shares};
 use crate::context::internal::{Context, Error, Result, blocking};
 use crate::context::{
     FOLLOW_LIMIT, Keys, MountAnswers, Namespaces, Remedy, SPARE_BYTES, START_PLUGIN, Source,
-    is_set_back,
+    Survey, is_set_back,
 };
 use crate::event::{Fanout, Level};
 use crate::model::counted;
@@ -63,6 +63,25 @@ pub(crate) async fn has_moved(ctx: &Context) -> Result<bool> {
         && status.storage_type != StorageKind::Raft.name()
     {
         return Ok(ctx.arguments.history.is_moved);
+    }
+    // The old data may have lost its migration lock since.
+    let history = &ctx.arguments.history;
+    if history.is_moved
+        && ctx
+            .platform
+            .volume(&first)
+            .await
+            .is_ok_and(|it| it.raft_files)
+    {
+        let survey = Survey::observe_servers(ctx).await?;
+        let mut ids = survey
+            .members
+            .iter()
+            .filter_map(|it| it.cluster_id())
+            .peekable();
+        if ids.peek().is_none() || ids.any(|it| Some(it) == history.cluster_id.as_ref()) {
+            return Ok(true);
+        }
     }
     let mut unshown = Findings::new(Arc::new(Fanout::default()));
     if other_cluster::find(ctx, &mut unshown).await?.is_none() {
@@ -289,15 +308,6 @@ impl HealthCheck<'_> {
             steps.push(("for OpenBao 2.7", (self.command)("upgrade --to VERSION")));
         }
         steps
-    }
-}
-
-impl Findings {
-    /// Returns the value of a result, or warns that the check was not made.
-    fn or_unknown<T>(&mut self, id: &str, result: Result<T>) -> Option<T> {
-        let hint = "repeat the command. `baoctl docs policy` and `baoctl docs rbac` have the rights that it needs";
-        let warn = |it| self.warn(id, format!("not checked: {it}"), hint);
-        result.map_err(warn).ok()
     }
 }
 

@@ -5,6 +5,7 @@
 
 mod addresses;
 mod cluster;
+mod damage;
 mod data;
 mod engines;
 mod external;
@@ -37,6 +38,7 @@ use serde_json::json;
 
 pub(crate) use addresses::{AddressTest, test_addresses};
 pub(crate) use cluster::are_shares_in_force;
+pub(crate) use damage::list_damage;
 pub(crate) use data::TESTED_VERSION;
 pub use data::{NAMESPACE_RUNBOOK, NOT_MOVED};
 pub(crate) use health::{HealthCheck, has_moved};
@@ -148,6 +150,13 @@ impl Findings {
         result
             .map_err(|it| self.fail(id, it.to_string(), hint))
             .ok()
+    }
+
+    /// Returns the value of a result, or warns that the check was not made.
+    fn or_unknown<T>(&mut self, id: &str, result: Result<T>) -> Option<T> {
+        let hint = "repeat the command. `baoctl docs policy` and `baoctl docs rbac` have the rights that it needs";
+        let warn = |it| self.warn(id, format!("not checked: {it}"), hint);
+        result.map_err(warn).ok()
     }
 
     /// Reads a member's volume. `None` with a warning if only a run can do that.

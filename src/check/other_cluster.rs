@@ -3,7 +3,7 @@
 use super::{Findings, stopped_server};
 use crate::bao::SealStatus;
 use crate::context::internal::{Context, Result};
-use crate::context::{OtherCluster, own_lock};
+use crate::context::{OtherCluster, Survey, own_lock};
 use crate::model::StorageKind;
 
 /// Finds the cluster of a release that was switched to Raft without its data.
@@ -58,11 +58,6 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Opti
 
 /// Returns the id of the cluster that each unsealed member serves.
 async fn find_serving_clusters(ctx: &Context) -> Result<Vec<String>> {
-    let mut found = Vec::new();
-    for member in ctx.running().await? {
-        // One that does not answer serves no client.
-        let status = ctx.node(&member)?.seal_status().await;
-        found.extend(status.ok().and_then(|status| status.cluster_id));
-    }
-    Ok(found)
+    let members = Survey::observe_servers(ctx).await?.members.into_iter();
+    Ok(members.filter_map(|it| it.status?.cluster_id).collect())
 }

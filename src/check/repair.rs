@@ -2,17 +2,13 @@
 
 use std::time::Duration;
 
-use super::{Findings, SnapshotFile, keys, release};
+use super::{Findings, keys, release};
 use crate::context::internal::{Context, Error, Result};
 use crate::context::{
-    Cure, Keys, KnownBackup, Problem, ProcessState, Remedy, Situation, Source, Survey,
-    describe_damage, diagnose, token,
+    Cure, Keys, KnownBackup, Problem, ProcessState, Remedy, Situation, Source, Survey, diagnose,
+    own_lock, token,
 };
-use crate::model::StorageKind;
-use crate::storage::barrier::BarrierError;
-
-/// The entries of the server itself that a new leader writes again.
-const REWRITTEN: [&str; 3] = ["core/leader/", "core/lock", "core/raft/tls"];
+use crate::model::{StorageKind, parse_version};
 
 pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Option<Source>> {
     ctx.observe_auto_seal().await;
@@ -31,6 +27,8 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Opti
         findings.fail("release-stanzas", why, hint);
     }
     check_members(ctx, &survey, findings);
+    check_old_storage(ctx, &survey, findings).await;
+    check_next_version(&survey, findings);
     check_situation(ctx, &situation, findings);
     check_given_backup(ctx, &situation, findings);
     let leader = survey
@@ -76,16 +74,11 @@ fn check_members(ctx: &Context, survey: &Survey, findings: &mut Findings) {
     );
     for it in &survey.members {
         let (member, old) = (&it.member, it.find_old_storage());
-        if it.status.as_ref().is_some_and(|it| it.migration) || old.is_some() && !was_moved {
+        // A run that waits has given it that seal, and would unseal it in the same way.
+        let is_migrating = it.status.as_ref().is_some_and(|it| it.migration);
+        if is_migrating && ctx.arguments.history.waiting.is_none() || old.is_some() && !was_moved {
             let why = format!("{member} is between two storages or two seals");
             findings.fail(id, why, "finish that change first: `baoctl check` says how");
-        } else if let Some(old) = old.filter(|_| it.is_unsealed() && !ctx.arguments.loses_writes) {
-            let why = format!(
-                "{member} serves clients from {old} storage again, and the data on Raft lacks their writes"
-            );
-            let hint = "save what they wrote, then add --lose-writes. The old data directory stays";
-            findings.remedy = Some(Remedy::RepairWith(vec!["--lose-writes".to_owned()]));
-            findings.fail(id, why, hint);
         } else if it.is_unsealed() {
             findings.pass(id, format!("{member} is unsealed"));
         } else {
@@ -97,6 +90,56 @@ fn check_members(ctx: &Context, survey: &Survey, findings: &mut Findings) {
             findings.warn(id, format!("{member} {fault}"), hint);
         }
     }
+}
+
+/// Warns that a member which starts gets another version than the others have.
+fn check_next_version(survey: &Survey, findings: &mut Findings) {
+    let mut versions = survey.members.iter().filter_map(|it| {
+        let now = &it.status.as_ref()?.version;
+        // A tag may have fewer numbers than a version, or none.
+        let next = parse_version(it.next_version.split('-').next()?);
+        (!parse_version(now).starts_with(&next)).then_some((&it.name, now, &it.next_version))
+    });
+    if let Some((name, now, next)) = versions.next() {
+        let why = format!("{name} runs OpenBao {now}, and a member that starts gets {next}");
+        let hint = format!(
+            "an upgrade has to follow this repair. To stay on {now}, return to that version first"
+        );
+        findings.warn("server-version", why, hint);
+    }
+}
+
+/// Fails if the old storage may have taken writes since the move, unless the operator gives them up.
+///
+/// No server starts on data with a migration lock. So one that has, or data without it, may have served.
+async fn check_old_storage(ctx: &Context, survey: &Survey, findings: &mut Findings) {
+    let (id, Some(first)) = ("server-reachable", survey.members.first()) else {
+        return;
+    };
+    let is_set_back = survey.set_back.is_some();
+    if ctx.arguments.loses_writes || !is_set_back && !ctx.arguments.history.is_moved {
+        return;
+    }
+    let member = &first.member;
+    let why = match first.find_old_storage() {
+        Some(old) if first.is_unsealed() => {
+            format!("{member} serves clients from {old} storage again")
+        }
+        Some(old) if first.process == ProcessState::Sealed => {
+            format!("{member} has started on {old} storage again, and may have served clients")
+        }
+        None if is_set_back => {
+            let unlocked = findings.or_unknown(id, own_lock::has_unlocked_data(ctx).await);
+            if unlocked != Some(true) {
+                return;
+            }
+            format!("the old data of {member} has no migration lock, so it may have served clients")
+        }
+        Some(_) | None => return,
+    };
+    let hint = "save what they wrote, then add --lose-writes. The old data directory stays";
+    findings.remedy = Some(Remedy::RepairWith(vec!["--lose-writes".to_owned()]));
+    findings.fail(id, why + ": the data on Raft lacks their writes", hint);
 }
 
 /// Fails for what needs a consent of its own, or a person.
@@ -142,37 +185,5 @@ fn check_given_backup(ctx: &Context, situation: &Situation, findings: &mut Findi
     {
         let hint = "name a file as `baoctl backup` or `bao operator raft snapshot save` wrote it";
         findings.fail(id, format!("cannot read {name} as a snapshot"), hint);
-    }
-}
-
-impl SnapshotFile {
-    /// Returns why no member may get this data, and the damaged entries that a cluster can do without.
-    ///
-    /// Only a server can judge data with auto-unseal.
-    pub(crate) fn list_damage(&self, keys: &Keys) -> Result<(Option<String>, Vec<String>)> {
-        let mut damaged = match self.open(keys) {
-            Err(BarrierError::UnknownFormat(_)) => Vec::new(),
-            Err(_) => {
-                let why = "the shares do not open its data: give today's with --keys-file";
-                return Ok((Some(why.to_owned()), Vec::new()));
-            }
-            Ok(opened) => opened.list_altered_entries(&self.path)?,
-        };
-        // A child namespace may have keys of its own.
-        damaged.retain(|it| !it.starts_with("namespaces/"));
-        let is_vital = |key: &String| {
-            key.starts_with("core/") && !REWRITTEN.iter().any(|it| key.starts_with(it))
-        };
-        Ok(if damaged.iter().any(is_vital) {
-            (Some(describe_damage(&damaged)), Vec::new())
-        } else {
-            (None, damaged)
-        })
-    }
-
-    /// Says why no member may get this data as it is.
-    pub(crate) fn find_flaw(&self, keys: &Keys) -> Result<Option<String>> {
-        let (flaw, damaged) = self.list_damage(keys)?;
-        Ok(flaw.or_else(|| (!damaged.is_empty()).then(|| describe_damage(&damaged))))
     }
 }

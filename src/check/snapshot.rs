@@ -12,7 +12,7 @@ use super::keys::{check_has_token, check_shares, check_unseal_secret};
 use super::origin::{OLD_SEAL, Version};
 use super::server::AUDIT_HINT;
 use super::snapshot_file::{REQUIRED, SnapshotFile};
-use super::snapshot_keys::{OpenSnapshot, SealedSums};
+use super::snapshot_keys::{OpenSnapshot, SealedSums, list_altered_entries};
 use crate::bao::{AuditDevice, SealStatus};
 use crate::context::internal::{Context, Result, blocking};
 use crate::context::sealed_source::{
@@ -233,8 +233,7 @@ async fn check_sealed_sums(
         SealedSums::Wrong(why) => why,
         SealedSums::OfUnknownKey => {
             let read = move || {
-                opened
-                    .list_altered_entries(&path)
+                list_altered_entries(&opened.barrier, &path)
                     .map(|it| (it.into_iter().next(), opened))
             };
             match blocking(read).await? {

@@ -5,6 +5,9 @@
 //! snapshots. A migration to shares leaves the entry as it was, and a rotation the memory of standbys.
 //! Sources: `migrateSeal` in `vault/core.go`, and `reloadShamirKey` in `vault/ha.go`.
 
+use std::collections::BTreeMap;
+use std::path::Path;
+
 use super::Findings;
 use super::snapshot_file::{SEALED_SUMS, SnapshotFile};
 use crate::context::Remedy;
@@ -68,16 +71,7 @@ impl SnapshotFile {
 
     /// Opens the keyring with as many different shares as the snapshot's own seal needs.
     pub(crate) fn open(&self, keys: &Keys) -> std::result::Result<OpenSnapshot, BarrierError> {
-        let seal = self.seal().filter(SealConfig::is_shamir);
-        let seal = seal.ok_or_else(|| BarrierError::UnknownFormat(SEAL.into()))?;
-        let (mut shares, threshold) = (Vec::new(), seal.secret_threshold as usize);
-        for share in keys.decode_shares() {
-            if !shares.contains(&share) && shares.len() < threshold {
-                shares.push(share);
-            }
-        }
-        let barrier = Barrier::open(&shares, threshold, self.stored_keys(), self.entry(KEYRING))?;
-        let key = combine_shares(&shares).unwrap_or_default();
+        let (barrier, key) = open_keyring(&self.entries, keys)?;
         let stored = barrier.decrypt_entry(SHAMIR_KEY, self.entry(SHAMIR_KEY));
         let retired = stored.ok().filter(|it| *it != key);
         let unseal = |key: &Secret| {
@@ -104,20 +98,54 @@ impl SnapshotFile {
     }
 }
 
-impl OpenSnapshot {
-    /// Lists the entries that do not decrypt under their own name.
-    pub(super) fn list_altered_entries(&self, file: &std::path::Path) -> Result<Vec<String>> {
-        let mut altered = Vec::new();
-        SnapshotReader::open(file)?.for_each(|key, value| {
-            // The root key encrypts the keyring. A few entries are not encrypted, and have no term.
-            let opened = self.barrier.decrypt_entry(key, value);
-            if matches!(opened, Err(BarrierError::WrongShares(_))) && key != KEYRING {
-                altered.push(key.to_owned());
-            }
-            Ok(())
-        })?;
-        Ok(altered)
+/// Opens the keyring among these entries. Returns the combined shares too.
+fn open_keyring(
+    entries: &BTreeMap<String, Vec<u8>>,
+    keys: &Keys,
+) -> std::result::Result<(Barrier, Secret), BarrierError> {
+    let entry = |key: &str| entries.get(key).map(Vec::as_slice).unwrap_or_default();
+    let seal = serde_json::from_slice(entry(SEAL)).ok();
+    let seal = seal.filter(SealConfig::is_shamir);
+    let seal = seal.ok_or_else(|| BarrierError::UnknownFormat(SEAL.into()))?;
+    let (mut shares, threshold) = (Vec::new(), seal.secret_threshold as usize);
+    for share in keys.decode_shares() {
+        if !shares.contains(&share) && shares.len() < threshold {
+            shares.push(share);
+        }
     }
+    let barrier = Barrier::open(&shares, threshold, entry(UNSEAL_KEYS), entry(KEYRING))?;
+    Ok((barrier, combine_shares(&shares).unwrap_or_default()))
+}
+
+/// Opens the keyring of a snapshot, and reads no further than to its entries.
+pub(super) fn open_keyring_of(
+    file: &Path,
+    keys: &Keys,
+) -> Result<std::result::Result<Barrier, BarrierError>> {
+    let (wanted, mut entries) = ([SEAL, UNSEAL_KEYS, KEYRING], BTreeMap::new());
+    let mut snapshot = SnapshotReader::open(file)?;
+    while entries.len() < wanted.len()
+        && let Some((key, value)) = snapshot.next_entry()?
+    {
+        if wanted.contains(&key) {
+            entries.insert(key.to_owned(), value.to_vec());
+        }
+    }
+    Ok(open_keyring(&entries, keys).map(|it| it.0))
+}
+
+/// Lists the entries that do not decrypt under their own name.
+pub(super) fn list_altered_entries(barrier: &Barrier, file: &Path) -> Result<Vec<String>> {
+    let mut altered = Vec::new();
+    SnapshotReader::open(file)?.for_each(|key, value| {
+        // The root key encrypts the keyring. A few entries are not encrypted, and have no term.
+        let opened = barrier.decrypt_entry(key, value);
+        if matches!(opened, Err(BarrierError::WrongShares(_))) && key != KEYRING {
+            altered.push(key.to_owned());
+        }
+        Ok(())
+    })?;
+    Ok(altered)
 }
 
 /// Checks that a cluster with unseal shares works with the operator's, and with no others.

@@ -17,7 +17,7 @@ use crate::operation::RunKind;
 use crate::operation::choose_route;
 use crate::runbook::Loaded;
 use crate::session::{
-    CLUSTER_ID, CommandError, Exit, OpenTarget, OrExit, Result, RunOptions, check_range,
+    CLUSTER_ID, Chain, CommandError, Exit, OpenTarget, OrExit, Result, RunOptions, check_range,
     load_runbook,
 };
 use crate::ui::{self, Clock, Output};
@@ -336,7 +336,7 @@ pub(super) fn find_snapshot(
 /// Adds the cluster of the target's last run to a snapshot that names none.
 pub(super) fn add_cluster_id(
     snapshot: Option<SnapshotSource>,
-    target: &OpenTarget,
+    (target, chain): (&OpenTarget, &Chain),
 ) -> Option<SnapshotSource> {
     let last_run = || {
         let state = target.state()?;
@@ -345,7 +345,10 @@ pub(super) fn add_cluster_id(
         source.or_else(|| state.header()?.inputs.get(CLUSTER_ID).cloned())
     };
     let mut snapshot = snapshot?;
-    snapshot.cluster_id = snapshot.cluster_id.or_else(last_run);
+    // A repair learns the id only from the cluster that it has repaired.
+    let known = || last_run().filter(|it| !it.is_empty());
+    let earlier = || chain.summarize().cluster_id;
+    snapshot.cluster_id = snapshot.cluster_id.or_else(known).or_else(earlier);
     Some(snapshot)
 }
 

@@ -80,7 +80,7 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
     }
     choose_reads(&mut target, &chain, args.runbook.reads(false), members).await?;
     let options = RunOptions {
-        snapshot: add_cluster_id(snapshot, &target),
+        snapshot: add_cluster_id(snapshot, (&target, &chain)),
         repository: args.repository.source()?,
         ..RunOptions::default()
     };

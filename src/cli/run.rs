@@ -133,7 +133,7 @@ impl StartArgs {
         let mut own = own(&target)?;
         own.range = range;
         own.max_outage = self.steps.max_outage;
-        own.snapshot = add_cluster_id(own.snapshot, &target);
+        own.snapshot = add_cluster_id(own.snapshot, (&target, &chain));
         // The run refuses to start beside an unfinished one, whatever the answers are.
         let is_free = chain.find_unfinished().is_none();
         let need = if is_free || interrupts {

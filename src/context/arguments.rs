@@ -42,6 +42,8 @@ pub(crate) struct RunHistory {
     pub(crate) cluster_id: Option<String>,
     /// True if one that is in force has left this very target on Raft.
     pub(crate) is_moved: bool,
+    /// The one in force that has written the migration lock.
+    pub(crate) migration: Option<Uuid>,
     /// The unfinished run that waits for a repair.
     pub(crate) waiting: Option<WaitingRun>,
 }
@@ -57,6 +59,8 @@ pub(crate) struct WaitingRun {
     pub(crate) next: String,
     /// The file with the shares that it has put in force.
     pub(crate) new_shares: Option<PathBuf>,
+    /// The seal that it has given the release, unless it is rolled back.
+    pub(crate) new_seal: Option<String>,
 }
 
 impl RunArguments {

@@ -6,7 +6,7 @@ use secrecy::SecretString;
 
 use super::Readiness;
 use super::internal::{Context, Error, Result};
-use crate::bao::{Health, Node};
+use crate::bao::{self, Node};
 
 /// Time for a new leader to learn who is up. Until then it calls all others unhealthy.
 const ELECTION: Duration = Duration::from_secs(15);
@@ -51,17 +51,16 @@ pub async fn observe_member_health(
     }
 }
 
-/// True if the node leads or follows, as Raft itself sees it.
+/// Asks Raft itself whether it knows a leader; `None` if this token or this standby does not tell.
 ///
 /// `sys/leader` still names a leader that is lost, and a leader that was unsealed twice stays
 /// active without a quorum: see [`super::unseals`].
-pub(crate) async fn has_quorum(node: &dyn Node, token: &SecretString) -> bool {
+pub(crate) async fn ask_quorum(node: &dyn Node, token: &SecretString) -> Option<bool> {
     match node.raft_configuration(token).await {
-        Ok(peers) => peers.servers.iter().any(|it| it.leader),
-        Err(error) if error.status() == Some(403) => {
-            matches!(node.health().await, Ok(Health::Active))
-        }
-        Err(_) => false,
+        Ok(peers) => Some(peers.servers.iter().any(|it| it.leader)),
+        Err(bao::Error::Redirected { .. }) => None,
+        Err(error) if matches!(error.status(), Some(400 | 403)) => None,
+        Err(_) => Some(false),
     }
 }
 

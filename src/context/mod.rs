@@ -48,7 +48,7 @@ pub(crate) use interrupt::CTRL_C;
 pub(crate) use interrupt::Interrupt;
 pub use keys::{Keys, ROOT_TOKEN, UNSEAL_KEY, decode_share, read_shares};
 pub use member_health::MemberHealth;
-pub(crate) use member_health::{FALSE_LEADER, has_quorum, is_false_leader};
+pub(crate) use member_health::{FALSE_LEADER, ask_quorum, is_false_leader};
 pub(crate) use mount_answers::{MountAnswers, START_PLUGIN};
 pub(crate) use namespaces::{MountedPlugin, Namespaces, UNSEAL_NAMESPACE, name_all};
 pub use origin::{CheckGroup, DataOrigin};
@@ -71,7 +71,9 @@ pub use run_context::{
     ADD_MEMBERS, API_LIMIT, CLUSTER_SNAPSHOT, CONVERTED_DIRECTORY, ChildNamespaces, CopyWaiter,
     DATA_ACTIONS, JOIN_CLUSTER, Marker, Readiness, RepositorySource, STORE_KEYS, SnapshotSource,
 };
-pub(crate) use situation::{Cure, Fault, Problem, SPARE_BYTES, Situation, diagnose};
+pub(crate) use situation::{
+    Cure, DAMAGED_STORE, Fault, NAMED_GONE, Problem, SPARE_BYTES, Situation, diagnose,
+};
 pub use source_server::{NO_FILE_STORAGE, SourceServer, lacks_file_storage};
 pub(crate) use survey::{
     ConnectionResult, FOLLOW_LIMIT, MemberSurvey, ProcessState, Survey, is_set_back,

@@ -2,6 +2,7 @@
 //! starting.
 
 use serde_json::json;
+use uuid::Uuid;
 
 use super::internal::{Context, Error, Result};
 use crate::journal::Armed;
@@ -39,10 +40,22 @@ pub async fn remove_own_lock(ctx: &Context, armed: &Armed) -> Result<()> {
     }
 }
 
+/// True if the first member has a data directory on which a server would start.
+pub(crate) async fn has_unlocked_data(ctx: &Context) -> Result<bool> {
+    let (platform, first) = (&ctx.platform, ctx.first()?);
+    Ok(platform.volume(&first).await?.file_data
+        && platform.read_entry(&first, KEY).await?.is_none())
+}
+
 /// Returns the file of the migration lock, equal in every process of the run.
 pub fn encode_lock(ctx: &Context) -> Vec<u8> {
-    let start = ctx.run.get_timestamp().map_or(0, |time| time.to_unix().0);
+    encode_lock_of(ctx.run)
+}
+
+/// Returns the file of the migration lock of any run.
+pub(crate) fn encode_lock_of(run: Uuid) -> Vec<u8> {
+    let start = run.get_timestamp().map_or(0, |time| time.to_unix().0);
     let start = jiff::Timestamp::from_second(start.cast_signed()).unwrap_or_default();
-    let lock = json!({ "start": start.to_string(), "run": ctx.run });
+    let lock = json!({ "start": start.to_string(), "run": run });
     data_dir::encode(lock.to_string().as_bytes())
 }

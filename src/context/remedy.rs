@@ -27,6 +27,8 @@ pub(crate) enum Remedy {
     Repair,
     /// The diagnosis of this repair no longer holds.
     RepairAgain,
+    /// The rollback of this other run comes first.
+    RollBackRun(uuid::Uuid),
     /// The same repair with more flags: one of these, each perhaps with a comment.
     RepairWith(Vec<String>),
     /// The same repair without the flags that give up data.

@@ -32,6 +32,9 @@ pub(crate) struct Diagnosis {
     pub(crate) broken: BTreeMap<String, String>,
     /// The stores that can be read; none if there is a leader.
     pub(crate) stores: Vec<MemberStore>,
+    /// The last transaction of each store and log, when they were read.
+    #[serde(default)]
+    pub(crate) transactions: Vec<Option<u64>>,
     /// The automation that an earlier run has suspended, and that stays so.
     pub(crate) held: Vec<String>,
     /// The cluster whose data stays.
@@ -102,7 +105,7 @@ pub(crate) struct GivenUpFiles(pub(crate) Vec<String>);
 
 impl MemberStore {
     /// Orders two stores as an election does: by their last term, then by their index.
-    fn compare(&self, other: &Self) -> Ordering {
+    pub(crate) fn compare(&self, other: &Self) -> Ordering {
         let (terms, by_index) = (
             [self, other].map(|it| it.details.term),
             self.index.cmp(&other.index),
@@ -195,7 +198,8 @@ impl Diagnosis {
             );
         }
         self.check_data(newest, arguments)?;
-        let open = self.members.len() - self.broken.len();
+        let is_open = |it: &&String| self.members.contains(it) && !self.broken.contains_key(*it);
+        let open = newest.peers.iter().filter(is_open).count();
         ensure!(
             self.rewrites_leader || 2 * open <= newest.peers.len(),
             "{open} of {} members are unsealed, which is a majority, and none leads: read their logs, and open port \

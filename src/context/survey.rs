@@ -1,14 +1,16 @@
 //! What can be seen of a cluster on Raft, as plain data. `None` is what could not be seen.
 
 mod observe;
+mod set_back;
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::observe::{FOLLOW_LIMIT, is_set_back};
+pub(crate) use self::observe::FOLLOW_LIMIT;
+pub(crate) use self::set_back::is_set_back;
 use crate::bao::{RaftServer, SealStatus, VoterState};
-use crate::model::StorageKind;
+use crate::model::{StorageKind, strip_scheme};
 use crate::platform::ReturnToRaft;
 use crate::storage::StoreLabel;
 
@@ -130,6 +132,11 @@ impl MemberSurvey {
         )
     }
 
+    /// True if it is unsealed on Raft, and so listens on its cluster port.
+    pub(crate) fn is_on_raft(&self) -> bool {
+        self.is_unsealed() && self.find_old_storage().is_none()
+    }
+
     /// Returns the storage that it runs on, unless that is Raft.
     pub(crate) fn find_old_storage(&self) -> Option<&str> {
         let storage = self.status.as_ref().map(|it| &*it.storage_type);
@@ -165,12 +172,6 @@ impl MemberSurvey {
     pub(crate) fn find_peer<'a>(&self, view: &'a LeaderView) -> Option<&'a RaftServer> {
         self.find_in(&view.peers, |it| (&it.node_id, &it.address))
     }
-}
-
-/// Returns `host:port` of a cluster address, which may be a URL.
-pub(crate) fn strip_scheme(address: &str) -> &str {
-    let rest = address.rsplit("://").next().unwrap_or_default();
-    rest.trim_end_matches('/')
 }
 
 /// True if two cluster addresses have one port, and one host with more or less of its domain.

@@ -15,7 +15,7 @@ use crate::context::internal::Context;
 use crate::context::{self, DATA_ACTIONS, Timings, fact};
 use crate::event::{ApprovedBy, Confirmation, Level, Question};
 use crate::journal::{self, Armed, LostWrites, Mark, Record};
-use crate::model::{Impact, ParityCounts};
+use crate::model::{Impact, ParityCounts, counted};
 
 /// Options of a rollback.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -312,8 +312,8 @@ impl Engine<'_> {
             consequences.push("Raft files are moved aside on each volume, not removed".to_owned());
         }
         let mut text = format!(
-            "undo {} actions of the run, the last one first",
-            actions.len()
+            "undo {} of the run, the last one first",
+            counted(actions.len(), "action")
         );
         if is_lossy {
             text.push_str(", and lose what clients wrote since");

@@ -32,6 +32,12 @@ impl ClusterAddress {
     }
 }
 
+/// Returns `host:port` of a cluster address, which may be a URL.
+pub(crate) fn strip_scheme(address: &str) -> &str {
+    let rest = address.rsplit("://").next().unwrap_or_default();
+    rest.trim_end_matches('/')
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

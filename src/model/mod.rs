@@ -11,6 +11,7 @@ mod target;
 
 pub(crate) use blocking::spawn_blocking;
 pub use cluster_address::ClusterAddress;
+pub(crate) use cluster_address::strip_scheme;
 pub(crate) use counted::counted;
 pub(crate) use invocation::{
     CALLER, Invocation, KeysUse, Reach, RemoteCaller, Syntax, UNTIL_ACTION, list_commands,

@@ -77,7 +77,12 @@ impl Operation for Repair {
             }));
         }
         let GivenUpFiles(files) = fact(state).unwrap_or_default();
-        lines.extend(files.iter().map(|it| format!("the data that was given up in {it}, until you remove it; `baoctl snapshot get` reads it")));
+        lines.extend(files.iter().map(|it| match it.rsplit_once('.') {
+            Some((_, "snap")) => format!(
+                "the data that was given up in {it}, until you remove it; `baoctl snapshot get` reads it"
+            ),
+            _ => format!("the Raft log that was given up in {it}, until you remove it"),
+        }));
         lines.push("Raft files that were moved aside on their volumes, until `baoctl cleanup` removes them".to_owned());
         lines
     }

@@ -107,6 +107,10 @@ fn next_commands(
         (_, remedy @ (Remedy::RepairWith(_) | Remedy::RepairPlainly)) => {
             cure_commands(session, state, &remedy)
         }
+        (_, Remedy::RollBackRun(run)) => {
+            let words = continue_command(&format!("rollback {run}"), &inputs);
+            vec![session.target.flags.command(&words)]
+        }
         (_, Remedy::Restore) => vec!["baoctl docs restore".to_owned(), start()],
         (Error::Action { kind, .. }, _) if Property::Diagnosis.is_of(kind) => vec![start()],
         _ if !failed_checks(error).is_empty() => cure_commands(session, state, &error.remedy()),
@@ -155,7 +159,7 @@ fn next_commands(
         )],
         // Only the rollback below helps.
         (_, Remedy::RollBack) if in_outage && !is_rolling_back => Vec::new(),
-        (_, Remedy::RepairAgain) => vec![on_run("rollback"), start()],
+        (_, Remedy::RepairAgain) => vec![on_run("rollback")],
         _ => vec![resume],
     };
     if in_outage && !is_rolling_back && !matches!(session.command, RunCommand::RollBack(_)) {

@@ -259,7 +259,7 @@ impl RunSession {
         }
         let is_of_servers = matches!(
             error.remedy(),
-            Remedy::Resume | Remedy::FindOut | Remedy::ByHand
+            Remedy::Resume | Remedy::FindOut | Remedy::ByHand | Remedy::ByHandOrRollBack
         );
         if is_of_servers
             && matches!(

@@ -191,6 +191,11 @@ impl StoreLabel {
     }
 }
 
+/// Returns the number of the last transaction of a store or a log. Each write raises it.
+pub(crate) fn read_transaction(file: &Path) -> Option<u64> {
+    Store::open(file).ok().map(|it| it.transaction)
+}
+
 /// Saves the store of a running server in the same way. `None` also if it wrote during each copy.
 ///
 /// A transaction overwrites no page of the one before it. So a copy is whole if none ended meanwhile.

@@ -11,13 +11,14 @@ use std::path::Path;
 use prost::Message;
 
 use super::barrier::offline::EntryEdits;
-use super::bolt::{BRANCH, BUCKET, HEADER, LEAF, MAGIC, VERSION, checksum};
+use super::bolt::{BRANCH, BUCKET, HEADER, LEAF, MAGIC, Store, VERSION, checksum};
 use super::error::{Result, StorageError};
 use super::raft_store::{
-    CONFIG, ConfigurationValue, DATA, IndexValue, LAST_INDEX, MEMBERS, Server, read_store,
+    CONFIG, ConfigurationValue, DATA, IndexValue, LAST_INDEX, MEMBERS, Server,
 };
-use super::snapshot::{RAFT_TLS, SnapshotDigests, SnapshotReader, merge_digests};
+use super::snapshot::{RAFT_TLS, SnapshotReader};
 use crate::files::{PrivateFile, file_error};
+use crate::model::strip_scheme;
 
 /// A server with larger pages takes the size from the file.
 const PAGE: usize = 4096;
@@ -69,16 +70,19 @@ pub(crate) fn write_recovered_store(
     let left_out = damaged.iter().cloned().chain([RAFT_TLS.to_owned()]);
     let edits: EntryEdits = left_out.map(|key| (key, None)).collect();
     write_store_at(snapshot, &edits, (&[voter], index), out)?;
-    let (mut source, mut is_same) = (SnapshotDigests(SnapshotReader::open(snapshot)?), true);
-    read_store(out, |store| {
-        merge_digests(&mut source, store, &mut |key, one, other| {
-            is_same &= one == other || edits.contains_key(key);
-        })
+    let store = Store::open(out)?;
+    let (mut written, mut is_same) = (store.bucket(DATA)?, true);
+    SnapshotReader::open(snapshot)?.for_each(|key, value| {
+        if !edits.contains_key(key) {
+            let found = written.next()?;
+            is_same &= found.is_some_and(|it| it.key == key.as_bytes() && it.value == value);
+        }
+        Ok(())
     })?;
-    let (path, part) = (out.to_owned(), "an entry");
-    is_same
+    let is_whole = is_same && written.next()?.is_none();
+    is_whole
         .then_some(())
-        .ok_or(StorageError::RaftStore { path, part })
+        .ok_or_else(|| store.damaged("an entry"))
 }
 
 fn write_store_at(
@@ -117,12 +121,9 @@ fn write_store_at(
 
 /// Writes what is above the entries: the configuration, the buckets and the meta pages.
 fn write_top(pages: &mut Pages, data: u64, voters: &[StoreVoter], index: u64) -> io::Result<()> {
-    let server = |voter: &StoreVoter| {
-        let address = voter.address.rsplit("://").next().unwrap_or_default();
-        Server {
-            id: voter.id.clone(),
-            address: address.trim_end_matches('/').to_owned(),
-        }
+    let server = |voter: &StoreVoter| Server {
+        id: voter.id.clone(),
+        address: strip_scheme(&voter.address).to_owned(),
     };
     let members = ConfigurationValue {
         index: 1,

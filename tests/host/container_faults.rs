@@ -137,7 +137,12 @@ fn configuration_that_was_set_back_is_named_with_commands_that_lose_nothing() {
             &server,
             &["check"],
             5,
-            &["clients are not served", "set back", "baoctl repair"],
+            &[
+                "clients are not served",
+                "set back",
+                &files.path("openbao.hcl"),
+                "baoctl repair",
+            ],
         );
         for words in [&["migrate-raft"][..], &["cleanup"], &["rollback", &export]] {
             files.assert_ends(&server, words, 5, &[&named]);
@@ -151,6 +156,30 @@ fn configuration_that_was_set_back_is_named_with_commands_that_lose_nothing() {
     set_back_and_repair();
     files.assert_ends(&server, &["cleanup", "--grace=0s"], 0, &[]);
     set_back_and_repair();
+}
+
+#[test]
+fn full_paused_container_and_a_typo_in_its_configuration_cost_no_store() {
+    let files = Files::new();
+    let server = start(&files, "paused", "", &[]);
+    files.assert_ends(&server, &["migrate-raft"], 0, &[]);
+    let store = || fs::metadata(files.path("data/vault.db")).unwrap().ino();
+    let (before, config) = (store(), read_config(&files));
+    run(&["podman", "pause", &server.0]);
+    files.assert_ends(&server, &["check"], 5, &["clients are not served"]);
+    files.assert_ends(&server, &["repair"], 0, &[]);
+
+    fs::write(
+        files.path("openbao.hcl"),
+        config.replace("\"tcp\"", "\"tpc\""),
+    )
+    .unwrap();
+    run(&["podman", "stop", &server.0]);
+    let named = ["does not start with its configuration", "tpc"];
+    files.assert_ends(&server, &["repair"], 5, &named);
+    fs::write(files.path("openbao.hcl"), config).unwrap();
+    files.assert_ends(&server, &["repair"], 0, &[]);
+    assert_eq!((store(), &*files.read(&server)), (before, "kept\nraft\n"));
 }
 
 #[test]

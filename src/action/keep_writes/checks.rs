@@ -1,11 +1,9 @@
 //! Refuses to keep writes, before anything stops, for the reasons that the trial does not find.
 
 use super::KeepWrites;
-use super::stores::StoreSurvey;
+use super::stores::{StoreSurvey, survey_new_cluster};
 use crate::action::prelude::*;
-use crate::action::support::cluster::list_unsealed_members;
 use crate::action::support::lost_writes::check_program_opens_source;
-use crate::action::support::new_cluster::is_serving;
 use crate::model::is_same_series;
 use crate::platform::Release;
 use crate::storage::data_dir::STORES;
@@ -61,16 +59,16 @@ impl KeepWrites {
             voters <= ctx.platform.members().len(),
             "the release has more members than any run gave it, and their stores would not be read: remove those"
         );
-        let unsealed = list_unsealed_members(ctx).await?;
-        for member in &unsealed {
-            let id = ctx.node(member)?.seal_status().await?.cluster_id;
-            ensure!(
-                id.is_none_or(|it| it == source.cluster_id),
-                "{member} was initialised again and serves another cluster, whose writes would not be kept: save \
-                 what you need of it, and seal it"
+        let (survey, situation) = survey_new_cluster(ctx).await?;
+        if let Some(stray) = situation.list_faults(Cure::GiveUp).next() {
+            bail!(
+                "{} was initialised again and serves another cluster, whose writes would not be kept: save what you \
+                 need of it, and seal it",
+                stray.member
             );
         }
-        let serves = is_serving(ctx).await? || unsealed.len() > voters / 2;
+        let unsealed = survey.members.iter().filter(|it| it.is_unsealed());
+        let serves = situation.is_served || unsealed.count() > voters / 2;
         if !serves && ctx.state.keeps_writes() {
             return Ok(false);
         }

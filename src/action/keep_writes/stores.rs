@@ -8,8 +8,7 @@ use std::path::{Path, PathBuf};
 use futures_util::future::{join_all, try_join_all};
 
 use crate::action::prelude::*;
-use crate::action::support::cluster::{list_unsealed_members, rollback_label};
-use crate::action::support::new_cluster::is_serving;
+use crate::action::support::cluster::rollback_label;
 use crate::action::support::run_files::SealedCopyFiles;
 use crate::action::support::source::read_manifest;
 use crate::context::sealed_source::CLUSTER;
@@ -25,6 +24,16 @@ struct StoreCopy {
     saved: SavedStore,
     /// The digest of [`CLUSTER`] as a file. A server writes it once, and comparing it needs no key.
     identity: Option<Digest>,
+}
+
+/// Surveys the servers, and judges them as members of the cluster that has the source's data.
+pub(super) async fn survey_new_cluster(ctx: &Context) -> Result<(Survey, Situation)> {
+    let mut survey = Survey::observe_servers(ctx).await?;
+    // Each other machine has left the cluster before.
+    survey.is_partial = false;
+    survey.named_cluster = Some(ctx.fact::<Source>()?.cluster_id);
+    let situation = diagnose(&survey, &[]);
+    Ok((survey, situation))
 }
 
 /// The members as they are before they stop.
@@ -44,14 +53,13 @@ impl StoreSurvey {
         let volumes = try_join_all(members.iter().map(|it| ctx.platform.volume(it))).await?;
         let mut aside = volumes.iter().flat_map(|it| &it.raft_aside);
         let is_moving = ctx.state.keeps_writes() && aside.any(|it| it.contains(&label));
-        let mut serving = Vec::new();
-        if is_serving(ctx).await? {
-            serving = list_unsealed_members(ctx).await?;
-        }
+        let (survey, situation) = survey_new_cluster(ctx).await?;
+        let serving = survey.members.into_iter();
+        let serving = serving.filter(|it| situation.is_served && it.is_unsealed());
         let found = members.into_iter().zip(volumes);
         Ok(Self {
             with_files: found.filter(|it| it.1.raft_files).map(|it| it.0).collect(),
-            serving,
+            serving: serving.map(|it| it.member).collect(),
             is_moving,
         })
     }

@@ -2,7 +2,7 @@
 
 use super::followers::{check_peers, examine_followers};
 use super::leader::{await_leader, find_leader};
-use super::small_cures::{open_members, restart, restart_stuck, return_to_raft};
+use super::small_cures::{lock_old_data, open_members, restart, restart_stuck, return_to_raft};
 use super::stores::{describe_stores, list_backups, read_snapshot, read_stores};
 use crate::action::prelude::*;
 use crate::action::support::opening::read_file;
@@ -14,6 +14,16 @@ use crate::platform::SuspendedBy;
 
 /// The words of a server whose peers refuse its Raft certificate.
 const REFUSED_CERTIFICATE: [&str; 2] = ["tls: ", "x509: "];
+
+/// The words of a server that ends on its configuration, and on its store. Source: `command/server.go`.
+const WRONG_CONFIGURATION: [&str; 5] = [
+    "error loading configuration",
+    "error parsing listener configuration",
+    "error initializing listener",
+    "error parsing seal configuration",
+    "error configuring seal",
+];
+const STORE_ERROR: &str = "error initializing storage";
 
 /// Refuses a mistyped name. One machine of several cannot tell: another may have removed that peer.
 pub(super) fn check_gone(
@@ -61,13 +71,54 @@ async fn observe(ctx: &Context, armed: &Armed) -> Result<Situation> {
     Ok(situation)
 }
 
+/// Refuses to replace the store of a member that has just failed to start on its configuration.
+async fn check_configurations(ctx: &Context, found: &Diagnosis) -> Result<()> {
+    for (member, name) in ctx.platform.members().iter().zip(&found.members) {
+        let fault = found.broken.get(name).map(String::as_str);
+        if fault.is_none_or(|it| [NAMED_GONE, DAMAGED_STORE].contains(&it))
+            || ctx.reports(member, |_| true).await?
+        {
+            continue;
+        }
+        let log = ctx.read_log(member, 15).await;
+        if let Some(line) = find_configuration_error(&log) {
+            let flag = format_gone(&[name]);
+            bail!(
+                "{name} does not start with its configuration, and another store would not help: {line:?}. Correct that, \
+                 and repeat the command. If you have, and its store is at fault, add {flag}"
+            );
+        }
+    }
+    Ok(())
+}
+
+/// Returns the last line in which a server refuses its configuration, unless a later one blames its store.
+fn find_configuration_error(log: &[String]) -> Option<&str> {
+    let has = |line: &str, words: &[&str]| words.iter().any(|it| line.to_lowercase().contains(it));
+    let mut lines = log.iter().map(|it| it.trim());
+    let last = lines.rfind(|it| has(it, &WRONG_CONFIGURATION) || has(it, &[STORE_ERROR]));
+    last.filter(|it| has(it, &WRONG_CONFIGURATION))
+}
+
 /// Opens the members, and waits for an election that they can win. Returns the situation then.
 async fn open_and_observe(
     ctx: &Context,
     found: &mut Diagnosis,
     armed: &Armed,
 ) -> Result<Situation> {
-    found.broken = open_members(ctx, &ctx.list_gone(), armed).await?;
+    let (gone, survey) = (ctx.list_gone(), Survey::observe_members(ctx, None).await?);
+    if let Some(lost) = survey.list_lost_majority(&gone) {
+        // The stores that are left stay as they are, until they are saved.
+        found.broken = lost;
+        return observe(ctx, armed).await;
+    }
+    // A controller has tried to start those already, and waits for minutes before its next try.
+    let has_failed = |it: &MemberSurvey| it.has_damaged_store && ctx.platform.has_controller();
+    let damaged = survey.members.into_iter().filter(has_failed);
+    let damaged = damaged.map(|it| (it.name, DAMAGED_STORE));
+    let named = gone.into_iter().map(|it| (it, NAMED_GONE));
+    found.broken = open_members(ctx, &damaged.chain(named).collect(), armed).await?;
+    check_configurations(ctx, found).await?;
     if 2 * found.broken.len() < found.members.len() && ctx.cluster_address.is_none() {
         let _ = await_leader(ctx).await;
     }
@@ -158,6 +209,24 @@ async fn replace_leader(
     Ok(true)
 }
 
+/// Refuses to empty a member that would start with another seal than its leader has: it could not join.
+async fn check_can_join(ctx: &Context, leader: &dyn Node, found: &Diagnosis) -> Result<()> {
+    let waiting = ctx.arguments.history.waiting.as_ref();
+    let change = waiting.and_then(|it| Some((it.id, it.new_seal.as_ref()?)));
+    let Some(((run, new), name)) = change.zip(found.broken.keys().next()) else {
+        return Ok(());
+    };
+    let old = leader.seal_status().await?.kind;
+    if old == *new {
+        return Ok(());
+    }
+    let why = format!(
+        "{name} has to join again, but would start with the `{new}` seal while the data has `{old}`. Roll back the \
+         change of the seal, which loses nothing. If that stops at {name}, it names the repair"
+    );
+    Err(Error::with_remedy(Remedy::RollBackRun(run), why))
+}
+
 /// Examines a cluster that has a leader. If that needs a new store, its snapshot stands for it.
 async fn examine_with_leader(
     ctx: &Context,
@@ -188,7 +257,7 @@ async fn examine_with_leader(
 }
 
 async fn examine_stores(ctx: &Context, found: &mut Diagnosis, armed: &Armed) -> Result<()> {
-    found.stores = read_stores(ctx).await?;
+    read_stores(ctx, found).await?;
     let is_peer = |name: &String| found.stores.iter().any(|it| it.peers.contains(name));
     check_gone(ctx, found, is_peer)?;
     found.given_up = ctx.list_gone();
@@ -227,6 +296,10 @@ pub(super) async fn examine_members(ctx: &Context, armed: &Armed) -> Result<Outc
         check_peers(ctx, leader.as_ref(), &found).await?;
     }
     restart_stuck(ctx, armed).await?;
+    if let Err(error) = lock_old_data(ctx, armed).await {
+        let message = format!("the old data may still lack its migration lock: {error}");
+        ctx.note(Level::Warn, message);
+    }
     let mut situation = open_and_observe(ctx, &mut found, armed).await?;
     let mut stuck: Vec<Fault> = situation.list_faults(Cure::Restart).cloned().collect();
     stuck.retain(|it| !found.broken.contains_key(&it.name));
@@ -249,6 +322,7 @@ pub(super) async fn examine_members(ctx: &Context, armed: &Armed) -> Result<Outc
         }
     }
     let summary = if let Some(leader) = leader {
+        check_can_join(ctx, leader.as_ref(), &found).await?;
         examine_with_leader(ctx, leader.as_ref(), of_leader, &mut found, armed).await?;
         format!(
             "there is a leader, and {}",
@@ -263,4 +337,18 @@ pub(super) async fn examine_members(ctx: &Context, armed: &Armed) -> Result<Outc
     }
     found.held = list_held(ctx).await?;
     Ok(Evidence::new(summary).with(&found).into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn last_reason_in_a_log_decides_between_configuration_and_store() {
+        let typo = "error loading configuration from /a.hcl: unsupported listener type";
+        let store = "Error initializing storage of type raft: invalid database";
+        let find = |log: [&str; 2]| find_configuration_error(&log.map(str::to_owned)).is_some();
+        assert!(find([store, typo]) && find([typo, "[INFO] core: closed"]));
+        assert!(!find([typo, store]) && !find(["panic: a page", ""]));
+    }
 }

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use super::stores::{copy_snapshot, save_store};
+use super::stores::{copy_file, fetch_files, save_store};
 use crate::action::prelude::*;
 
 fn name_file(ctx: &Context, what: &str) -> PathBuf {
@@ -10,7 +10,25 @@ fn name_file(ctx: &Context, what: &str) -> PathBuf {
     ctx.platform.run_dir().join(name)
 }
 
-/// Saves the stores of `--gone`, a newer backup, and the chosen store if it loses entries.
+/// Copies the logs of the members whose store is lost. One of them has writes that fit no store.
+async fn keep_logs(ctx: &Context, found: &Diagnosis) -> Result<Vec<PathBuf>> {
+    let mut kept = Vec::new();
+    for (member, name) in ctx.platform.members().iter().zip(&found.members) {
+        let is_own = |it: &MemberStore| it.member == *name && it.details.backup.is_none();
+        if found.stores.iter().any(is_own) || found.given_up.contains(name) {
+            continue;
+        }
+        let copy = name_file(ctx, member).with_extension("raft-log");
+        let files = fetch_files(ctx, member, &ctx.file(CLUSTER_SNAPSHOT)).await?;
+        if let Some(files) = files.filter(|it| it.log.is_file()) {
+            copy_file(&files.log, &copy)?;
+            kept.push(copy);
+        }
+    }
+    Ok(kept)
+}
+
+/// Saves the stores of `--gone`, and whatever has data that the `chosen` store lacks.
 pub(super) async fn keep_given_up(
     ctx: &Context,
     found: &Diagnosis,
@@ -45,16 +63,24 @@ pub(super) async fn keep_given_up(
     }
     let newer = chosen.and_then(|it| found.find_newer_backup(it));
     let damaged = chosen.filter(|it| !it.details.damaged.is_empty());
+    // A restore begins the index again, so a backup with a higher one may be the older data.
+    let stores = found.stores.iter().filter(|it| it.details.backup.is_none());
+    let replaced = stores.max_by(|one, other| one.compare(other));
+    let replaced = replaced.filter(|_| chosen.is_some_and(|it| it.details.backup.is_some()));
     let copies = [
+        (replaced.map(|it| ctx.file(&it.file)), "replaced-store"),
         (newer.map(|it| it.path.clone()), "newer-backup"),
         (damaged.map(|it| ctx.file(&it.file)), "damaged-entries"),
     ];
     for (from, what) in copies {
         // A backup may have been moved to a safer place.
         if let Some(from) = from.filter(|it| it.is_file()) {
-            copy_snapshot(&from, &name_file(ctx, what))?;
+            copy_file(&from, &name_file(ctx, what))?;
             files.push(name_file(ctx, what));
         }
+    }
+    if chosen.is_some_and(|it| it.details.unreplayed_index.is_some()) {
+        files.extend(keep_logs(ctx, found).await?);
     }
     Ok(GivenUpFiles(
         files.iter().map(|it| it.display().to_string()).collect(),

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use crate::action::prelude::*;
 use crate::action::support::cluster::active_member;
-use crate::bao::{self, Node};
+use crate::bao::{self, Health, Node};
+use crate::context::ask_quorum;
 
 /// Time for two elections with OpenBao's default `performance_multiplier`.
 const ELECTIONS: Duration = Duration::from_secs(25);
@@ -35,7 +36,11 @@ pub(super) async fn find_leader(ctx: &Context) -> Result<Option<Arc<dyn Node>>> 
     // A standby forwards calls only a moment after the election.
     let state = node.autopilot_state(&token).await;
     let is_reached = !matches!(state, Err(bao::Error::Redirected { .. }));
-    Ok((is_reached && has_quorum(node.as_ref(), &token).await).then_some(node))
+    let has_quorum = match ask_quorum(node.as_ref(), &token).await {
+        Some(has_quorum) => has_quorum,
+        None => matches!(node.health().await, Ok(Health::Active)),
+    };
+    Ok((is_reached && has_quorum).then_some(node))
 }
 
 /// Waits through an election.

@@ -38,7 +38,7 @@ pub(super) async fn save_stores(ctx: &Context, armed: &Armed) -> Result<Outcome>
     }
     let agreed = found.find_newest().map(|it| it.index);
     ctx.stop_members(armed).await?;
-    found.stores = read_stores(ctx).await?;
+    read_stores(ctx, &mut found).await?;
     ensure!(
         found.find_newest().map(|it| it.index) >= agreed,
         Remedy::RepairAgain,

@@ -92,7 +92,7 @@ pub(super) async fn rejoin_members(ctx: &Context, armed: &Armed) -> Result<Outco
         && ctx.cluster_address.is_none()
         && find_leader(ctx).await?.is_none()
     {
-        open_members(ctx, &[], armed).await?;
+        open_members(ctx, &[].into(), armed).await?;
     }
     for id in &list_lost_machines(ctx, &found) {
         remove_peer(ctx, id, &keys, armed).await?;

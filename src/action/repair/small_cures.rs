@@ -6,6 +6,7 @@ use tokio::time::timeout;
 
 use crate::action::prelude::*;
 use crate::action::support::rolling::open_server;
+use crate::bao::SealStatus;
 
 /// Time for a member to start and be unsealed.
 const OPEN_LIMIT: Duration = Duration::from_mins(2);
@@ -32,6 +33,28 @@ pub(super) async fn return_to_raft(ctx: &Context, armed: &Armed) -> Result<Optio
     Ok(Some(plan.task))
 }
 
+/// Gives the old data the lock of its migration again, once its writes are given up and no server has it.
+pub(super) async fn lock_old_data(ctx: &Context, armed: &Armed) -> Result<()> {
+    let (first, migration) = (ctx.first()?, ctx.arguments.history.migration);
+    let Some(run) = migration.filter(|_| ctx.arguments.loses_writes) else {
+        return Ok(());
+    };
+    let is_old = |it: &SealStatus| it.storage_type != StorageKind::Raft.name();
+    if ctx.reports(&first, is_old).await? || !own_lock::has_unlocked_data(ctx).await? {
+        return Ok(());
+    }
+    let lock = own_lock::encode_lock_of(run);
+    ctx.platform
+        .write_entry(&first, own_lock::KEY, &lock, armed)
+        .await?;
+    let message = format!(
+        "what {first} has written to its old storage is not on Raft. It stays in the old data directory, which has its \
+         migration lock again"
+    );
+    ctx.note(Level::Warn, message);
+    Ok(())
+}
+
 /// Restarts a member, and leaves it sealed. An orderly shutdown may wait for ever.
 pub(super) async fn restart(ctx: &Context, member: &str, why: &str, armed: &Armed) -> Result<()> {
     ctx.note(Level::Info, format!("{why}: restarting it"));
@@ -41,9 +64,13 @@ pub(super) async fn restart(ctx: &Context, member: &str, why: &str, armed: &Arme
     Ok(())
 }
 
-/// Restarts the members that hang, or that run on the old storage.
+/// Restarts the members that hang, or that run on the old storage or with an outdated seal.
 pub(super) async fn restart_stuck(ctx: &Context, armed: &Armed) -> Result<()> {
+    let waiting = ctx.arguments.history.waiting.as_ref();
     for it in Survey::observe_servers(ctx).await?.members {
+        // A leader with the old seal takes no member with the new one.
+        let leads = it.process == ProcessState::Active;
+        let is_in_the_way = waiting.is_some_and(|run| leads || run.new_seal.is_none());
         let restarted = match it.find_old_storage() {
             _ if ctx.list_gone().contains(&it.name) => continue,
             // A container that only restarts keeps the old arguments.
@@ -54,6 +81,10 @@ pub(super) async fn restart_stuck(ctx: &Context, armed: &Armed) -> Result<()> {
                 .map_err(Into::into),
             None if it.is_hung => {
                 restart(ctx, &it.member, &format!("{} hangs", it.name), armed).await
+            }
+            None if it.is_unsealed() && it.status.is_none() && is_in_the_way => {
+                let why = format!("{} has another seal than the data", it.name);
+                restart(ctx, &it.member, &why, armed).await
             }
             None => continue,
         };
@@ -67,18 +98,19 @@ pub(super) async fn restart_stuck(ctx: &Context, armed: &Armed) -> Result<()> {
     Ok(())
 }
 
-/// Starts and unseals the members. Returns the fault of each with which that fails.
+/// Starts and unseals the members. Returns the fault of each that is `known` to have one, or with which that fails.
 pub(super) async fn open_members(
     ctx: &Context,
-    gone: &[String],
+    known: &BTreeMap<String, &str>,
     armed: &Armed,
 ) -> Result<BTreeMap<String, String>> {
     let (platform, keys) = (&ctx.platform, Keys::of_source(ctx).await?);
     let (is_ordered, mut broken) = (platform.has_ordered_start().await?, BTreeMap::new());
     for member in platform.members() {
         let open = async {
-            let name = platform.node_id(&member)?;
-            ensure!(!gone.contains(&name), "--gone names it");
+            if let Some(fault) = known.get(&platform.node_id(&member)?) {
+                bail!("{fault}");
+            }
             if platform.instance(&member).await?.is_none() {
                 let can_start = !is_ordered || broken.is_empty();
                 ensure!(can_start, "it cannot start before those ahead of it");

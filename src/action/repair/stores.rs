@@ -6,11 +6,13 @@ use jiff::Timestamp;
 
 use crate::action::RETURN_POINT;
 use crate::action::prelude::*;
-use crate::action::support::opening::read_file;
 use crate::action::support::run_files::{BACKUP_SNAPSHOT, GIVEN_SNAPSHOT, MEMBER_STORES};
+use crate::check::list_damage;
+use crate::context::EXAMINE_MEMBERS;
 use crate::files::{file_error, remove_file};
 use crate::model::counted;
 use crate::platform::RaftFiles;
+use crate::storage::raft_store::read_transaction;
 use crate::storage::{SavedStore, StorageError, StoreLabel, save_replayed_store};
 
 /// A store that is saved as a snapshot.
@@ -32,7 +34,11 @@ fn refuse_unread(name: &str, error: Error) -> Error {
 }
 
 /// Returns a member's files on this machine; `None` if it has none, or its platform gives none.
-async fn fetch_files(ctx: &Context, member: &str, beside: &Path) -> Result<Option<RaftFiles>> {
+pub(super) async fn fetch_files(
+    ctx: &Context,
+    member: &str,
+    beside: &Path,
+) -> Result<Option<RaftFiles>> {
     match ctx.platform.repairs() {
         Some(repairs) if ctx.platform.volume(member).await?.raft_files => Ok(Some(
             repairs
@@ -101,16 +107,16 @@ pub(super) async fn save_store(ctx: &Context, member: &str, out: &Path) -> Resul
 
 /// Tests each entry of a saved store.
 async fn judge_store(ctx: &Context, mut store: MemberStore) -> Result<MemberStore> {
-    let snapshot = read_file(ctx, ctx.file(&store.file)).await?;
-    (store.flaw, store.details.damaged) = snapshot.list_damage(&Keys::of_source(ctx).await?)?;
+    let (file, keys) = (ctx.file(&store.file), Keys::of_source(ctx).await?);
+    (store.flaw, store.details.damaged) = blocking(move || list_damage(&file, &keys)).await?;
     store.details.next_version = ctx.platform.release().await?.version;
     Ok(store)
 }
 
 /// Saves each store that can be read, but those that the operator has given up.
 ///
-/// The file of `--from-backup` counts as one more store.
-pub(super) async fn read_stores(ctx: &Context) -> Result<Vec<MemberStore>> {
+/// The file of `--from-backup` counts as one more store. What this process has saved stays, unless a file has changed.
+pub(super) async fn read_stores(ctx: &Context, found: &mut Diagnosis) -> Result<()> {
     let (platform, mut members) = (&ctx.platform, Vec::new());
     for (member, file) in platform.members().into_iter().zip(MEMBER_STORES) {
         let name = platform.node_id(&member)?;
@@ -124,8 +130,17 @@ pub(super) async fn read_stores(ctx: &Context) -> Result<Vec<MemberStore>> {
             ));
         }
     }
-    // The log of a member whose store is lost may have the last writes.
-    let (mut logs, mut stores) = (Vec::new(), Vec::new());
+    let files = || members.iter().filter_map(|it| it.0.as_ref());
+    let transactions = files().flat_map(|it| [&it.store, &it.log].map(|it| read_transaction(it)));
+    let before = std::mem::replace(&mut found.transactions, transactions.collect());
+    let is_own = !ctx.state.was_done_earlier(EXAMINE_MEMBERS);
+    if is_own && !before.is_empty() && before == found.transactions {
+        return Ok(());
+    }
+    // The log of a member whose store is lost may have the last writes. Some damage shows only in the first pass.
+    let lost = files().filter(|it| !matches!(StoreLabel::read(&it.store), Ok(Some(_))));
+    let logs = lost.map(|it| it.log.clone()).filter(|it| it.exists());
+    let (mut logs, mut stores): (Vec<PathBuf>, _) = (logs.collect(), Vec::new());
     for is_last in [false, true] {
         let mut lost = Vec::new();
         stores.clear();
@@ -141,7 +156,7 @@ pub(super) async fn read_stores(ctx: &Context) -> Result<Vec<MemberStore>> {
                 ),
             }
         }
-        if is_last || lost.is_empty() {
+        if is_last || lost == logs {
             break;
         }
         logs = lost;
@@ -159,7 +174,8 @@ pub(super) async fn read_stores(ctx: &Context) -> Result<Vec<MemberStore>> {
         judged.push(judge_store(ctx, store).await?);
     }
     judged.extend(read_given_backup(ctx).await?);
-    Ok(judged)
+    found.stores = judged;
+    Ok(())
 }
 
 /// Pods without `setNodeId` have random ids, which are lost with their volumes.
@@ -202,7 +218,7 @@ async fn read_given_backup(ctx: &Context) -> Result<Option<MemberStore>> {
         return Ok(None);
     };
     if file.is_file() {
-        copy_snapshot(file, &copy)?;
+        copy_file(file, &copy)?;
     }
     let mut store = read_snapshot(ctx, &ctx.first()?, GIVEN_SNAPSHOT).await?;
     store.details.backup = Some(file.display().to_string());
@@ -210,8 +226,8 @@ async fn read_given_backup(ctx: &Context) -> Result<Option<MemberStore>> {
     Ok(Some(store))
 }
 
-/// Copies a snapshot to a private file, which is whole or missing.
-pub(super) fn copy_snapshot(from: &Path, to: &Path) -> Result<()> {
+/// Copies a file to a private one, which is whole or missing.
+pub(super) fn copy_file(from: &Path, to: &Path) -> Result<()> {
     let mut source = std::fs::File::open(from).map_err(file_error("read", from))?;
     let mut copy = crate::files::PrivateFile::create(to)?;
     std::io::copy(&mut source, &mut copy).map_err(file_error("write", to))?;

@@ -140,6 +140,15 @@ fn peers_that_the_run_cannot_stop_must_be_named() {
 #[test]
 fn unsealed_majority_and_missing_stores_are_refused() {
     assert!(choose(&diagnose("a b c", "c", &[store("a", 2, 7)]), "").contains("a majority"));
+    let two = MemberStore {
+        peers: names("a c"),
+        ..store("a", 2, 7)
+    };
+    assert_eq!(
+        choose(&diagnose("a b c", "c", &[two]), ""),
+        "a",
+        "b is no peer"
+    );
     let empty = diagnose("a b c", "a b c", &[]);
     assert!(choose(&empty, "").contains("baoctl docs restore"));
     assert!(choose(&empty, "c").contains("leave that flag out"));

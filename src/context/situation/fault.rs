@@ -6,6 +6,7 @@ use indicatif::HumanBytes;
 
 use crate::context::FALSE_LEADER;
 use crate::context::survey::Survey;
+use crate::model::parse_version;
 use crate::platform::ReturnToRaft;
 
 /// The least free space with which a server works. A snapshot from the leader needs more.
@@ -97,6 +98,16 @@ impl Fault {
 }
 
 impl Problem {
+    /// Returns the problem of a server that `runs` an older version than the one that has `led` on its data.
+    pub(crate) fn of_versions(led: &str, runs: &str) -> Option<Self> {
+        let is_new = |version| parse_version(version) >= vec![2, 7];
+        let is_old = !is_new(runs) && parse_version(runs).len() > 1;
+        (is_new(led) && is_old).then(|| Self::NewerData {
+            led: led.to_owned(),
+            runs: runs.to_owned(),
+        })
+    }
+
     pub(crate) const fn cure(&self) -> Cure {
         match self {
             Self::ClosedPort {

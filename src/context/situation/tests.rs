@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::*;
 use crate::bao::RaftServer;
-use crate::context::survey::Connection;
+use crate::context::survey::{Connection, ConnectionResult, LeaderView};
 use crate::platform::ReturnToRaft;
 use crate::storage::StoreLabel;
 
@@ -176,6 +176,24 @@ fn follower_on_a_host_is_served_without_a_token_only_if_it_reaches_a_majority() 
         ];
         assert_eq!(diagnose(&own, &[]).is_served, is_served);
     }
+}
+
+#[test]
+fn election_is_given_up_only_if_the_stores_show_that_none_can_be_won() {
+    let lost = |survey: &Survey, gone: &[&str]| {
+        let gone: Vec<String> = gone.iter().map(|it| (*it).to_owned()).collect();
+        let found = survey.list_lost_majority(&gone);
+        found.map(|it| it.into_keys().join(","))
+    };
+    assert_eq!(lost(&survey("dee", "aaa"), &[]).unwrap(), "m1,m2");
+    assert_eq!(lost(&survey("dse", "aaa"), &["m1"]).unwrap(), "m1,m2");
+    assert_eq!(lost(&survey("s", "a"), &["m1", "m2"]).unwrap(), "");
+    for letters in ["dde", "Lee", "eee", "d"] {
+        assert_eq!(lost(&survey(letters, "aaa"), &[]), None, "{letters}");
+    }
+    let mut unread = survey("dde", "aaa");
+    (unread.members[1].store, unread.members[1].raft_id) = (None, None);
+    assert_eq!(lost(&unread, &[]), None);
 }
 
 prop_compose! {

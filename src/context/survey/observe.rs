@@ -8,14 +8,15 @@ use futures_util::future::{join_all, try_join_all};
 use secrecy::SecretString;
 use tokio::time::{Instant, sleep, timeout};
 
+use super::set_back::is_set_back;
 use super::{
     Connection, ConnectionResult, LeaderView, MemberSurvey, ProcessState, Survey, is_same_address,
-    strip_scheme,
 };
 use crate::bao::{self, Health, Node, lookup};
 use crate::context::internal::{Context, Result};
-use crate::context::{RaftLog, diagnose, is_false_leader, own_lock};
-use crate::model::StorageKind;
+use crate::context::{RaftLog, ask_quorum, diagnose, is_false_leader};
+use crate::model::strip_scheme;
+use crate::platform::Repairs;
 use crate::storage::{StorageError, StoreLabel};
 
 /// Time for a follower to reach the leader's Raft index. It covers an election.
@@ -23,11 +24,10 @@ pub(crate) const FOLLOW_LIMIT: Duration = Duration::from_secs(15);
 const PAUSE: Duration = Duration::from_millis(250);
 const CONNECT: Duration = Duration::from_secs(3);
 /// Lines of a log that cover the last start of a server that has ended.
-const LOG_LINES: usize = 40;
+pub(super) const LOG_LINES: usize = 40;
 /// The words of a server that ends for these reasons.
 const FULL: &str = "no space left on device";
 const DAMAGED: [&str; 2] = ["invalid database", "checksum error"];
-const LOCKED: &str = "migration in progress";
 
 impl Survey {
     /// Observes the target. A follower has `patience` to reach the leader's Raft index.
@@ -36,7 +36,7 @@ impl Survey {
         token: Option<&SecretString>,
         patience: Duration,
     ) -> Result<Self> {
-        let mut survey = Self::observe_servers(ctx).await?;
+        let mut survey = Self::observe_members(ctx, token).await?;
         let version = ctx.platform.release().await?.version;
         if let Some(repairs) = ctx.platform.repairs()
             && is_set_back(ctx).await?
@@ -46,8 +46,6 @@ impl Survey {
         for member in &mut survey.members {
             member.next_version.clone_from(&version);
         }
-        let all = survey.members.iter_mut();
-        try_join_all(all.map(|it| it.add_details(ctx, token))).await?;
         if let Some(spokesman) = survey.find_spokesman(ctx).await? {
             let end = Instant::now() + patience;
             survey
@@ -60,6 +58,17 @@ impl Survey {
         let view = survey.view.as_ref();
         let all = survey.members.iter_mut();
         join_all(all.map(|it| it.add_network(ctx, view))).await;
+        Ok(survey)
+    }
+
+    /// Observes each member by itself: its server, its configuration and its volume.
+    pub(crate) async fn observe_members(
+        ctx: &Context,
+        token: Option<&SecretString>,
+    ) -> Result<Self> {
+        let mut survey = Self::observe_servers(ctx).await?;
+        let all = survey.members.iter_mut();
+        try_join_all(all.map(|it| it.add_details(ctx, token))).await?;
         Ok(survey)
     }
 
@@ -279,7 +288,7 @@ impl MemberSurvey {
         }
     }
 
-    /// Compares its address with that in Raft. From a host it also connects to the other peers.
+    /// Compares its address with that in Raft. From its own machine it also connects to the other peers.
     async fn add_network(&mut self, ctx: &Context, view: Option<&LeaderView>) {
         let view = view.filter(|it| {
             self.cluster_id()
@@ -300,59 +309,12 @@ impl MemberSurvey {
         {
             self.other_address = Some(stored.clone());
         }
-        if ctx.platform.stops_sealed_source() && own.is_some() {
+        let files = |it: &dyn Repairs| it.locate_raft_files(&self.member);
+        if own.is_some() && ctx.platform.repairs().and_then(files).is_some() {
             let others = peers.iter().filter(|it| Some(*it) != own);
             let tried = join_all(others.map(|it| connect(it.clone())).collect::<Vec<_>>()).await;
             self.connections = tried.into_iter().flatten().collect();
         }
-    }
-}
-
-/// True if the release is on its old storage, and the current data in Raft files beside that.
-///
-/// A rollback moves those files aside, be it by hand.
-pub(crate) async fn is_set_back(ctx: &Context) -> Result<bool> {
-    if ctx.platform.release().await?.storage == StorageKind::Raft {
-        return Ok(false);
-    }
-    let (first, was_moved) = (ctx.first()?, ctx.arguments.history.is_moved);
-    let runs = ctx.platform.instance(&first).await?.is_some();
-    if runs
-        && ctx
-            .reports(&first, |it| {
-                it.initialized && it.storage_type == StorageKind::Raft.name()
-            })
-            .await?
-    {
-        return Ok(true);
-    }
-    let volume = if runs || !ctx.platform.has_controller() {
-        ctx.platform.volume(&first).await.ok()
-    } else {
-        None
-    };
-    let Some(volume) = volume else {
-        let log = ctx.read_log(&first, LOG_LINES).await;
-        return Ok(was_moved
-            || log.iter().any(|it| it.contains(LOCKED))
-                && ctx.arguments.history.cluster_id.is_some());
-    };
-    Ok(volume.raft_files
-        && (was_moved
-            || ctx
-                .platform
-                .read_entry(&first, own_lock::KEY)
-                .await?
-                .is_some()))
-}
-
-/// Asks Raft itself whether it knows a leader; `None` if this token or this standby does not tell.
-async fn ask_quorum(node: &dyn Node, token: &SecretString) -> Option<bool> {
-    match node.raft_configuration(token).await {
-        Ok(peers) => Some(peers.servers.iter().any(|it| it.leader)),
-        Err(bao::Error::Redirected { .. }) => None,
-        Err(error) if matches!(error.status(), Some(400 | 403)) => None,
-        Err(_) => Some(false),
     }
 }
 

@@ -444,6 +444,14 @@ impl Service for Container {
     }
 
     async fn stop(&self) -> Result<()> {
+        // Podman stops no paused container.
+        let container = self.clone();
+        if blocking(move || container.read_again())
+            .await
+            .is_ok_and(|it| it.state.status == "paused")
+        {
+            self.manage("unpause").await?;
+        }
         let policy = self.found.host_config.more["RestartPolicy"]["Name"].as_str();
         if matches!(policy, None | Some("" | "no")) {
             return self.manage("stop").await;

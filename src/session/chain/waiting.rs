@@ -25,6 +25,15 @@ impl ChainRun {
         id.filter(|it| !it.is_empty())
     }
 
+    /// Returns the seal that it has given the release, unless it is rolled back.
+    fn find_new_seal(&self) -> Option<String> {
+        let is_set = self.state.count_intents("add-seal") > 0 && !self.state.is_rolling_back();
+        match self.request()? {
+            crate::context::Request::Seal(seal, _) if is_set => Some(seal.kind),
+            _ => None,
+        }
+    }
+
     /// True if a cluster on Raft has today's data, and stays whatever ends this run.
     pub(crate) fn can_wait(&self) -> bool {
         let is_on_raft = !self.profile.replaces_data() || self.state.phase() == Phase::Serving;
@@ -46,14 +55,17 @@ impl Chain {
             (false, true) => "rollback",
             (false, false) => "resume",
         };
+        let has_locked = |it: &&ChainRun| it.state.count_intents("write-migration-lock") > 0;
         RunHistory {
             cluster_id: finished.chain(waiting).rev().find_map(ChainRun::cluster_id),
             is_moved: self.list_in_force().next().is_some() || waiting.is_some(),
+            migration: self.list_in_force().rfind(has_locked).map(|it| it.id),
             waiting: waiting.map(|it| WaitingRun {
                 id: it.id,
                 name: it.name().to_owned(),
                 next: next(it).to_owned(),
                 new_shares: None,
+                new_seal: it.find_new_seal(),
             }),
         }
     }

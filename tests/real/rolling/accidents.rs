@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::PathBuf;
+use std::process::Command;
 
 use super::repair::{assert_healthy, damage, data};
 use super::*;
@@ -152,6 +153,154 @@ fn full_backup_that_is_newer_than_the_survivor_is_offered_first() {
     type_printed(&target, &refusal, "next:").expect_code(0);
     assert!(has(&target, "later"));
     assert_healthy(&target);
+    let kept = list_given_up(&target);
+    assert!(matches!(&kept[..], [it] if it.to_string_lossy().ends_with("replaced-store.snap")));
+}
+
+#[test]
+fn full_log_that_fits_no_store_is_given_up_by_its_flag_and_kept() {
+    let target = cluster("3");
+    kill(&target, "openbao-0");
+    fs::remove_file(data(&target, "openbao-0").join("raft/raft.db")).unwrap();
+    put(&target, "last");
+    lose_disk(&target, "openbao-1");
+    damage(&target, "openbao-2");
+    let log = fs::read(data(&target, "openbao-2").join("raft/raft.db")).unwrap();
+    let refusal = run(&target, &["repair"]);
+    refusal
+        .expect_code(5)
+        .expect_words(&["the log of a member whose store is lost"]);
+    type_printed(&target, &refusal, "--lose-writes").expect_code(0);
+    run(&target, &["cleanup", "--all", "--grace=0s"]).expect_code(0);
+    let kept = list_given_up(&target).into_iter();
+    assert!(kept.map(|it| fs::read(it).unwrap()).any(|it| it == log));
+}
+
+#[test]
+fn full_repair_that_finds_no_store_leaves_the_cluster_known_to_a_restore() {
+    let target = cluster("1");
+    let (saved, id) = (
+        target.path("saved"),
+        status(&target, "openbao-0").cluster_id,
+    );
+    target
+        .run(&["backup", saved.to_str().unwrap()])
+        .expect_code(0);
+    lose_disk(&target, "openbao-0");
+    run(&target, &["repair"]).expect_words(&["restore a snapshot"]);
+    let mut files = fs::read_dir(saved).unwrap().map(|it| it.unwrap().path());
+    let file = files.find(|it| it.extension().unwrap() == "snap").unwrap();
+    let known = format!("of cluster {}, as expected", id.unwrap());
+    let check = [
+        "check",
+        "--voters=1",
+        "--json",
+        "--from-snapshot",
+        file.to_str().unwrap(),
+    ];
+    target.run(&check).expect_words(&[&known]);
+    run(&target, &["restore", file.to_str().unwrap(), "--voters=1"]).expect_code(0);
+    assert_verdict(&target, 0, "clients are served");
+}
+
+#[test]
+fn full_repair_warns_that_a_member_would_start_another_version() {
+    let target = cluster("3");
+    install(&target, "2.7.2");
+    kill(&target, &follower(&target));
+    target
+        .run(&["repair", "--dry-run"])
+        .expect_words(&["runs OpenBao 2.6.2, and a member that starts gets 2.7.2"]);
+}
+
+#[test]
+fn full_rollback_of_an_upgrade_stops_nothing_while_a_volume_cannot_be_read() {
+    let target = cluster("3");
+    install(&target, "2.7.2");
+    run(&target, &["upgrade", "--to=2.7.2"]).expect_code(0);
+    install(&target, "2.6.2");
+    let (member, pid) = (follower(&target), target.pid(&target.leader()));
+    kill(&target, &member);
+    fs::remove_dir_all(data(&target, &member)).unwrap();
+    fs::write(data(&target, &member), "no directory").unwrap();
+    let refusal = run(&target, &["rollback", "--lose-writes"]);
+    refusal.expect_code(5).expect_words(&[
+        &format!("cannot reach the volume of {member}"),
+        "baoctl repair",
+    ]);
+    assert_eq!(target.pid(&target.leader()), pid);
+    put(&target, "later");
+}
+
+#[test]
+fn full_store_that_breaks_before_the_data_has_its_new_seal_is_repaired_inside_the_rollback() {
+    let (target, seal) = (cluster("3"), crate::seals::Seal::transit());
+    let flag = super::seal::transit_flag(&seal.server, &json!({"ttl": "24h"}));
+    let member = follower(&target);
+    let mut started = target.start(&[&["migrate-seal", &flag][..], &YES].concat());
+    started.until_action("migrate", "roll-members");
+    started.signal(9);
+    started.end();
+    damage(&target, &member);
+    let mut output = run(&target, &["repair"]);
+    output
+        .expect_code(5)
+        .expect_words(&["while the data has `shamir`"]);
+    for command in ["rollback", "repair"] {
+        let next = format!("next:    baoctl {command}");
+        assert!(output.err.contains(&next), "{}", output.err);
+        output = type_printed(&target, &output, "next:");
+    }
+    output.expect_code(0);
+    run(&target, &["rollback"]).expect_code(0);
+    assert_each(&target, |it| it.kind == "shamir");
+}
+
+/// A file system of its own for a member's data.
+struct OwnVolume(PathBuf);
+
+impl OwnVolume {
+    fn mount(&self, options: &str) {
+        let mut mount = Command::new("mount");
+        mount.args(["-t", "tmpfs", "-o", options, "tmpfs"]);
+        assert!(mount.arg(&self.0).status().unwrap().success());
+    }
+}
+
+impl Drop for OwnVolume {
+    fn drop(&mut self) {
+        let _ = Command::new("umount").arg("-l").arg(&self.0).status();
+    }
+}
+
+#[test]
+#[ignore = "needs root, to mount a tmpfs: `make test-root` runs it"]
+fn volume_that_is_full_is_named_before_a_repair_changes_anything() {
+    let target = cluster("3");
+    let member = follower(&target);
+    kill(&target, &member);
+    let volume = OwnVolume(data(&target, &member));
+    volume.mount("size=256m");
+    run(&target, &["repair"]).expect_code(0);
+    assert!(fs::write(volume.0.join("other"), vec![0; 256 << 20]).is_err());
+    call(
+        &target,
+        "POST",
+        "legacy/large",
+        &json!({"v": "x".repeat(400_000)}),
+    );
+    let named = format!("{member} has a full volume");
+    for _ in ["as it is", "dead"] {
+        assert_verdict(&target, 5, "clients are served").expect_words(&[&named]);
+        let refusal = run(&target, &["repair"]);
+        refusal.expect_code(5).expect_words(&[&named]);
+        assert!(!refusal.out.contains("examine-members"), "{}", refusal.out);
+        kill(&target, &member);
+    }
+    fs::remove_file(volume.0.join("other")).unwrap();
+    run(&target, &["repair"]).expect_code(0);
+    assert!(has(&target, "large"));
+    assert_healthy(&target);
 }
 
 #[test]
@@ -256,18 +405,78 @@ fn full_member_that_has_initialised_itself_is_given_up_for_the_cluster_of_the_ru
     assert_eq!(list_given_up(&target).len(), 1);
 }
 
-#[test]
-fn full_release_with_its_old_configuration_returns_to_raft() {
-    let target = cluster("3");
-    put(&target, "later");
+/// Applies the first revision again, and ends the members.
+fn set_back(target: &TestTarget) {
     let file = target.work().join("local.json");
     let mut release: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
     let history = release["history"].as_array_mut().unwrap();
     history.push(history[0].clone());
     fs::write(&file, release.to_string()).unwrap();
     for member in ["openbao-0", "openbao-1", "openbao-2"] {
-        kill(&target, member);
+        kill(target, member);
     }
+}
+
+#[test]
+fn full_writes_of_an_old_server_are_given_up_only_by_their_flag_whatever_its_state() {
+    let target = cluster("3");
+    set_back(&target);
+    let file = data(&target, "openbao-0").join("core/_migration");
+    let lock = fs::read(&file).unwrap();
+    fs::remove_file(&file).unwrap();
+    let refuses = |words| {
+        let refusal = run(&target, &["repair"]);
+        refusal.expect_code(5).expect_words(&[words]);
+        refusal
+    };
+    let keys = target.keys(baoctl::platform::SecretName::Unseal).unwrap();
+    assert!(keys::unseals(&target, "openbao-0", &keys));
+    put(&target, "of-the-old-server");
+    assert_verdict(
+        &target,
+        5,
+        "clients get old data: openbao-0 answers from file storage",
+    );
+    refuses("serves clients from file storage again");
+    restart(&target, "openbao-0").unwrap();
+    refuses("has started on file storage again");
+    kill(&target, "openbao-0");
+    let refusal = refuses("has no migration lock");
+    type_printed(&target, &refusal, "next:").expect_code(0);
+    assert_healthy(&target);
+    assert_eq!(fs::read(&file).unwrap(), lock);
+    fs::remove_file(file).unwrap();
+    for member in members(&target) {
+        kill(&target, &member);
+    }
+    assert_verdict(&target, 5, "clients are not served");
+}
+
+#[test]
+fn full_old_configuration_is_named_also_if_the_first_member_has_lost_its_raft_files() {
+    let target = cluster("3");
+    put(&target, "later");
+    for loses_all in [false, true] {
+        set_back(&target);
+        if loses_all {
+            lose_disk(&target, "openbao-0");
+            restart(&target, "openbao-0").unwrap();
+        } else {
+            fs::remove_file(data(&target, "openbao-0").join("vault.db")).unwrap();
+            fs::remove_dir_all(data(&target, "openbao-0").join("raft")).unwrap();
+        }
+        let check = assert_verdict(&target, 5, "was set back to its old storage");
+        repair_as_printed(&target, &check);
+        assert!(has(&target, "later"));
+        assert_healthy(&target);
+    }
+}
+
+#[test]
+fn full_release_with_its_old_configuration_returns_to_raft() {
+    let target = cluster("3");
+    put(&target, "later");
+    set_back(&target);
     restart(&target, "openbao-0").unwrap_err();
 
     let check = assert_verdict(&target, 5, "was set back to its old storage");
@@ -318,7 +527,8 @@ fn full_only_voter_with_another_id_or_address_in_raft_gets_its_own() {
         .expect_words(&["but Raft has 127.0.0.1:"]);
     type_printed(&target, &refusal, "next:").expect_code(0);
     assert!(has(&target, "later"));
-    assert_verdict(&target, 0, "clients are served");
+    run(&target, &["scale", "--voters=3"]).expect_code(0);
+    assert_healthy(&target);
 }
 
 #[test]
