@@ -130,6 +130,7 @@ pub const SHARED: &[Case] = cases![
 
 /// Cases that change the whole cluster, or whose controllers keep it busy. Each runs alone.
 pub const EXCLUSIVE: &[Case] = cases![
+    accidents::full_drawn_accidents_end_with_three_voters_and_every_write,
     automation::full_automation_is_suspended_during_the_run,
     automation::full_backup_by_velero_is_awaited,
     faults::full_resume_after_apiserver_restarts,

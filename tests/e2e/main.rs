@@ -3,6 +3,7 @@
 //! `make e2e` runs the core, `make e2e-full` every case; one alone by its name: `make e2e-full ARGS=NAME`.
 #![allow(clippy::unwrap_used, clippy::print_stdout, clippy::print_stderr)]
 
+mod accidents;
 mod addresses;
 mod api;
 mod argo_cd;

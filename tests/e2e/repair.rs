@@ -7,6 +7,7 @@ use std::time::Duration;
 use reqwest::Method;
 use serde_json::{Value, json};
 
+use crate::accidents::lose_disk;
 use crate::api::runtime;
 use crate::client::Client;
 use crate::cluster::{cluster, wait_for};
@@ -111,17 +112,28 @@ pub fn damaged_store_and_two_lost_disks_are_repaired() -> Figures {
 }
 
 /// Applies the values from before the migration again, as Terraform or helmfile would.
+pub fn apply_old_values(release: &Release) {
+    let (chart, values) = (&cluster().chart, cluster().values("standalone-file"));
+    let (chart, values) = (chart.to_str().unwrap(), values.to_str().unwrap());
+    cluster().helm(&[
+        "upgrade",
+        "openbao",
+        chart,
+        "-n",
+        &release.namespace,
+        "-f",
+        values,
+    ]);
+}
+
 pub fn full_old_values_are_named_and_repaired_also_after_a_restart() -> Figures {
     let release = Release::install("repair-old-values", PLAIN);
     run(&release, &["migrate-raft", "--runbook=migrate-raft-direct"]);
-    let (chart, values) = (
-        cluster().chart.display().to_string(),
-        cluster().values("standalone-file"),
-    );
-    for restarts in [false, true] {
-        let upgrade = ["upgrade", "openbao", &chart, "-n", &release.namespace];
-        cluster().helm(&[&upgrade[..], &["-f", values.to_str().unwrap()]].concat());
-        if restarts {
+    for (restarts, loses_volume) in [(false, false), (true, false), (true, true)] {
+        apply_old_values(&release);
+        if loses_volume {
+            lose_disk(&release, &release.member(0));
+        } else if restarts {
             release.kubectl(&["delete", "pod", &release.member(0)]);
         }
         wait_for("the outage", || {

@@ -11,6 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from episode import STEPS, Episode, Outcome, Settings
+from obstacles import isolate
 from script import Step, parse_steps
 from verdicts import STOP
 
@@ -75,6 +76,9 @@ def summarize(outcomes: list[Outcome]) -> str:
 
 
 def main() -> int:
+    # Before a script is read from stdin.
+    if any(it.startswith(("--accidents", "--replay")) for it in sys.argv):
+        isolate()
     arguments = parse_arguments()
     settings = Settings(
         binary=arguments.binary.resolve(),

@@ -8,7 +8,8 @@ import shutil
 import signal
 from collections.abc import Callable
 
-from by_hand import open_members
+from by_hand import damage_store, lose_disk, open_members
+from obstacles import OBSTACLES, is_isolated, remove_named
 from script import Step
 from terminal import Output
 from verdicts import Inconclusive, NotYet, Violation, pause, retry
@@ -16,18 +17,6 @@ from world import Run, World
 
 # The commands that may change something until all voters are back.
 COMMANDS = 4
-
-
-def lose_disk(world: World, member: str) -> None:
-    world.servers.stop(member, signal.SIGKILL)
-    data = world.servers.node(member) / "data"
-    shutil.rmtree(data / "raft")
-    (data / "vault.db").unlink()
-
-
-def damage_store(world: World, member: str) -> None:
-    world.servers.stop(member, signal.SIGKILL)
-    (world.servers.node(member) / "data" / "vault.db").write_bytes(b"damaged " * 2048)
 
 
 def return_old_disk(world: World, member: str) -> None:
@@ -38,9 +27,9 @@ def return_old_disk(world: World, member: str) -> None:
     open_members(world, [member])
     retry(lambda: write(world, set()))
     pause(1)
-    world.servers.stop(member, signal.SIGKILL)
-    shutil.rmtree(data)
-    old.rename(data)
+    lose_disk(world, member)
+    shutil.copytree(old, data, symlinks=True, dirs_exist_ok=True)
+    shutil.rmtree(old)
 
 
 def seal(world: World, member: str) -> None:
@@ -91,14 +80,15 @@ ACCIDENTS: dict[str, Callable[[World, str], object]] = {
     "own-cluster": initialise,
     "old-configuration": apply_old_configuration,
     "revoked-token": lambda world, _: None,
-}
+} | (OBSTACLES if is_isolated() else {})
 
 
 def write(world: World, paused: set[str]) -> None:
     """Lets any member acknowledge a write. Raises `NotYet`."""
     for member in [it for it in world.members if it not in paused]:
         with world.traffic.lock, contextlib.suppress(NotYet):
-            if world.servers.send(member, "GET", "sys/health")[0] == 200:
+            # During a seal migration even the leader may answer 500.
+            if world.servers.send(member, "GET", "sys/health")[0] in (200, 500):
                 name = world.traffic.make_name("marker")
                 world.traffic.record(name, "0", member, "PUT", f"legacy/{name}", {"value": "0"})
                 return
@@ -120,6 +110,8 @@ def strike(world: World, step: Step) -> set[str]:
     """
     members, paused = (world.members * 2)[int(step.get("member", "0")) :], set[str]()
     for kind, member in zip(step.get("what").split(","), members, strict=False):
+        if kind not in ACCIDENTS:
+            raise Inconclusive(f"{kind} is no accident, or needs root")
         try:
             retry(lambda: write(world, paused))
             ACCIDENTS[kind](world, member)
@@ -159,8 +151,21 @@ def check_with_revoked_token(world: World, paused: set[str], is_whole: bool) -> 
         raise Violation("verdict", "the token is revoked, and `check` blames the cluster")
 
 
+def list_repairs(output: Output) -> list[list[str]]:
+    return [shlex.split(it) for it in re.findall(r"`baoctl (repair [^`]*)`", output.text)[-1:]]
+
+
+def repair_too_early(world: World, words: list[str]) -> None:
+    """Types a repair before the tasks of a person are done. No store may go for their sake."""
+    stores = [world.servers.node(it.member) / "data" / "vault.db" for it in world.obstacles]
+    before = [it.stat().st_ino for it in stores]
+    world.terminal.type(words)
+    if before != [it.exists() and it.stat().st_ino for it in stores]:
+        raise Violation("keeps-store", "a store was replaced for a closed port or a full disk")
+
+
 def lead_out(world: World, step: Step) -> None:
-    """Lets the accidents of a step happen, and types what baoctl prints until it offers no repair."""
+    """Lets the accidents of a step happen, and does what baoctl prints until it offers no more."""
     paused, typed = strike(world, step), 0
     keys = world.holdings.make_flags(world.cluster.shares)
     # A leader notices within this time that it has lost its majority.
@@ -168,16 +173,24 @@ def lead_out(world: World, step: Step) -> None:
     if "revoked-token" in step.get("what"):
         check_with_revoked_token(world, paused, step.get("what") == "revoked-token")
     while (output := check(world, keys, paused)).code != 0:
-        repairs = re.findall(r"`baoctl (repair [^`]*)`", output.text)
-        if not repairs and world.terminal.read_status()["run"]["blocks_new_run"]:
+        offers = list_repairs(output)
+        if world.obstacles and offers and step.get("operator") == "impatient":
+            repair_too_early(world, offers[0])
+        if remove_named(world, output.text):
+            continue
+        if not offers and world.terminal.read_status()["run"]["blocks_new_run"]:
             break
-        offers = [shlex.split(it) for it in repairs[-1:]]
         while output.code != 0:
             if not offers or typed == COMMANDS:
                 raise Violation("way-out", f"after {typed} printed commands: {output.text[-300:]}")
             output, typed = world.terminal.type(offers[0]), typed + 1
             offers = output.list_next()
+            if remove_named(world, output.text):
+                break
         paused.clear()
+    remove_named(world, output.text if world.obstacles else "")
+    if world.obstacles:
+        raise Violation("verdict", f"`check` does not say what hinders {world.obstacles[0].member}")
     add_repairs(world)
 
 

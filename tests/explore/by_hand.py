@@ -101,6 +101,18 @@ def lose_cluster(world: World, step: Step) -> Backup:
     return backup
 
 
+def lose_disk(world: World, member: str) -> None:
+    world.servers.stop(member, signal.SIGKILL)
+    data = world.servers.node(member) / "data"
+    shutil.rmtree(data / "raft")
+    (data / "vault.db").unlink()
+
+
+def damage_store(world: World, member: str) -> None:
+    world.servers.stop(member, signal.SIGKILL)
+    (world.servers.node(member) / "data" / "vault.db").write_bytes(b"damaged " * 2048)
+
+
 def break_members(world: World, step: Step) -> None:
     """Destroys the stores of some members, when each has applied the client's last change."""
     first, count = int(step.get("member", "0")), int(step.get("lost", "1"))
@@ -109,13 +121,7 @@ def break_members(world: World, step: Step) -> None:
         for member in world.members:
             fetch_snapshot(world.servers, member, marker)
         for member in (world.members * 2)[first : first + count]:
-            world.servers.stop(member, signal.SIGKILL)
-            data = world.servers.node(member) / "data"
-            if step.get("how") == "remove":
-                shutil.rmtree(data / "raft")
-                (data / "vault.db").unlink()
-            else:
-                (data / "vault.db").write_bytes(b"damaged " * 2048)
+            (lose_disk if step.get("how") == "remove" else damage_store)(world, member)
 
 
 STEPS: dict[str, Callable[[World, Step], None]] = {

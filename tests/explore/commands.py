@@ -30,9 +30,10 @@ def operate(
     attempt = Attempt(world, step, run, out)
     attempt.carry_out([step.name, *flags, *world.holdings.make_flags(world.cluster.shares)])
     now = world.terminal.read_status()["run"] or {}
-    # A repair takes the place of a run that has changed nothing.
-    is_replaced = now.get("command") == "repair" != step.name
-    is_new = now.get("run") != last.get("run") and not is_replaced
+    # A repair takes the place of a run that has changed nothing, so that is typed again.
+    if now.get("command") == "repair" != step.name and now.get("run") != last.get("run"):
+        return operate(world, Step(step.name), flags, result, out)
+    is_new = now.get("run") != last.get("run")
     has_ended = is_new and now.get("finished", False)
     if has_ended:
         run.id = now["run"]

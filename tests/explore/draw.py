@@ -3,6 +3,7 @@
 from random import Random
 
 from accidents import ACCIDENTS
+from obstacles import OBSTACLES
 from script import Step
 from servers import OLD_VERSION
 from world import World
@@ -28,6 +29,9 @@ UNDO_MOMENTS = {
     "upgrade": "set-version",
     "migrate-seal": "update-unseal-secret add-seal",
 }
+# The accidents inside a run, and those that only a whole cluster can have.
+IN_A_RUN = ["lost-disk", "damaged-store"] * 2 + ["down", "paused", "cut-off"]
+NEEDS_ALL = ["old-disk", "no-peer"]
 
 
 def draw_shape(random: Random) -> dict[str, str]:
@@ -140,10 +144,13 @@ def draw_accident(seed: int, world: World, earlier: list[Step]) -> Step:
     if runs and random.random() < 0.2:
         name = random.choice(runs)
         fault = {"kill": "baoctl", "after": random.choice(MOMENTS[name].split())}
-        accident = {"meanwhile": "accident", "what": random.choice(["lost-disk", "damaged-store"])}
+        kinds = [it for it in IN_A_RUN if it in ACCIDENTS]
+        accident = {"meanwhile": "accident", "what": random.choice(kinds)}
         return Step(name, draw_options(random, world, name, 0) | fault | accident | where)
     # Nothing serves after the old configuration, so nothing can follow it.
     first = random.choice([it for it in ACCIDENTS if it != "old-configuration"])
-    second = random.choice([it for it in ACCIDENTS if it not in ("old-disk", "no-peer")])
+    second = random.choice([it for it in ACCIDENTS if it not in NEEDS_ALL])
     kinds = random.choice([[first, second], [first, second], [first], [second]])
-    return Step("accident", {"what": ",".join(kinds)} | where)
+    is_impatient = bool(OBSTACLES.keys() & kinds) and random.random() < 0.5
+    operator = {"operator": "impatient"} if is_impatient else {}
+    return Step("accident", {"what": ",".join(kinds)} | where | operator)

@@ -10,6 +10,7 @@ import accidents
 import by_hand
 import commands
 import model
+import obstacles
 from draw import draw_accident, draw_source, draw_step
 from script import Step, Transcript
 from servers import end_processes
@@ -123,6 +124,7 @@ class Episode:
             client.has_ended.set()
         while end_processes(f"={self.directory}/"):
             pass
+        obstacles.remove_all(self.world)
         if client:
             client.end()
             self.outcome.changes = client.ledger.time

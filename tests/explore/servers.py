@@ -43,10 +43,19 @@ def end_processes(text: str, first: signal.Signals = signal.SIGKILL) -> int:
     return len(handles)
 
 
+def find_group(member: str) -> str:
+    """Returns the group that root runs a member in, so that a rule can tell its packets."""
+    return f"6100{member[-1]}"
+
+
 def install(program: Path, version: str) -> None:
     """Replaces the program as a package does: running servers keep theirs."""
     new = program.with_suffix(".new")
-    new.write_text(f'#!/bin/sh\nexec "{PROGRAMS / version / "bao"}" "$@"\n')
+    lines = ["#!/bin/sh", f'set -- "{PROGRAMS / version / "bao"}" "$@"']
+    for member in ("openbao-0", "openbao-1", "openbao-2") if os.geteuid() == 0 else ():
+        start = f'exec setpriv --regid {find_group(member)} --clear-groups "$@"'
+        lines.append(f'case "$*" in */nodes/{member}/config.hcl) {start};; esac')
+    new.write_text("\n".join([*lines, 'exec "$@"', ""]))
     new.chmod(0o755)
     new.replace(program)
 
@@ -61,6 +70,7 @@ class Servers:
         topology = json.loads((directory / "local.json").read_text())
         self.program: str = topology["bao"]
         self.ports: dict[str, int] = {it["name"]: it["api_port"] for it in topology["members"]}
+        self.cluster_ports = {it["name"]: it["cluster_port"] for it in topology["members"]}
         self.children: list[subprocess.Popen[bytes]] = []
 
     def list_members(self, count: int) -> list[str]:

@@ -1,5 +1,6 @@
 """Everything that belongs to one seed, and what its cluster is expected to be."""
 
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -58,6 +59,15 @@ class Backup:
     contents: Contents = field(repr=False)
 
 
+@dataclass(frozen=True)
+class Obstacle:
+    """A fault that lasts until a person removes it, when an output has these words."""
+
+    words: str
+    member: str
+    remove: Callable[[], None]
+
+
 class World:
     """A source with its client and its operator, in a temporary directory."""
 
@@ -72,6 +82,7 @@ class World:
         self.loss: Loss | None = None
         self.refusals = 0
         self.accidents = 0
+        self.obstacles: list[Obstacle] = []
         # By the number of the step after which they were saved.
         self.backups: dict[int, list[Backup]] = {}
         (directory / "explorer").mkdir()
