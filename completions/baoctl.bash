@@ -2043,7 +2043,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__rehearse)
-            opts="-q -v -h --entries --large --namespaces --seal --shares --threshold --source --data-dir --from-snapshot --cluster-id --keys-file --keys-command --keys-fd --ask-keys --runbook --voters --consistent-reads --work-dir --bao --keep --discard --source-only --from --until --max-outage --json --quiet --verbose --help"
+            opts="-q -v -h --entries --large --namespaces --shares --threshold --seal --source --data-dir --from-snapshot --cluster-id --keys-file --keys-command --keys-fd --ask-keys --runbook --voters --consistent-reads --work-dir --bao --keep --discard --source-only --from --until --max-outage --json --quiet --verbose --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2053,15 +2053,15 @@ _baoctl() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
-                --seal)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
                 --shares)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
                 --threshold)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --seal)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -2463,7 +2463,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__restore)
-            opts="-n -y -q -v -h --from-directory --cluster-id --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --consistent-reads --dry-run --from --until --max-outage --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
+            opts="-n -y -q -v -h --from-directory --cluster-id --lose-entries --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --consistent-reads --dry-run --from --until --max-outage --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0

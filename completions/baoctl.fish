@@ -278,6 +278,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l keys-file -d '
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l lose-entries -d 'Restore the snapshot without its damaged entries'
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended)'
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l dry-run -d 'Print each call and change nothing'
@@ -809,9 +810,9 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -s q -l quiet -d '
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -s v -l verbose -d 'Print each call and more details'
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l entries -d 'Create at least this many entries' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l seal -d 'Let the servers unseal themselves by the `seal` stanza in this file' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l shares -d 'Number of unseal shares' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l threshold -d 'Number of shares needed to unseal' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l seal -d 'Let the servers unseal themselves by the `seal` stanza in this file' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l source -d 'Storage of the source. pebbledb needs `bao` 2.7' -r -f -a "file\t''
 pebbledb\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l data-dir -d 'Use a copy of this data directory instead of sample data' -r -F

@@ -40,6 +40,7 @@ impl Action for Preflight {
                     .with_optional(ctx.find::<ConsulPrefix>())
                     .with(&ctx.platform.release().await?)
                     .with_optional(ctx.find::<CheckedCluster>())
+                    .with_optional(ctx.find::<CheckedContents>())
                     .with_optional(checked.snapshot)
             }
             _ => return Err(Error::Preflight { failed, of, remedy }),

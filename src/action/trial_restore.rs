@@ -29,6 +29,11 @@ impl Action for TrialRestore {
             "scratch: GET sys/storage/raft/snapshot, for its core/raft/tls",
             "scratch: remove",
         ];
+        if ctx.origin() == DataOrigin::Snapshot {
+            let call =
+                "decrypt every entry; with auto-unseal by scratch: GET sys/raw/core/root-key";
+            call.clone_into(&mut calls[4]);
+        }
         if ctx.auto_seal().is_some() {
             calls.splice(1..4, calls![
                 "scratch: start on a store of it with the seal, and wait until it unseals itself",
@@ -65,7 +70,9 @@ impl Action for TrialRestore {
             // The stores of stopped members are read in helper pods.
             timings.copy += timings.end;
         }
-        let mut evidence = evidence(ctx, &trial.result).with(&timings);
+        let mut evidence = evidence(ctx, &trial.result)
+            .with(&timings)
+            .with_optional(trial.contents);
         if trial.source != ctx.fact()? {
             evidence = evidence.with(&trial.source);
         }

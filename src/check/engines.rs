@@ -10,10 +10,12 @@ use serde_json::Value;
 
 use super::Findings;
 use super::data::TESTED_VERSION;
+use super::origin::Origin;
 use crate::bao::{Mount, Node};
 use crate::context::internal::Result;
 use crate::context::{Configuration, MountedPlugin, Namespaces, UNSEAL_NAMESPACE, name_all};
 use crate::model::{StorageKind, parse_version, quote};
+use crate::storage::barrier::contents::PluginUse;
 
 /// One of the two kinds of plugin that a mount table names.
 struct Kind {
@@ -75,6 +77,14 @@ const AUTH_METHODS: Kind = Kind {
 };
 
 impl Kind {
+    const fn of(is_auth: bool) -> &'static Self {
+        if is_auth { &AUTH_METHODS } else { &ENGINES }
+    }
+
+    fn is_built_in(&self, kind: &str, has_removed: bool) -> bool {
+        self.built_in.contains(&kind) || has_removed && self.removed.contains(&kind)
+    }
+
     /// Describes each mount whose plugin is not built in.
     fn find_missing(
         &self,
@@ -82,11 +92,9 @@ impl Kind {
         mounts: &BTreeMap<String, Mount>,
         has_removed: bool,
     ) -> Vec<String> {
-        let is_missing = |mount: &Mount| {
-            let kind = mount.kind.as_str();
-            !(self.built_in.contains(&kind) || has_removed && self.removed.contains(&kind))
-        };
-        let missing = mounts.iter().filter(|(_, mount)| is_missing(mount));
+        let missing = mounts
+            .iter()
+            .filter(|(_, it)| !self.is_built_in(&it.kind, has_removed));
         let described = missing.map(|(path, mount)| self.describe(namespace, path, &mount.kind));
         described.collect()
     }
@@ -128,11 +136,51 @@ pub(super) fn check_target_engines(
     version: &str,
     configuration: &Configuration,
 ) {
-    let removed = find_removed(configuration).join(", ");
+    let removed = find_removed(configuration);
     if removed.is_empty() || StorageKind::File.is_served_by(version) {
         return check_engines(findings, version, configuration);
     }
-    let why = format!("not built into OpenBao {version}: {removed}");
+    refuse_removed(findings, version, &removed);
+}
+
+/// Checks the mounts of a snapshot for a server of this version.
+///
+/// With `has_plugins` that server has the programs of the snapshot's catalog. Data that 2.7 has
+/// written is never refused, because no older version takes it.
+pub(super) fn check_stored_engines(
+    findings: &mut Findings,
+    version: &str,
+    mounts: &[PluginUse],
+    origin: &Origin,
+    has_plugins: bool,
+) {
+    let has_removed = StorageKind::File.is_served_by(version);
+    let written = origin.version.as_ref();
+    let fits_older = written.is_none_or(|it| StorageKind::File.is_served_by(&it.text));
+    let (mut missing, mut removed) = (Vec::new(), Vec::new());
+    for mount in mounts {
+        let kind = Kind::of(mount.is_auth);
+        // A restore leaves out the catalog of a Vault.
+        let is_registered = mount.is_registered && !origin.is_vault();
+        if kind.is_built_in(&mount.kind, has_removed) || is_registered && has_plugins {
+            continue;
+        }
+        let name = kind.describe(&mount.namespace, &mount.path, &mount.kind);
+        if fits_older && !is_registered && kind.is_built_in(&mount.kind, true) {
+            removed.push(name);
+        } else {
+            missing.push(name);
+        }
+    }
+    if removed.is_empty() {
+        warn_of_missing(findings, version, &missing);
+    } else {
+        refuse_removed(findings, version, &removed);
+    }
+}
+
+fn refuse_removed(findings: &mut Findings, version: &str, removed: &[String]) {
+    let why = format!("not built into OpenBao {version}: {}", removed.join(", "));
     let hint =
         format!("install the empty release with OpenBao {TESTED_VERSION}, and repeat the command");
     findings.fail("server-engines", why, hint);
@@ -142,11 +190,7 @@ pub(super) fn check_target_engines(
 ///
 /// The server looks a plugin up by type, name and the mount's `plugin_version`.
 fn find_unregistered(mount: &MountedPlugin, catalog: &Value) -> Option<String> {
-    let kind = if mount.is_auth {
-        &AUTH_METHODS
-    } else {
-        &ENGINES
-    };
+    let kind = Kind::of(mount.is_auth);
     // The catalog says `secret`, and the command `secrets`.
     let (class, command) = (kind.file.trim_end_matches('s'), kind.file);
     let plugins = catalog["data"]["detailed"].as_array().into_iter().flatten();
@@ -223,14 +267,18 @@ pub(super) async fn check_upgraded_engines(
 
 /// Warns of mounts that this version of OpenBao keeps, but cannot serve by itself.
 pub(super) fn check_engines(findings: &mut Findings, version: &str, configuration: &Configuration) {
-    let id = "server-engines";
     let missing = find_missing(configuration, StorageKind::File.is_served_by(version));
+    warn_of_missing(findings, version, &missing);
+}
+
+fn warn_of_missing(findings: &mut Findings, version: &str, missing: &[String]) {
+    let id = "server-engines";
     if missing.is_empty() {
         let found = format!("OpenBao {version} has every engine and auth method");
         return findings.pass(id, found);
     }
     let why = format!("not built into OpenBao {version}: {}", missing.join(", "));
-    let hint = "their data moves too, but their clients get a 404 until each member has the plugin and it is registered: \
+    let hint = "their data is kept, but their clients get a 404 until each member has the plugin and it is registered: \
          github.com/openbao/openbao-plugins";
     findings.warn(id, why, hint);
 }

@@ -26,6 +26,7 @@ mod request;
 mod seal;
 mod server;
 mod snapshot;
+mod snapshot_contents;
 mod snapshot_file;
 mod snapshot_keys;
 mod space;
@@ -47,6 +48,7 @@ pub use released::{
     run_checks, split_source_reconcilers, wanted_release,
 };
 pub(crate) use repository::{list_key_writers, plan_repository, wanted_update};
+pub(crate) use snapshot_contents::DECRYPTS;
 pub(crate) use snapshot_file::SnapshotFile;
 pub(crate) use snapshot_keys::{KEYS_SNAPSHOT, RETIRED_KEY, SealedSums};
 

@@ -144,7 +144,13 @@ async fn check_raft_data(
     findings.require(id, peers == members, found, hint);
     let snapshot = read_snapshot(source, node.as_ref(), &token).await?;
     findings.pass("data-entries", snapshot.statistics.describe());
-    check_namespaces(findings, &snapshot);
+    if snapshot.statistics.sealed_namespaces > 0 {
+        let found = counted(snapshot.statistics.namespaces.len(), "child namespace");
+        let hint = "some have their own seal, and these keys cannot read their entries";
+        findings.fail("data-namespaces", found, hint);
+    } else {
+        check_namespaces(findings, &snapshot);
+    }
     let seal = super::snapshot::check_seal(source, findings, &snapshot).await;
     let data = snapshot.statistics.check_sizes(findings);
     Ok(seal.map(|_| data))

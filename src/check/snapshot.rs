@@ -4,22 +4,23 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use serde::de::DeserializeOwned;
+use serde_json::json;
 
 use super::Findings;
-use super::engines::check_target_engines;
 use super::keys::{check_has_token, check_shares, check_unseal_secret};
 use super::origin::{OLD_SEAL, Version};
 use super::server::AUDIT_HINT;
 use super::snapshot_file::{REQUIRED, SnapshotFile};
-use super::snapshot_keys::{OpenSnapshot, SealedSums, list_altered_entries};
+use super::snapshot_keys::{OpenSnapshot, SealedSums};
 use crate::bao::{AuditDevice, SealStatus};
 use crate::context::internal::{Context, Result, blocking};
 use crate::context::sealed_source::{
-    AUTH_TABLES, CLUSTER, Identity, MOUNT_TABLES, SALT, SealConfig, decode_table, salt_token,
+    CLUSTER, Identity, SALT, SealConfig, decode_table, salt_token,
 };
 use crate::context::token::POLICY;
-use crate::context::{CONVERTED_DIRECTORY, Configuration, Snapshot, SnapshotSource, Source};
+use crate::context::{
+    CONVERTED_DIRECTORY, CheckedContents, Fact, Snapshot, SnapshotSource, Source,
+};
 use crate::model::StorageKind;
 use crate::model::counted;
 use crate::platform::{Platform, RaftSwitch, Release, Volume, find_auto_seal};
@@ -61,9 +62,16 @@ pub(super) async fn check(
             return Ok(None);
         };
         check_cluster(findings, &id, from);
-        (id, snapshot.check_tables(findings, &barrier, &release))
+        let contents = snapshot
+            .check_contents(ctx, &barrier, &release.version, findings)
+            .await?;
+        ctx.add_facts([(CheckedContents::NAME.to_owned(), json!(contents))].into());
+        (id, snapshot.check_audit(findings, &barrier, &release))
     } else {
-        super::seal::warn_of_closed_data("snapshot-keys", findings);
+        let why = "only the seal opens the data: its entries, plugins and audit devices are not checked yet";
+        let hint = "before it changes anything, the run tests the seal on a copy. With recovery keys or a root token it \
+                    checks entries and plugins too. Keep the audit stanzas as they were";
+        findings.warn("snapshot-keys", why, hint);
         // The trial compares the id, or finds it.
         let found = ctx.find::<Source>().map(|it| it.cluster_id);
         let known = found.or(from.cluster_id.clone());
@@ -90,10 +98,7 @@ pub(super) async fn check(
 pub(super) fn check_namespaces(findings: &mut Findings, snapshot: &SnapshotFile) {
     let (id, count) = ("data-namespaces", snapshot.statistics.namespaces.len());
     let found = counted(count, "child namespace");
-    if snapshot.statistics.sealed_namespaces > 0 {
-        let hint = "some have their own seal, and these keys cannot read their entries";
-        findings.fail(id, found, hint);
-    } else if let Some(table) = &snapshot.unsplit_table {
+    if let Some(table) = &snapshot.unsplit_table {
         let why = format!("{found}, with the table {table}");
         let hint = "these are tables of file storage, and a server on Raft panics with them at its second unseal. Put the old data \
              directory on the volume of a server on file storage, and run `baoctl migrate-raft`";
@@ -166,7 +171,7 @@ pub(super) async fn check_seal(
             let of_release = of_release.unwrap_or_else(|| "shamir".to_owned());
             let why =
                 format!("the seal of the data is `{of_data}`, that of the release `{of_release}`");
-            let hint = "give the release the seal that the data was saved with";
+            let hint = "give the release the seal that the data was saved with; a rehearsal gets it by --seal FILE";
             findings.fail(id, why, hint);
             return None;
         }
@@ -203,10 +208,10 @@ async fn check_keys(
     }
     let is_rehearsed_store = snapshot.is_of_store && ctx.platform.target().platform == "local";
     let barrier = if snapshot.path == ctx.file(CONVERTED_DIRECTORY) || is_rehearsed_store {
-        // No server has sealed it. The trial restore decrypts each entry, which proves as much.
+        // No server has sealed it. Each entry must still decrypt.
         Some(opened.barrier)
     } else {
-        check_sealed_sums(findings, snapshot, opened).await?
+        check_sealed_sums(findings, opened)
     };
     if let Some(barrier) = &barrier
         && check_has_token(ctx, findings, "snapshot-token", &keys)
@@ -219,37 +224,24 @@ async fn check_keys(
 }
 
 /// Returns the data keys unless the snapshot was changed after a server saved it.
-async fn check_sealed_sums(
-    findings: &mut Findings,
-    snapshot: &SnapshotFile,
-    opened: OpenSnapshot,
-) -> Result<Option<Barrier>> {
-    let (id, path) = ("snapshot-sealed-sums", snapshot.path.clone());
-    let why = match opened.sums.clone() {
+fn check_sealed_sums(findings: &mut Findings, opened: OpenSnapshot) -> Option<Barrier> {
+    let id = "snapshot-sealed-sums";
+    match opened.sums {
         SealedSums::Match | SealedSums::OfRetiredKey => {
             findings.pass(id, "unchanged since a server saved and sealed it");
-            return Ok(Some(opened.barrier));
         }
-        SealedSums::Wrong(why) => why,
         SealedSums::OfUnknownKey => {
-            let read = move || {
-                list_altered_entries(&opened.barrier, &path)
-                    .map(|it| (it.into_iter().next(), opened))
-            };
-            match blocking(read).await? {
-                (Some(key), _) => format!("the entry {key} does not decrypt"),
-                (None, opened) => {
-                    let why = "other shares have sealed its checksums, as a standby does after a rotation; each entry decrypts";
-                    let hint = "baoctl cannot tell whether entries were removed: restore it only if you trust where it was kept";
-                    findings.warn(id, why, hint);
-                    return Ok(Some(opened.barrier));
-                }
-            }
+            let why = "other shares have sealed its checksums, as a standby does after a rotation";
+            let hint = "baoctl cannot tell whether entries were removed: restore it only if you trust where it was kept";
+            findings.warn(id, why, hint);
         }
-    };
-    let hint = "its entries may have been changed: use a snapshot as `bao operator raft snapshot save` wrote it";
-    findings.fail(id, why, hint);
-    Ok(None)
+        SealedSums::Wrong(why) => {
+            let hint = "its entries may have been changed: use a snapshot as `bao operator raft snapshot save` wrote it";
+            findings.fail(id, why, hint);
+            return None;
+        }
+    }
+    Some(opened.barrier)
 }
 
 /// Checks that the restored cluster will know the token with this salted id.
@@ -297,14 +289,10 @@ impl SnapshotFile {
         serde_json::from_slice(&info).map_err(|_| BarrierError::UnknownFormat(CLUSTER.into()))
     }
 
-    /// Decrypts tables and returns their rows by path. A table that the snapshot lacks has none.
-    fn read_tables<T: DeserializeOwned>(
-        &self,
-        barrier: &Barrier,
-        names: [&'static str; 2],
-    ) -> Decrypted<BTreeMap<String, T>> {
+    /// Decrypts the audit devices by path. A table that the snapshot lacks has none.
+    fn read_audit(&self, barrier: &Barrier) -> Decrypted<BTreeMap<String, AuditDevice>> {
         let mut rows = BTreeMap::new();
-        for name in names {
+        for name in AUDIT_TABLES {
             if let Some(value) = self.entries.get(name) {
                 let table = decode_table(&barrier.decrypt_entry(name, value)?);
                 rows.extend(table.ok_or_else(|| BarrierError::UnknownFormat(name.into()))?);
@@ -313,28 +301,13 @@ impl SnapshotFile {
         Ok(rows)
     }
 
-    /// Checks the audit devices and the plugins of the mounts. Returns true if the devices are kept.
-    ///
-    /// The mounts need their tables as file storage has them. HashiCorp Vault has those on each storage.
-    fn check_tables(&self, findings: &mut Findings, barrier: &Barrier, release: &Release) -> bool {
-        let devices = self.read_tables(barrier, AUDIT_TABLES);
+    /// Checks the audit devices. Returns true if they are kept.
+    fn check_audit(&self, findings: &mut Findings, barrier: &Barrier, release: &Release) -> bool {
+        let devices = self.read_audit(barrier);
         let hint = "baoctl cannot compare its audit devices with the release: use another snapshot";
         let devices = findings.accept("snapshot-audit", devices, hint);
         let of_vault = self.statistics.origin.is_vault();
-        let audited =
-            devices.is_some_and(|it| check_restored_audit(findings, &it, release, of_vault));
-        let mounts = self.read_tables(barrier, MOUNT_TABLES);
-        let auth = self.read_tables(barrier, AUTH_TABLES);
-        // The trial restore reports an entry that cannot be decrypted.
-        if let (Ok(mounts), Ok(auth)) = (mounts, auth) {
-            let found = Configuration {
-                mounts,
-                auth,
-                ..Configuration::default()
-            };
-            check_target_engines(findings, &release.version, &found);
-        }
-        audited
+        devices.is_some_and(|it| check_restored_audit(findings, &it, release, of_vault))
     }
 }
 

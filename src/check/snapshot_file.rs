@@ -36,8 +36,7 @@ pub(crate) struct SnapshotFile {
     sums: Vec<u8>,
     pub(super) sealed_sums: Vec<u8>,
     pub(super) statistics: EntryStatistics,
-    /// The values of [`REQUIRED`], [`AUDIT_TABLES`], [`MOUNT_TABLES`], [`AUTH_TABLES`], [`SALT`] and
-    /// [`SHAMIR_KEY`], as far as they exist.
+    /// The values of [`REQUIRED`], [`AUDIT_TABLES`], [`SALT`] and [`SHAMIR_KEY`], if they exist.
     pub(super) entries: BTreeMap<String, Vec<u8>>,
     /// A mount table of a child namespace in the layout of file storage.
     pub(super) unsplit_table: Option<String>,
@@ -56,7 +55,6 @@ impl SnapshotFile {
             meter.advance(Unit::Entries, 1);
             if REQUIRED.contains(&key)
                 || AUDIT_TABLES.contains(&key)
-                || is_mount_table(key)
                 || [SALT, SHAMIR_KEY].contains(&key)
             {
                 entries.insert(key.to_owned(), value.to_vec());

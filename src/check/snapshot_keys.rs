@@ -32,7 +32,7 @@ pub(crate) const RETIRED_KEY: [&str; 2] = [
 
 /// A snapshot whose keyring the shares have opened.
 pub(crate) struct OpenSnapshot {
-    pub(super) barrier: Barrier,
+    pub(crate) barrier: Barrier,
     /// The combined shares.
     pub(crate) key: Secret,
     /// True if `core/shamir-kek` has another key.
@@ -67,6 +67,11 @@ impl SnapshotFile {
     /// Returns the entry that the seal opens.
     pub(crate) fn stored_keys(&self) -> &[u8] {
         self.entry(UNSEAL_KEYS)
+    }
+
+    /// Opens the keyring with the plain text of `core/root-key`.
+    pub(crate) fn open_with_root_key(&self, entry: &[u8]) -> Option<Barrier> {
+        Barrier::open_with_root_key(entry, self.entry(KEYRING)).ok()
     }
 
     /// Opens the keyring with as many different shares as the snapshot's own seal needs.
@@ -132,20 +137,6 @@ pub(super) fn open_keyring_of(
         }
     }
     Ok(open_keyring(&entries, keys).map(|it| it.0))
-}
-
-/// Lists the entries that do not decrypt under their own name.
-pub(super) fn list_altered_entries(barrier: &Barrier, file: &Path) -> Result<Vec<String>> {
-    let mut altered = Vec::new();
-    SnapshotReader::open(file)?.for_each(|key, value| {
-        // The root key encrypts the keyring. A few entries are not encrypted, and have no term.
-        let opened = barrier.decrypt_entry(key, value);
-        if matches!(opened, Err(BarrierError::WrongShares(_))) && key != KEYRING {
-            altered.push(key.to_owned());
-        }
-        Ok(())
-    })?;
-    Ok(altered)
 }
 
 /// Checks that a cluster with unseal shares works with the operator's, and with no others.

@@ -1,6 +1,7 @@
 //! `baoctl backup`.
 
 mod schedule;
+mod verify;
 
 use std::fs::{File, TryLockError};
 use std::path::{Path, PathBuf};
@@ -28,8 +29,8 @@ const DRY_RUN: &str = "dry run: nothing was changed";
 
 /// Save and verify a snapshot of a cluster on Raft, now or on a schedule
 ///
-/// It opens the snapshot with your unseal shares, and then removes its own older ones of this
-/// cluster. With --schedule a CronJob or a systemd timer saves them, without baoctl. Repeat the
+/// It decrypts every entry with your unseal shares, or with auto-unseal by a scratch server. Then it
+/// removes its own older snapshots of this cluster. With --schedule a CronJob or a systemd timer saves them, without baoctl. Repeat the
 /// command to change a schedule, or to complete it.
 #[derive(Debug, clap::Args)]
 #[command(mut_arg("repo", |it| it.requires("schedule").help("Checkout of the Git repository that gets the schedule, on a new branch")))]
@@ -86,6 +87,11 @@ struct BackupSource<'a> {
     keys: Keys,
     /// The start of the cluster's id.
     id: String,
+    /// The version that the member runs.
+    version: String,
+    target: &'a OpenTarget,
+    /// True if a run on another machine has not ended.
+    has_remote_run: bool,
 }
 
 pub(super) async fn run(args: Args) -> Result<Exit> {
@@ -149,6 +155,12 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
         member,
         keys,
         id: id.chars().filter(char::is_ascii_hexdigit).take(8).collect(),
+        version: status.version,
+        target,
+        has_remote_run: chain
+            .runs
+            .last()
+            .is_some_and(|it| it.newer_copy.is_some() && !it.has_ended()),
     };
     match &args.schedule {
         Some(when) => Box::pin(schedule::run(&args, when, target, &source, &output)).await,
@@ -216,15 +228,6 @@ async fn fetch(args: &Args, target: &OpenTarget, day: &str, directory: &Path) ->
 }
 
 impl BackupSource<'_> {
-    /// Shows if the keys open a snapshot.
-    async fn verify(&self, path: PathBuf) -> Result<CheckStatus> {
-        let file = read_snapshot(path).await?;
-        let finding = self.health.judge_backup(&self.member, &file, &self.keys);
-        let (status, observer) = (finding.status, &self.health.ctx.observer);
-        observer.observe(&Event::Check(finding));
-        Ok(status)
-    }
-
     /// Saves a snapshot. Those that are not verified have another name, and displace only each
     /// other.
     async fn save(&self, args: &Args, directory: &Path) -> Result<Exit> {
@@ -252,11 +255,17 @@ impl BackupSource<'_> {
         let kind = if is_verified { "backup" } else { "unverified" };
         let prefix = format!("{kind}-{}", self.id);
         let time = jiff::Timestamp::now().strftime(SNAPSHOT_TIME);
-        let path = directory.join(format!("{prefix}{time}"));
+        // It counts for no --keep, and `*.snap` does not find it.
+        let end = if status == CheckStatus::Fail {
+            ".failed"
+        } else {
+            ""
+        };
+        let path = directory.join(format!("{prefix}{time}{end}"));
         files::rename(&part, &path)?;
         let file = path.to_string_lossy();
         if status == CheckStatus::Fail {
-            let why = format!("{file} does not open, so no older snapshot was removed");
+            let why = format!("{file} failed its test, so no older snapshot was removed");
             return Exit::Failed.refuse(why, (self.health.command)("check"));
         }
         // A repair compares the stores with it.

@@ -48,6 +48,9 @@ Examples:
 pub struct Args {
     #[command(flatten)]
     sample: SampleArgs,
+    /// Let the servers unseal themselves by the `seal` stanza in this file. They contact that seal, and get no variables
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["shares", "threshold", "data_dir"])]
+    seal: Option<PathBuf>,
     /// Storage of the source. pebbledb needs `bao` 2.7
     #[arg(
         long,
@@ -106,9 +109,6 @@ struct SampleArgs {
     /// Add child namespaces. They need --runbook migrate-raft-direct or migrate-raft-fast
     #[arg(long)]
     namespaces: bool,
-    /// Let the servers unseal themselves by the `seal` stanza in this file. They contact that seal, and get no variables
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["shares", "threshold"])]
-    seal: Option<PathBuf>,
     /// Number of unseal shares
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=255))]
     shares: u32,
@@ -160,7 +160,7 @@ async fn rehearse(
     let platform = create_source(args, &runbook, keys.as_ref(), bao, host).await?;
     let protection = Protection::load(platform.work_dir());
     let protection = protection.or_exit(Exit::Failed, &["the same command with --discard"])?;
-    if let Some(protection) = protection {
+    if let Some(protection) = &protection {
         host.note(Level::Info, format!("protection: {protection}"));
     }
     if args.source_only {
@@ -182,7 +182,15 @@ async fn rehearse(
     let mut target = OpenTarget::local(Arc::new(platform), None);
     let (choice, members) = (args.runbook.reads(false), runbook.runbook.replicas);
     choose_reads(&mut target, &Chain::default(), choice, members).await?;
-    let range = args.steps.range();
+    let mut range = args.steps.range();
+    if args.seal.is_some()
+        && range.until.is_none()
+        && protection.is_some_and(|it| !it.admits_seal())
+    {
+        let why = "no protected member can use this seal, so the rehearsal ends after the test on a scratch server";
+        host.note(Level::Info, why);
+        range.until = Some("test-keys".to_owned());
+    }
     let runbook = args.runbook.choose_route(runbook, &target, &range).await?;
     let options = RunOptions {
         range,
@@ -217,7 +225,7 @@ impl Args {
         let named = [
             ("--from-snapshot", self.snapshot.from_snapshot.as_deref()),
             ("--data-dir", self.data_dir.as_deref()),
-            ("--seal", self.sample.seal.as_deref()),
+            ("--seal", self.seal.as_deref()),
             ("--keys-file", self.keys.lasting_file()),
         ];
         for (flag, path) in named {
@@ -238,7 +246,7 @@ impl Args {
         let is_input = |path: &Path| self.data_dir.iter().any(|it| path.starts_with(it));
         let next = match error {
             Error::MissingProgram { .. } => "the same command with --bao PATH",
-            Error::Refused(_) | Error::DidNotStart { .. } if self.sample.seal.is_some() => {
+            Error::Refused(_) | Error::DidNotStart { .. } if self.seal.is_some() => {
                 "the same command with a seal that works from here"
             }
             Error::Refused(_) if !self.keys.are_given() => {
@@ -332,14 +340,14 @@ async fn create_source(
             }
             return Ok(((), format!("a copy of {}", data.display())));
         }
-        if let Some(keys) = keys {
-            keep_keys(&platform, keys).await?;
-            return Ok(((), "nothing runs yet".to_owned()));
-        }
-        if let Some(file) = &args.sample.seal {
+        if let Some(file) = &args.seal {
             let text = files::read_text(file).map_err(files::file_error("read", file))?;
             let set = platform.set_seal(&text);
             set.map_err(|why| Error::Refused(format!("{}: {why}", file.display())))?;
+        }
+        if let Some(keys) = keys {
+            keep_keys(&platform, keys).await?;
+            return Ok(((), "nothing runs yet".to_owned()));
         }
         let options = SampleOptions {
             entries: args.sample.entries,

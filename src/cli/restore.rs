@@ -36,11 +36,15 @@ pub struct Args {
     /// of the target's last run]
     #[arg(long, value_name = "ID")]
     cluster_id: Option<String>,
+    /// Restore the snapshot without its damaged entries
+    #[arg(long)]
+    lose_entries: bool,
     #[command(flatten)]
     pub(super) start: StartArgs,
 }
 
-pub(super) async fn run(args: Args) -> Result<Exit> {
+pub(super) async fn run(mut args: Args) -> Result<Exit> {
+    args.start.arguments.loses_entries = args.lose_entries;
     let (option, given) = match (&args.file, &args.from_directory) {
         (_, Some(directory)) => ("--from-directory", directory.as_path()),
         (file, None) => ("the snapshot", file.as_deref().unwrap_or(Path::new(""))),

@@ -8,6 +8,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::internal::{Error, Result};
+use super::namespaces::is_of_sealed_namespace;
 use super::{Configuration, Namespace, ensure};
 use crate::bao::Node;
 
@@ -27,6 +28,15 @@ pub async fn read_namespaces(
     node: &dyn Node,
     token: &SecretString,
 ) -> Result<BTreeMap<String, Namespace>> {
+    read_namespaces_with(node, token, false).await
+}
+
+/// Reads them, and with `skips_sealed` leaves out those that are sealed instead of failing.
+pub(crate) async fn read_namespaces_with(
+    node: &dyn Node,
+    token: &SecretString,
+    skips_sealed: bool,
+) -> Result<BTreeMap<String, Namespace>> {
     let (mut found, mut ahead) = (BTreeMap::new(), vec![String::new()]);
     while let Some(parent) = ahead.pop() {
         for name in node.list(token, &format!("{parent}sys/namespaces")).await? {
@@ -34,7 +44,10 @@ pub async fn read_namespaces(
             let path = format!("{parent}{name}");
             let row: NamespaceRow = data(node, token, &row).await?;
             let mut namespace = row.to_namespace()?;
-            namespace.policies = node.list(token, &format!("{path}sys/policies/acl")).await?;
+            namespace.policies = match node.list(token, &format!("{path}sys/policies/acl")).await {
+                Err(error) if skips_sealed && is_of_sealed_namespace(&error) => continue,
+                policies => policies?,
+            };
             namespace.policies.sort_unstable();
             namespace.mounts = data(node, token, &format!("{path}sys/mounts")).await?;
             namespace.auth = data(node, token, &format!("{path}sys/auth")).await?;

@@ -11,9 +11,10 @@ use super::addresses::{TestedAddresses, UsedAddresses};
 use super::external::{ConsulPrefix, ExternalStorage, StorageLock};
 use super::internal::{Error, Result};
 use super::{
-    Achievement, AutoSeal, AwaitedPromotion, CheckedCluster, ChosenStore, Diagnosis, FormerImage,
-    FormerShares, GivenUpFiles, LeaderGap, NewShares, RecoveredIndex, RestartFindings,
-    RetiredShares, ReturnPoint, RolledMembers, SilentMounts, Timings, TriedChange, VerifiedKeys,
+    Achievement, AutoSeal, AwaitedPromotion, CheckedCluster, CheckedContents, ChosenStore,
+    Diagnosis, FormerImage, FormerShares, GivenUpFiles, LeaderGap, NewShares, RecoveredIndex,
+    RestartFindings, RetiredShares, ReturnPoint, RolledMembers, SilentMounts, Timings, TriedChange,
+    VerifiedKeys,
 };
 use crate::bao::{AuditDevice, Mount};
 use crate::journal::State;
@@ -75,6 +76,7 @@ facts! {
     StorageLock: "storage-lock" from "write-migration-lock",
     AwaitedPromotion: "awaited-promotion" from "await-voters",
     Snapshot: "snapshot" from "preflight",
+    CheckedContents: "checked-contents" from "preflight` or `trial-restore",
     JoiningServer: "joining-server" from "preflight",
     Checks: "checks" from "preflight",
     UsedAddresses: "used-addresses" from "preflight",

@@ -6,6 +6,7 @@ mod auto_seal;
 mod backups;
 mod cluster_address;
 mod configuration;
+mod contents;
 mod error;
 mod estimate;
 mod external;
@@ -40,6 +41,8 @@ pub(crate) use arguments::{
 pub(crate) use auto_seal::{AutoSeal, AwaitedPromotion};
 pub(crate) use backups::KnownBackup;
 pub use cluster_address::ClusterAddress;
+pub(crate) use configuration::read_namespaces_with;
+pub(crate) use contents::CheckedContents;
 pub(crate) use error::{bail, ensure};
 pub use estimate::{EstimateBuilder, SLEEP, Timings};
 pub(crate) use external::{ConsulPrefix, ExternalStorage, StorageLock};

@@ -47,6 +47,11 @@ impl MountedPlugin {
     }
 }
 
+/// True for the answer of a namespace that is sealed.
+pub(super) fn is_of_sealed_namespace(error: &bao::Error) -> bool {
+    error.to_string().contains("namespace is sealed")
+}
+
 /// Returns an answer, or adds the server's refusal to `refused`.
 fn keep_refusal<T>(answer: bao::Result<T>, refused: &mut Vec<String>) -> Result<Option<T>> {
     match answer {
@@ -66,7 +71,7 @@ impl Namespaces {
         while let Some(parent) = ahead.pop() {
             let names = match node.list(token, &format!("{parent}sys/namespaces")).await {
                 Err(error) if children == 0 && error.status() == Some(403) => Ok(Vec::new()),
-                Err(error) if error.to_string().contains("namespace is sealed") => {
+                Err(error) if is_of_sealed_namespace(&error) => {
                     found.sealed.push(parent);
                     continue;
                 }

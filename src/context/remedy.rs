@@ -29,7 +29,7 @@ pub(crate) enum Remedy {
     RepairAgain,
     /// The rollback of this other run comes first.
     RollBackRun(uuid::Uuid),
-    /// The same repair with more flags: one of these, each perhaps with a comment.
+    /// The same command with more flags: one of these, each perhaps with a comment.
     RepairWith(Vec<String>),
     /// The same repair without the flags that give up data.
     RepairPlainly,

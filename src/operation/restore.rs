@@ -1,7 +1,7 @@
 //! `baoctl restore`: empty members get the data of a snapshot. There is no old data to return to.
 
 use super::{Command, OldData, Operation, Profile, Progress, RunKind, Service};
-use crate::context::{CheckGroup, DataOrigin};
+use crate::context::{CheckGroup, CheckedContents, DataOrigin, fact};
 use crate::journal::{Phase, State};
 
 pub(super) const COMMAND: Command = Command {
@@ -52,6 +52,12 @@ impl Operation for Restore {
         } else {
             "no member was changed; the run has a journal"
         }
+    }
+
+    fn list_leftovers(&self, state: &State) -> Vec<String> {
+        fact::<CheckedContents>(state)
+            .unwrap_or_default()
+            .list_tasks()
     }
 
     fn announce_rollback(&self, _: &State, _: bool) -> &'static str {

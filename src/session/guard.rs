@@ -170,7 +170,7 @@ pub fn check_no_outage(target: &OpenTarget) -> Result<()> {
 /// Locks the run directory until the file is dropped.
 ///
 /// Journals have locks of their own. This one keeps two runs with differently named journals off one target.
-pub(super) fn lock_run_dir(target: &OpenTarget) -> Result<File> {
+pub(crate) fn lock_run_dir(target: &OpenTarget) -> Result<File> {
     let path = target.platform.run_dir().join("target.lock");
     let mut options = File::options();
     let options = options.create(true).truncate(false).write(true);

@@ -7,6 +7,7 @@
 //! Sources: `writeStoredKeys` of OpenBao's seal, `BlobInfo` of go-kms-wrapping, `keyring.go` and
 //! `barrier_aes_gcm.go`.
 
+pub(crate) mod contents;
 pub(crate) mod credentials;
 pub(crate) mod kv;
 pub(crate) mod offline;
@@ -66,6 +67,7 @@ struct DataKey<'text> {
 type Result<T> = std::result::Result<T, BarrierError>;
 
 /// The data keys by their terms.
+#[derive(Clone)]
 pub struct Barrier(BTreeMap<u32, Secret>);
 
 impl Barrier {
@@ -83,7 +85,19 @@ impl Barrier {
         let root = serde_json::from_slice::<Vec<&str>>(&stored).ok();
         let root = root.and_then(|keys| decode_key(keys.first()?.as_bytes()));
         let root = root.ok_or_else(|| BarrierError::UnknownFormat(UNSEAL_KEYS.into()))?;
-        let keyring = decrypt_bound(&root, keyring, KEYRING)?;
+        Self::decrypt_keyring(&root, keyring)
+    }
+
+    /// Decrypts the data keys with the plain text of [`ROOT_KEY`], as a server has read it.
+    pub(crate) fn open_with_root_key(entry: &[u8], keyring: &[u8]) -> Result<Self> {
+        let root = serde_json::from_slice::<DataKey>(entry).ok();
+        let root = root.and_then(|it| decode_key(it.value.as_bytes()));
+        let root = root.ok_or_else(|| BarrierError::UnknownFormat(ROOT_KEY.into()))?;
+        Self::decrypt_keyring(&root, keyring)
+    }
+
+    fn decrypt_keyring(root: &[u8], keyring: &[u8]) -> Result<Self> {
+        let keyring = decrypt_bound(root, keyring, KEYRING)?;
         let keyring: Keyring = serde_json::from_slice(&keyring)
             .map_err(|_| BarrierError::UnknownFormat(KEYRING.into()))?;
         let keys = keyring.keys.into_iter();

@@ -64,6 +64,19 @@ impl EntryFilter {
         Self::Without([&data[..], &ACTIVE_TABLES, &RAFT_ENTRIES].concat())
     }
 
+    /// Returns the filter of such a copy that also has the tokens.
+    pub(crate) fn for_tokens() -> Self {
+        let data = [
+            "audit",
+            "auth",
+            "logical",
+            "namespaces",
+            "sys/expire",
+            "sys/policy",
+        ];
+        Self::Without([&data[..], &ACTIVE_TABLES, &RAFT_ENTRIES].concat())
+    }
+
     /// True if the entry is converted.
     pub fn keeps(&self, key: &str) -> bool {
         let below = |tables: &[&str]| {
@@ -168,7 +181,18 @@ pub fn convert_data(
 ///
 /// The options for reading a data directory and its manifest are ignored.
 pub fn rewrite_snapshot(
+    archive: SnapshotReader<File>,
+    out: &Path,
+    options: &ConvertOptions<'_>,
+    meter: &dyn Meter,
+) -> Result<Conversion> {
+    edit_snapshot(archive, &EntryEdits::new(), out, options, meter)
+}
+
+/// Writes a snapshot in which entries of another one are added, replaced or removed.
+pub(crate) fn edit_snapshot(
     mut archive: SnapshotReader<File>,
+    edits: &EntryEdits,
     out: &Path,
     options: &ConvertOptions<'_>,
     meter: &dyn Meter,
@@ -178,25 +202,16 @@ pub fn rewrite_snapshot(
     while let Some((key, value)) = archive.next_entry()? {
         data.entries += 1;
         meter.advance(Unit::Entries, 1);
-        converter.add(key, value, Digest::of(value))?;
+        if !edits.contains_key(key) {
+            converter.add(key, value, Digest::of(value))?;
+        }
+    }
+    for (key, value) in edits {
+        if let Some(value) = value {
+            converter.add(key, value, Digest::of(value))?;
+        }
     }
     converter.finish(data, out, meter)
-}
-
-/// Writes a snapshot with the edited entries of another one.
-pub(crate) fn edit_snapshot(
-    archive: SnapshotReader<File>,
-    edits: &EntryEdits,
-    out: &Path,
-    options: &ConvertOptions<'_>,
-    meter: &dyn Meter,
-) -> Result<Conversion> {
-    let mut converter = Converter::new(options)?;
-    archive.for_each(|key, value| {
-        let value = edits.get(key).map_or(Some(value), Option::as_deref);
-        value.map_or(Ok(()), |it| converter.add(key, it, Digest::of(it)))
-    })?;
-    converter.finish(DataSummary::default(), out, meter)
 }
 
 /// Compares files with their manifest while they are read.

@@ -44,6 +44,7 @@ mod pty;
 mod released;
 mod rescue;
 mod reseed;
+mod restore;
 mod rollback;
 mod rolling;
 mod runbooks;

@@ -5,7 +5,6 @@ pub mod replication;
 
 use self::exact::open_list;
 use self::replication::StoreDigests;
-use super::configuration::read_configuration;
 use super::run_files::SealedCopyFiles;
 use crate::action::prelude::*;
 use crate::model::ParityCounts;
@@ -97,6 +96,10 @@ pub async fn source_configuration(
     if let Some(configuration) = ctx.find::<Configuration>() {
         return Ok(configuration);
     }
-    let has_children = ctx.fact::<Source>()?.namespaces > 0;
-    read_configuration(ctx.node(leader)?.as_ref(), token, has_children).await
+    let node = ctx.node(leader)?;
+    let mut found = read_tables(node.as_ref(), token).await?;
+    if ctx.fact::<Source>()?.namespaces > 0 {
+        found.namespaces = read_namespaces_with(node.as_ref(), token, true).await?;
+    }
+    Ok(found)
 }

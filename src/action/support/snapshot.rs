@@ -8,7 +8,6 @@ use super::trial::raft_tls_of;
 use crate::action::prelude::*;
 use crate::files::hash_file;
 use crate::storage::barrier::SHAMIR_KEY;
-use crate::storage::barrier::offline::EntryEdits;
 use crate::storage::convert::edit_snapshot;
 use crate::storage::snapshot::RAFT_TLS;
 use crate::storage::{
@@ -21,10 +20,8 @@ pub async fn prepare_snapshot(ctx: &Context) -> Result<SealedCopy> {
     let snapshot = ctx.fact::<Snapshot>()?.with_given_path(ctx);
     let raft_tls = raft_tls_of(&ctx.fact::<TrialResult>()?)?;
     let keys = Keys::of_source(ctx).await?;
-    let mut edits = match ctx.auto_seal() {
-        Some(_) => EntryEdits::new(),
-        None => ctx.platform.protect_copy(&snapshot.path, &keys).await?,
-    };
+    let mut edits = ctx.platform.protect_copy(&snapshot.path, &keys).await?;
+    edits.extend(ctx.leave_out_damage());
     // A file that is gone or changed is refused below.
     if matches!(has_retired_key(ctx, &snapshot.path, &keys).await, Ok(true)) {
         // Without the entry a leader keeps the key that it was unsealed with.

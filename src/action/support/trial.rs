@@ -11,8 +11,9 @@ use futures_util::{TryStreamExt, stream};
 
 use super::cluster::{await_status, unseal_node};
 use super::data_keys::data_key_fingerprints;
-use super::opening::has_retired_key;
+use super::opening::{has_retired_key, read_file};
 use super::run_files::{STORE_SNAPSHOT, convert_options, open_run_file};
+use super::seal_opening::{find_own_root_token, make_token_by_recovery, read_data_keys};
 use super::stopwatch::Stopwatch;
 use crate::action::prelude::*;
 use crate::bao::{Health, Node};
@@ -64,6 +65,8 @@ pub struct FinishedTrial {
     pub timings: Timings,
     /// The source with its cluster id.
     pub source: Source,
+    /// The entries of the snapshot to restore, if they were decrypted.
+    pub contents: Option<CheckedContents>,
 }
 
 /// Refuses a trial whose Raft TLS keyring the server may soon replace.
@@ -119,8 +122,13 @@ async fn open_on_scratch_node(
     let mut source: Source = ctx.fact()?;
     let old = Keys::of_source(ctx).await?;
     let inert = ctx.file("trial-inert.snap");
-    let seal_material = convert_copy(ctx, data, raft_tls, EntryFilter::Inert, &inert).await?;
     let has_shares = ctx.auto_seal().is_none();
+    // The checks could not open such a snapshot. Its damage must not keep the node from starting.
+    let unchecked = ctx.find::<Snapshot>().filter(|_| !has_shares);
+    let filter = unchecked
+        .as_ref()
+        .map_or(EntryFilter::Inert, |_| EntryFilter::for_tokens());
+    let seal_material = convert_copy(ctx, data, raft_tls, filter, &inert).await?;
     // A restore leaves the entry out. A server that is down cannot rotate: the end of the run names the cure.
     if ctx.origin().is_served() && !ctx.has_action(STORE_KEYS) {
         ensure!(
@@ -146,15 +154,22 @@ async fn open_on_scratch_node(
         timings.namespaces = 2.0 * (timings.start + timings.reopen);
     }
     source.cluster_id = check_cluster_id(node, &source).await?;
-    // A token that is not root has a lease, and the copy has no leases: the server refuses it. With
-    // the leases the node would act on them.
-    let token = if has_shares {
+    let mut token = if has_shares {
         Some(make_root_token(node, &old, armed).await?)
     } else {
-        let is_root = old.has_token()
-            && matches!(node.lookup_self(&old.token).await, Ok(it) if it.policies == ["root"]);
-        is_root.then(|| old.token.clone())
+        find_own_root_token(node, &old).await
     };
+    let mut contents = ctx.find::<CheckedContents>();
+    if let Some(snapshot) = unchecked {
+        if token.is_none() {
+            token = make_token_by_recovery(ctx, node, armed).await?;
+        }
+        if let Some(token) = &token {
+            contents = Some(check_through_node(ctx, node, token, snapshot).await?);
+        }
+        // `trial-store` tries a store with all entries.
+        timings.store = None;
+    }
     let mut result = TrialResult {
         at: jiff::Timestamp::now(),
         decrypted: 0,
@@ -163,7 +178,10 @@ async fn open_on_scratch_node(
         raft_tls: String::new(),
     };
     if let Some(token) = token {
-        result.decrypted = decrypt_entries(ctx, node, &token, inert).await?;
+        result.decrypted = match &contents {
+            Some(contents) => contents.decrypted,
+            None => decrypt_entries(ctx, node, &token, inert).await?,
+        };
         result.raft_tls = hex::encode(read_raft_tls(ctx, node, &token).await?);
         // `trial-store` measures a store that has this keyring.
         timings.store = None;
@@ -172,7 +190,23 @@ async fn open_on_scratch_node(
         result,
         timings,
         source,
+        contents,
     })
+}
+
+/// Checks the entries of a snapshot with the data keys of the scratch node.
+async fn check_through_node(
+    ctx: &Context,
+    node: &dyn Node,
+    token: &SecretString,
+    snapshot: Snapshot,
+) -> Result<CheckedContents> {
+    let file = read_file(ctx, snapshot.with_given_path(ctx).path).await?;
+    let Some(barrier) = read_data_keys(node, token, &file).await? else {
+        return Ok(CheckedContents::default());
+    };
+    let version = node.seal_status().await?.version;
+    Ok(file.require_contents(ctx, &barrier, &version).await?.0)
 }
 
 /// Makes a root token of the scratch node with these shares.
@@ -239,7 +273,10 @@ pub async fn start_on_store(
     timings: &mut Timings,
     armed: &Armed,
 ) -> Result<Arc<dyn Node>> {
-    let (version, seal) = (ctx.fact::<Source>()?.downgrade, ctx.auto_seal());
+    let (version, seal) = (
+        ctx.find::<Source>().and_then(|it| it.downgrade),
+        ctx.auto_seal(),
+    );
     let options = ScratchOptions {
         snapshot: Some(snapshot),
         version: version.as_deref(),
@@ -322,7 +359,7 @@ pub async fn convert_copy(
     filter: EntryFilter,
     out: &Path,
 ) -> Result<BTreeMap<String, String>> {
-    let out = out.to_owned();
+    let (out, edits) = (out.to_owned(), ctx.leave_out_damage());
     let (mut options, meter) = (convert_options(ctx, SourceState::Sealed), ctx.meter.clone());
     (options.filter, options.raft_tls) = (filter, raft_tls);
     blocking(move || -> Result<_> {
@@ -337,8 +374,9 @@ pub async fn convert_copy(
                 let data = DataSource::Tar(Box::new(open_run_file(&tar)?));
                 storage::convert_data(data, &out, &options, meter.as_ref())?
             }
-            TrialData::Snapshot(snapshot) => storage::rewrite_snapshot(
+            TrialData::Snapshot(snapshot) => storage::convert::edit_snapshot(
                 snapshot.open_unchanged()?,
+                &edits,
                 &out,
                 &options,
                 meter.as_ref(),

@@ -11,7 +11,7 @@ use tokio::process::{Child, Command};
 
 use super::layout::NodeFiles;
 use super::relay::blocking;
-use super::{LocalPlatform, json, sandbox};
+use super::{LocalPlatform, SCRATCH, json, sandbox};
 use crate::bao::Keys;
 use crate::files::{self, file_error};
 use crate::model::Meter;
@@ -25,23 +25,43 @@ const FILE: &str = "protection.json";
 #[serde(tag = "kind", rename_all = "kebab-case")]
 pub(crate) enum Protection {
     /// The kernel lets the servers connect only to these ports, their own.
-    Sandbox { ports: Vec<u16> },
+    Sandbox {
+        ports: Vec<u16>,
+        /// True if the seal needs the network. The scratch server, which has no mounts, then gets it.
+        #[serde(default)]
+        has_remote_seal: bool,
+    },
     /// The copy lacks the mounts that contact other systems; `None` until it is made.
     Unmounted { mounts: Option<Vec<String>> },
 }
 
 impl Protection {
-    /// Records the best protection that this machine has.
-    pub(super) fn establish(platform: &LocalPlatform) -> Result<()> {
+    /// Records the best protection that this machine has. `seal` is the type of an auto-unseal.
+    pub(super) fn establish(platform: &LocalPlatform, seal: Option<&str>) -> Result<()> {
         let (topology, work_dir) = (platform.topology().clone(), platform.work_dir());
         let servers = topology.members.iter().chain([&topology.scratch]);
         let ports = servers.flat_map(|it| [it.api_port, it.cluster_port]);
         let ports: Vec<u16> = ports.collect();
+        let has_remote_seal = seal.is_some_and(|it| it != "static");
         let protection = match sandbox::run_restricted(work_dir, &ports, || ()) {
-            Ok(()) => Self::Sandbox { ports },
+            Ok(()) => Self::Sandbox {
+                ports,
+                has_remote_seal,
+            },
             Err(_) => Self::Unmounted { mounts: None },
         };
         json::write(&work_dir.join(FILE), &protection)
+    }
+
+    /// True if members with auto-unseal can run under it. Unmounting needs unseal shares.
+    pub const fn admits_seal(&self) -> bool {
+        matches!(
+            self,
+            Self::Sandbox {
+                has_remote_seal: false,
+                ..
+            }
+        )
     }
 
     /// Reads the protection of a work directory; `None` if it has no copy of the operator's data.
@@ -101,8 +121,13 @@ impl fmt::Display for Protection {
 /// Starts a server, in the sandbox if its work directory has that protection.
 pub(super) fn spawn(command: &mut Command, node: &NodeFiles) -> Result<Child> {
     let failed = file_error("run", Path::new(command.as_std().get_program()));
-    let Some(Protection::Sandbox { ports }) = Protection::load(node.work_dir())? else {
-        return Ok(command.spawn().map_err(failed)?);
+    let is_scratch = node.directory().ends_with(SCRATCH);
+    let ports = match Protection::load(node.work_dir())? {
+        Some(Protection::Sandbox {
+            ports,
+            has_remote_seal,
+        }) if !(has_remote_seal && is_scratch) => ports,
+        _ => return Ok(command.spawn().map_err(failed)?),
     };
     // The server unpacks snapshots there.
     let temporary = node.directory().join("tmp");

@@ -73,9 +73,7 @@ impl SealedKvStore {
     pub fn unseal_beside(self, other: &KvStore) -> Result<KvStore> {
         match self.open_barrier(&other.keys) {
             Ok(barrier) => self.read_mounts(barrier, &[]),
-            Err(error) => self
-                .read_mounts(Barrier(other.barrier.0.clone()), &[])
-                .or(Err(error)),
+            Err(error) => self.read_mounts(other.barrier.clone(), &[]).or(Err(error)),
         }
     }
 

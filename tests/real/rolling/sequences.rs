@@ -504,7 +504,7 @@ fn snapshot_of_a_standby_after_a_rotation_by_hand_is_restored_unless_an_entry_is
     crate::snapshot::write_altered(Path::new(&file), Path::new(&altered), "sys/policy/default");
     rehearse(&altered)
         .expect_code(5)
-        .expect_words(&["the entry sys/policy/default does not decrypt"]);
+        .expect_words(&[r#"its entry "sys/policy/default" is damaged"#]);
 }
 
 #[test]

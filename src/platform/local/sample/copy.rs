@@ -18,7 +18,7 @@ use crate::platform::local::machine::Machine;
 use crate::platform::local::relay::{Relay, blocking};
 use crate::platform::local::{LocalPlatform, Protection, pebbledb};
 use crate::platform::prelude::*;
-use crate::platform::{Error, Result, bail, refused};
+use crate::platform::{Error, Result, bail, find_auto_seal, refused};
 use crate::storage::barrier::KEYRING;
 use crate::storage::barrier::offline::StoredCopy;
 use crate::storage::key::key_to_path;
@@ -52,7 +52,7 @@ pub(crate) async fn start_on_copy(
     let first = require_empty_source(platform).await?;
     let (from, node) = (data.to_owned(), platform.files(&first)?);
     let storage = platform.topology().source();
-    Protection::establish(platform)?;
+    Protection::establish(platform, None)?;
     meter.waiting("the copy of the data");
     let summary = blocking(meter, move |relay| match storage {
         StorageKind::Pebbledb => {
@@ -97,7 +97,7 @@ pub async fn keep_keys_of(platform: &LocalPlatform, keys: &Path) -> Result<()> {
 pub(crate) async fn keep_keys(platform: &LocalPlatform, keys: &Keys) -> Result<()> {
     // No journal: a new release has no Secret to lose.
     let armed = Armed::for_own_server();
-    Protection::establish(platform)?;
+    Protection::establish(platform, find_auto_seal(platform).await.as_deref())?;
     store_keys(platform, keys, &armed).await
 }
 
