@@ -77,7 +77,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l journal -d 'Jour
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l voters -d 'Members of the cluster afterwards' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l vault -l source -d 'Check the move of this other release to the target' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l from-snapshot -d 'Use this Raft snapshot instead of a server\'s data' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l from-snapshot -d 'Use this Raft snapshot instead of a server\'s data, in any form that `restore` takes' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l cluster-id -d 'Id of the cluster that the snapshot must come from, as `bao status` shows it' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l cluster-dir -d 'Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
@@ -767,7 +767,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -s v -l verbose -
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l certificate -d 'Certificate of that leader (PEM), if no known authority signed it' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l gone -d 'Confirm that these members never return with their data, and give up what only they have' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l from-backup -d 'Continue from this snapshot, if the quorum is lost and each store is older' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l from-backup -d 'Continue from this snapshot or copy of a Raft volume, if the quorum is lost and each store is older' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l platform -d 'Platform of the server' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
@@ -816,7 +816,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l seal -d 'Let 
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l source -d 'Storage of the source. pebbledb needs `bao` 2.7' -r -f -a "file\t''
 pebbledb\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l data-dir -d 'Use a copy of this data directory instead of sample data' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l from-snapshot -d 'Use this Raft snapshot instead of a server\'s data' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l from-snapshot -d 'Use this Raft snapshot instead of a server\'s data, in any form that `restore` takes' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l cluster-id -d 'Id of the cluster that the snapshot must come from, as `bao status` shows it' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r

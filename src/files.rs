@@ -15,7 +15,7 @@ use tempfile::{NamedTempFile, TempPath};
 
 pub(crate) use ownership::{copy_access, prepare_content};
 pub use ownership::{copy_owner, replace_content};
-pub(crate) use scratch::{create_scratch, remove_scratch};
+pub(crate) use scratch::{create_scratch, create_scratch_in, remove_scratch};
 pub(crate) use snapshots::{SNAPSHOT_TIME, list_snapshots};
 pub(crate) use volatile::{is_in_memory, is_volatile};
 

@@ -262,7 +262,12 @@ pub(crate) fn list_copies_in(directory: &Path) -> Vec<PathBuf> {
     let raft_files = stores.flat_map(|name| RaftFiles::COPIES.map(|it| format!("{name}.{it}")));
     let names = names.map(str::to_owned).chain(raft_files);
     let paths = names.flat_map(|name| [directory.join(&name), directory.join(name + ".temp")]);
-    paths.filter(|path| path.is_file()).collect()
+    let all = std::fs::read_dir(directory).into_iter().flatten().flatten();
+    let inputs = all.filter(|it| it.file_name().to_string_lossy().starts_with(KEPT_INPUT));
+    paths
+        .chain(inputs.map(|it| it.path()))
+        .filter(|path| path.is_file())
+        .collect()
 }
 
 fn describe_removal(copies: &[PathBuf]) -> Vec<String> {

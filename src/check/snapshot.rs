@@ -13,7 +13,7 @@ use super::server::AUDIT_HINT;
 use super::snapshot_file::{REQUIRED, SnapshotFile};
 use super::snapshot_keys::{OpenSnapshot, SealedSums};
 use crate::bao::{AuditDevice, SealStatus};
-use crate::context::internal::{Context, Result, blocking};
+use crate::context::internal::{Context, Error, Result, blocking};
 use crate::context::sealed_source::{
     CLUSTER, Identity, SALT, SealConfig, decode_table, salt_token,
 };
@@ -24,8 +24,9 @@ use crate::context::{
 use crate::model::StorageKind;
 use crate::model::counted;
 use crate::platform::{Platform, RaftSwitch, Release, Volume, find_auto_seal};
-use crate::storage::AUDIT_TABLES;
 use crate::storage::barrier::{Barrier, BarrierError, UNSEAL_KEYS};
+use crate::storage::input::FoundSnapshot;
+use crate::storage::{AUDIT_TABLES, StorageError};
 
 /// Runs the checks of a run that restores a snapshot.
 pub(super) async fn check(
@@ -37,23 +38,35 @@ pub(super) async fn check(
     super::release::check_leftovers(ctx, &release, findings).await?;
 
     let (path, meter) = (from.path.clone(), ctx.meter.clone());
-    let read = blocking(move || SnapshotFile::read(&path, meter.as_ref())).await;
+    let read = blocking(move || -> Result<_> {
+        let input = FoundSnapshot::open(&path, meter.as_ref())?;
+        Ok((SnapshotFile::read(&input.path, meter.as_ref())?, input))
+    })
+    .await;
     let (id, file) = ("snapshot-intact", from.path.display());
-    let read = read.map_err(|error| format!("{file}: {error}"));
-    let hint = "the file is damaged or not a Raft snapshot: use another one";
-    let Some(snapshot) = findings.accept(id, read, hint) else {
+    let hint = match &read {
+        Err(Error::Storage(StorageError::DataFile { .. })) => {
+            "name another copy, or this one unpacked"
+        }
+        _ => "the file is damaged or not a Raft snapshot: use another one",
+    };
+    let prefix = format!("{file}: ");
+    let read =
+        read.map_err(|error| format!("{prefix}{}", error.to_string().trim_start_matches(&prefix)));
+    let Some((snapshot, input)) = findings.accept(id, read, hint) else {
         return Ok(None);
     };
     let (size, index) = (snapshot.statistics.describe(), snapshot.index);
     let found = format!("{file}: {size}, all checksums match; saved at index {index}");
-    findings.pass(id, found);
+    findings.pass(id, [&[found], &input.notes[..]].concat().join("; "));
     check_namespaces(findings, &snapshot);
     let version = check_version(findings, &snapshot, &release);
     let Some(seal) = check_seal(ctx, findings, &snapshot).await else {
         return Ok(None);
     };
     let (cluster_id, audited) = if seal.is_shamir() {
-        let Some(barrier) = check_keys(ctx, findings, &snapshot, &seal).await? else {
+        let Some(barrier) = check_keys(ctx, findings, &snapshot, &seal, input.is_converted).await?
+        else {
             return Ok(None);
         };
         let hint = "baoctl could not verify the restored cluster: use another snapshot";
@@ -78,7 +91,10 @@ pub(super) async fn check(
         (known.unwrap_or_default(), !release.audit.is_empty())
     };
     check_target(ctx, findings, &cluster_id).await?;
-    let checked = snapshot.to_snapshot();
+    let checked = Snapshot {
+        path: from.path.clone(),
+        ..snapshot.to_snapshot()
+    };
     let data = snapshot.statistics.check_sizes(findings);
     super::space::check(ctx, &ctx.platform.members(), data.bytes, findings).await?;
     let switch = RaftSwitch::new(ctx.replicas, data.max_entry_size);
@@ -186,6 +202,7 @@ async fn check_keys(
     findings: &mut Findings,
     snapshot: &SnapshotFile,
     seal: &SealConfig,
+    is_converted: bool,
 ) -> Result<Option<Barrier>> {
     let Some(keys) = check_shares(ctx, findings, seal.secret_threshold).await? else {
         return Ok(None);
@@ -207,12 +224,13 @@ async fn check_keys(
         findings.pass("snapshot-keys", "the unseal shares open its keyring");
     }
     let is_rehearsed_store = snapshot.is_of_store && ctx.platform.target().platform == "local";
-    let barrier = if snapshot.path == ctx.file(CONVERTED_DIRECTORY) || is_rehearsed_store {
-        // No server has sealed it. Each entry must still decrypt.
-        Some(opened.barrier)
-    } else {
-        check_sealed_sums(findings, opened)
-    };
+    let barrier =
+        if is_converted || snapshot.path == ctx.file(CONVERTED_DIRECTORY) || is_rehearsed_store {
+            // No server has sealed it. Each entry must still decrypt.
+            Some(opened.barrier)
+        } else {
+            check_sealed_sums(findings, opened)
+        };
     if let Some(barrier) = &barrier
         && check_has_token(ctx, findings, "snapshot-token", &keys)
     {

@@ -20,6 +20,7 @@ use crate::session::{
     CLUSTER_ID, Chain, CommandError, Exit, OpenTarget, OrExit, Result, RunOptions, check_range,
     load_runbook,
 };
+use crate::storage::input::Preference;
 use crate::ui::{self, Clock, Output};
 
 /// Prints a document that may be saved in a file: a cut-off one is an error.
@@ -268,7 +269,7 @@ pub(super) fn parse_duration(given: &str) -> std::result::Result<Duration, Strin
 /// Flags of commands that try a snapshot instead of a server's data.
 #[derive(Debug, Clone, Default, Args)]
 pub struct SnapshotArgs {
-    /// Use this Raft snapshot instead of a server's data
+    /// Use this Raft snapshot instead of a server's data, in any form that `restore` takes
     #[arg(long, value_name = "FILE")]
     pub(super) from_snapshot: Option<PathBuf>,
     /// Id of the cluster that the snapshot must come from, as `bao status` shows it [default: that
@@ -317,6 +318,19 @@ impl SnapshotArgs {
         Exit::Usage.refuse(format!("the runbook `{name}` {why}"), next)
     }
 
+    /// Returns the snapshot for a new run, which keeps that of a pipe.
+    pub(super) fn source_in(&self, run_dir: &Path) -> Result<Option<SnapshotSource>> {
+        let Some(pipe) = self
+            .from_snapshot
+            .as_deref()
+            .filter(|it| super::keys::is_stream(it))
+        else {
+            return self.source();
+        };
+        let kept = super::input::prepare_restore(pipe, Preference::Store, run_dir)?;
+        find_snapshot(Some(&kept), self.cluster_id.clone())
+    }
+
     /// Returns the snapshot, if one is named.
     pub(super) fn source(&self) -> Result<Option<SnapshotSource>> {
         find_snapshot(self.from_snapshot.as_deref(), self.cluster_id.clone())
@@ -329,6 +343,10 @@ pub(super) fn find_snapshot(
     cluster_id: Option<String>,
 ) -> Result<Option<SnapshotSource>> {
     let Some(file) = file else { return Ok(None) };
+    if super::keys::is_stream(file) {
+        let why = "--from-snapshot: this command keeps no copy of a pipe. Save it first: `COMMAND > saved.snap`";
+        return Exit::Usage.refuse(why, "the same command with --from-snapshot saved.snap");
+    }
     let path = check_readable("--from-snapshot", file)?;
     Ok(Some(SnapshotSource { path, cluster_id }))
 }

@@ -12,6 +12,7 @@ mod earlier;
 mod help;
 mod history;
 mod hosts;
+mod input;
 mod interview;
 mod join;
 mod keys;

@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 
-use super::args::{OutputArgs, RunbookArgs, SnapshotArgs, StepArgs, check_readable};
+use super::args::{OutputArgs, RunbookArgs, SnapshotArgs, StepArgs};
+use super::input::check_input;
 use super::keys::KeysArgs;
 use super::reads::choose_reads;
 use crate::attach::Host;
@@ -195,7 +196,7 @@ async fn rehearse(
     let options = RunOptions {
         range,
         max_outage: args.steps.max_outage,
-        snapshot: args.snapshot.source()?,
+        snapshot: args.snapshot.source_in(target.platform.run_dir())?,
         cli_token: keys.and_then(|_| CliToken::find()),
         // The servers are the rehearsal's own.
         lose_data: operation::of(&runbook.runbook).profile().old_data == OldData::Abandoned,
@@ -230,7 +231,7 @@ impl Args {
         ];
         for (flag, path) in named {
             let Some(path) = path else { continue };
-            check_readable(flag, path)?;
+            check_input(flag, path)?;
             let resolved = (path.canonicalize(), self.work_dir.canonicalize());
             if matches!(resolved, (Ok(path), Ok(dir)) if path.starts_with(&dir)) {
                 let path = path.display();

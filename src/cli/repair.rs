@@ -2,14 +2,18 @@
 
 mod unseal;
 
-use std::path::PathBuf;
+use std::fs::File;
+use std::path::{Path, PathBuf};
 
 pub(super) use self::unseal::unseal_only;
 use super::args::absolute;
+use super::input::{keep_snapshot, open_input, refuse_input};
 use super::join::read_address;
+use super::keys::is_stream;
 use super::run::StartArgs;
 use crate::operation::RunKind;
 use crate::session::{Exit, Result, RunOptions};
+use crate::storage::input::{Input, Preference};
 
 /// Repair a broken member or a lost quorum
 ///
@@ -34,7 +38,7 @@ pub struct Args {
     /// Confirm that these members never return with their data, and give up what only they have
     #[arg(long, value_name = "NAME,…", value_delimiter = ',')]
     gone: Vec<String>,
-    /// Continue from this snapshot, if the quorum is lost and each store is older
+    /// Continue from this snapshot or copy of a Raft volume, if the quorum is lost and each store is older
     #[arg(long, value_name = "FILE", conflicts_with = "lose_writes")]
     from_backup: Option<PathBuf>,
     /// Continue from the best store, although a backup or another storage has newer writes
@@ -57,10 +61,38 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
         options.cluster_address = Some(read_address(api, args.certificate)?);
     }
     start.arguments.gone = args.gone;
-    start.arguments.backup = absolute("--from-backup", args.from_backup.as_deref())?;
     start.arguments.loses_writes = args.lose_writes;
     start.arguments.loses_entries = args.lose_entries;
     (start.only_unseals, start.target.judges_set_back) = (args.only_unseal, true);
-    start.count_members(RunKind::Repair.command()).await?;
+    let target = start.count_members(RunKind::Repair.command()).await?;
+    let backup = args
+        .from_backup
+        .map(|it| unpack_backup(it, target.platform.run_dir()));
+    start.arguments.backup = absolute("--from-backup", backup.transpose()?.as_deref())?;
+    drop(target);
     start.start(RunKind::Repair, options).await
+}
+
+/// Returns the plain snapshot of `--from-backup`. Of several machines, only one has that file.
+fn unpack_backup(given: PathBuf, run_dir: &Path) -> Result<PathBuf> {
+    if !given.exists() && !is_stream(&given) {
+        return Ok(given);
+    }
+    let input = open_input(&given, Preference::Store);
+    let Input::Snapshot(found) = input.map_err(|it| refuse_input(Exit::Preflight, it))? else {
+        let why = format!(
+            "{} has no snapshot and no Raft store. Only `restore` takes a data directory",
+            given.display()
+        );
+        return Exit::Preflight.refuse(why, "baoctl docs restore");
+    };
+    if !found.is_temporary() {
+        return Ok(found.path);
+    }
+    let kept = keep_snapshot(&found, run_dir)?;
+    // The consent shows this time as the age of the data.
+    if let Ok(time) = given.metadata().and_then(|it| it.modified()) {
+        File::open(&kept)?.set_modified(time)?;
+    }
+    Ok(kept)
 }

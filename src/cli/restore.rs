@@ -2,13 +2,12 @@
 
 use std::path::{Path, PathBuf};
 
-use super::args::check_readable;
+use super::input::{check_input, prepare_restore};
 use super::run::StartArgs;
-use crate::context::{CONVERTED_DIRECTORY, SnapshotSource};
+use crate::context::SnapshotSource;
 use crate::operation::RunKind;
-use crate::session::{Exit, OpenTarget, OrExit, Result, RunOptions};
-use crate::storage::{self, ConvertOptions, DataCopy, ReadOptions, SourceState};
-use crate::ui::{self, Progress};
+use crate::session::{Exit, OpenTarget, Result, RunOptions};
+use crate::storage::input::Preference;
 
 /// Restore a Raft snapshot or a data directory into a release without data
 ///
@@ -25,7 +24,7 @@ Examples:
   # Only a copy of the data directory is left, as a directory or an archive
   baoctl restore --from-directory data.tar.gz --context prod -n vault")]
 pub struct Args {
-    /// The snapshot, as `bao operator raft snapshot save` writes it
+    /// A snapshot or a copy of a Raft volume, also in a tar, gzip, zstd or zip file; a pipe, or `-` for standard input
     #[arg(required_unless_present = "from_directory")]
     file: Option<PathBuf>,
     /// Restore this data directory of a stopped server on file storage: a directory, or a tar, gzip, zstd or zip
@@ -49,35 +48,16 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
         (_, Some(directory)) => ("--from-directory", directory.as_path()),
         (file, None) => ("the snapshot", file.as_deref().unwrap_or(Path::new(""))),
     };
-    let mut path = check_readable(option, given)?;
-    let cluster_id = args.cluster_id;
-    let is_directory = args.from_directory.is_some() || DataCopy::is_at(&path);
+    let (path, cluster_id) = (check_input(option, given)?, args.cluster_id);
+    let preference = args
+        .from_directory
+        .map_or(Preference::Store, |_| Preference::DataDirectory);
     let options = |target: &OpenTarget| {
-        if is_directory {
-            path = convert(&path, target)?;
-        }
+        let path = prepare_restore(&path, preference, target.platform.run_dir())?;
         Ok(RunOptions {
             snapshot: Some(SnapshotSource { path, cluster_id }),
             ..RunOptions::default()
         })
     };
     Box::pin(args.start.start_with(RunKind::Restore, options)).await
-}
-
-/// Converts a data directory to a snapshot among the files of the run.
-fn convert(path: &Path, target: &OpenTarget) -> Result<PathBuf> {
-    let run_dir = target.platform.run_dir();
-    let out = run_dir.join(CONVERTED_DIRECTORY);
-    let next = ["the same command with another copy"];
-    let options = ConvertOptions::new(ReadOptions::new(SourceState::Sealed), run_dir);
-    let progress = Progress::new("convert the data directory");
-    let converted = DataCopy::open(path, run_dir)
-        .and_then(|copy| storage::convert_data(copy.source(), &out, &options, &progress));
-    drop(progress);
-    let why = |error: storage::Error| format!("cannot restore {}: {error}", path.display());
-    let converted = converted.map_err(why).or_exit(Exit::Usage, &next)?;
-    if let Some(left_out) = converted.data.describe_left_out() {
-        ui::print_note(&format!("warning: {left_out}"));
-    }
-    Ok(out)
 }

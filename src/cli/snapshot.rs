@@ -12,12 +12,14 @@ use serde_json::json;
 
 pub(super) use self::open::read_seal_key;
 use self::open::{AccessArgs, SourceArgs};
+use super::input::{open_input, print_notes, refuse_input};
 use crate::model::quote;
 use crate::session::{CommandError, Exit, OrExit, Result};
+use crate::storage::input::{Input, Preference};
 use crate::storage::snapshot::merge_digests;
 use crate::storage::{
-    self, ConvertOptions, DataCopy, Diff, Digest, DigestList, DigestSource, ReadOptions,
-    SnapshotDigests, SnapshotReader, SourceState, data_dir,
+    self, ConvertOptions, Diff, Digest, DigestList, DigestSource, ReadOptions, SnapshotDigests,
+    SnapshotReader, SourceState, data_dir,
 };
 use crate::ui::{self, Progress};
 
@@ -48,7 +50,7 @@ enum Command {
     /// The unseal keys stay the same. Restore the result into one member, with `bao operator raft snapshot restore -force`.
     /// For several members, save a snapshot of that one and name it with --graft: it has the Raft TLS keyring that they need.
     Convert {
-        /// The directory of `storage "file"`, or a tar, gzip, zstd or zip file with it at any depth; `-` for standard input
+        /// The directory of `storage "file"` or `storage "raft"`, or a tar, gzip, zstd or zip file with it at any depth; `-` for standard input
         #[arg(value_name = "DIR")]
         directory: PathBuf,
         /// The snapshot to write. It appears when it is complete
@@ -97,14 +99,15 @@ pub(super) fn run(args: &Args) -> Result<Exit> {
 
 /// Opens a snapshot, and refuses a copy of a data directory.
 fn open_snapshot(file: &Path) -> Result<SnapshotReader<std::fs::File>> {
-    if DataCopy::is_at(file) {
+    let input = open_input(file, Preference::Store).map_err(|it| refuse_input(Exit::Failed, it))?;
+    let Input::Snapshot(found) = input else {
         let name = quote(&file.display().to_string());
         let why = format!(
             "{name} is no Raft snapshot. A copy of a data directory can be converted to one"
         );
         return Exit::Usage.refuse(why, format!("baoctl snapshot convert {name} --out FILE"));
-    }
-    Ok(SnapshotReader::open(file)?)
+    };
+    Ok(found.read()?)
 }
 
 fn inspect(file: &Path, as_json: bool) -> Result<Exit> {
@@ -160,7 +163,7 @@ fn verify(file: &Path) -> Result<Exit> {
 }
 
 fn read_graft(snapshot: &Path) -> Result<Vec<u8>> {
-    let found = storage::read_raft_tls(SnapshotReader::open(snapshot)?)?;
+    let found = storage::read_raft_tls(open_snapshot(snapshot)?)?;
     let found =
         found.ok_or_else(|| format!("{} has no core/raft/tls to graft", snapshot.display()));
     found.or_exit(Exit::Usage, &["baoctl snapshot inspect FILE"])
@@ -173,16 +176,37 @@ fn convert(directory: &Path, out: &Path, graft: Option<&Path>) -> Result<Exit> {
         raft_tls,
         ..ConvertOptions::new(ReadOptions::new(SourceState::Sealed), scratch)
     };
-    let copy = DataCopy::open(directory, scratch)?;
+    let input = Input::open_in(directory, Preference::DataDirectory, scratch)?;
+    print_notes(&input);
     let title = "convert the data directory";
-    let made = storage::convert_data(copy.source(), out, &options, &Progress::new(title))?;
+    let (made, root) = match &input {
+        Input::Data(copy) => (
+            storage::convert_data(copy.source(), out, &options, &Progress::new(title))?,
+            copy.root(),
+        ),
+        Input::Snapshot(found) if found.is_converted => (
+            storage::rewrite_snapshot(
+                found.read()?,
+                out,
+                &options,
+                &Progress::new("convert the store"),
+            )?,
+            "",
+        ),
+        Input::Snapshot(_) => {
+            let name = quote(&directory.to_string_lossy());
+            let why =
+                format!("{name} is a Raft snapshot already, and each command takes it as it is");
+            return Exit::Failed.refuse(why, format!("baoctl snapshot verify {name}"));
+        }
+    };
     let (out, entries, archive) = (out.display(), made.entries, &made.archive);
     let (bytes, sha256) = (archive.bytes, &archive.sha256);
     ui::print_line(&format!(
         "{out}: {entries} entries, {bytes} bytes, SHA-256 {sha256}"
     ));
-    if !copy.root().is_empty() {
-        ui::print_line(&format!("  the data is in {}", copy.root()));
+    if !root.is_empty() {
+        ui::print_line(&format!("  the data is in {root}"));
     }
     for skipped in &made.data.skipped.first {
         let (key, reason) = (&skipped.key, skipped.reason);
@@ -226,10 +250,10 @@ fn open_digests<'a>(
     path: &Path,
     list: &'a mut DigestList,
 ) -> storage::Result<Box<dyn DigestSource + 'a>> {
-    if !DataCopy::is_at(path) {
-        return Ok(Box::new(SnapshotDigests(SnapshotReader::open(path)?)));
-    }
-    let copy = DataCopy::open(path, &std::env::temp_dir())?;
+    let copy = match open_input(path, Preference::DataDirectory)? {
+        Input::Snapshot(found) => return Ok(Box::new(SnapshotDigests(found.read()?))),
+        Input::Data(copy) => copy,
+    };
     let options = ReadOptions::new(SourceState::Sealed);
     let progress = Progress::new("read the data directory");
     let (entries, summary) = data_dir::entries(copy.source(), &options, &progress)?;

@@ -70,6 +70,7 @@ pub(crate) use request::{
 };
 #[doc(hidden)]
 pub use request::{KeyRequest, Request};
+pub(crate) use run_context::KEPT_INPUT;
 pub use run_context::{
     ADD_MEMBERS, API_LIMIT, CLUSTER_SNAPSHOT, CONVERTED_DIRECTORY, ChildNamespaces, CopyWaiter,
     DATA_ACTIONS, JOIN_CLUSTER, Marker, Readiness, RepositorySource, STORE_KEYS, SnapshotSource,

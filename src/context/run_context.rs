@@ -53,6 +53,9 @@ pub const DATA_ACTIONS: [&str; 3] = ["restore", "operator-migrate", "write-store
 /// The file in the run's directory with the snapshot that was converted from a data directory.
 pub const CONVERTED_DIRECTORY: &str = "directory.snap";
 
+/// The start of the name of a snapshot in the run directory that came from a pipe or an archive.
+pub(crate) const KEPT_INPUT: &str = "unpacked-input-";
+
 /// The file in the run's directory with a snapshot of the cluster, while it is read.
 pub const CLUSTER_SNAPSHOT: &str = "cluster.snap";
 

@@ -13,11 +13,16 @@ static CREATED: Mutex<Vec<Weak<TempDir>>> = Mutex::new(Vec::new());
 
 /// Creates a private directory that goes when it is dropped, or with [`remove_scratch`].
 pub(crate) fn create_scratch() -> Result<Arc<TempDir>> {
+    create_scratch_in(&std::env::temp_dir())
+}
+
+/// Creates such a directory in `parent`.
+pub(crate) fn create_scratch_in(parent: &Path) -> Result<Arc<TempDir>> {
     let mut created = CREATED.lock().unwrap_or_else(PoisonError::into_inner);
     let directory = tempfile::Builder::new()
         .permissions(Permissions::from_mode(0o700))
-        .tempdir();
-    let directory = Arc::new(directory.map_err(file_error("create", Path::new("a directory")))?);
+        .tempdir_in(parent);
+    let directory = Arc::new(directory.map_err(file_error("create a directory in", parent))?);
     created.push(Arc::downgrade(&directory));
     Ok(directory)
 }

@@ -3,6 +3,7 @@
 //! - [`data_dir`]: the data directory of file storage, or an archive of it
 //! - [`digests`]: lists of key, length and SHA-256, in memory or streamed
 //! - [`snapshot`]: Raft snapshots, read with full verification, written, inspected and compared
+//! - `input`: finds one of those, or a Raft store, in what an operator names
 //! - [`barrier`]: decrypts data keys and entries with the unseal shares
 //! - [`shamir`]: combines and splits these shares
 //! - [`convert`]: data directory to snapshot, and snapshot to snapshot
@@ -24,6 +25,7 @@ pub mod data_dir;
 pub mod digests;
 mod error;
 mod external_sort;
+pub(crate) mod input;
 pub mod key;
 pub(crate) mod key_index;
 pub mod parity;

@@ -4,6 +4,7 @@
 mod copies;
 mod keys;
 mod limits;
+mod packings;
 
 use std::path::Path;
 use std::process::Command;

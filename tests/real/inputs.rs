@@ -11,7 +11,7 @@ use serde_json::json;
 use crate::target::{CommandOutput, TestTarget, WORD};
 
 /// Runs a script beside the work directory, which is also its home.
-fn shell(target: &TestTarget, script: &str) -> CommandOutput {
+pub fn shell(target: &TestTarget, script: &str) -> CommandOutput {
     let script = format!("baoctl() {{ \"$0\" \"$@\"; }}\n{script}");
     let mut command = Command::new("bash");
     command.args(["-ec", &script, env!("CARGO_BIN_EXE_baoctl")]);

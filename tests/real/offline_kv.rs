@@ -322,7 +322,7 @@ fn assert_bad_input_is_explained(server: &Server, file: &Path) {
     refuse(file, &["one"], "no value found at one/");
     refuse(file, &["deep/two/data/app/db"], " deep/two/app/");
     refuse(file, &["one/app", "--version=1"], "keeps no versions");
-    refuse(Path::new("-"), &["one/app"], "cannot read a pipe");
+    refuse(Path::new("-"), &["one/app"], "it is empty");
     let (cut, bytes) = (server.target.path("cut.snap"), fs::read(file).unwrap());
     refuse(&cut, &["one/app"], "No such file");
     fs::write(&cut, &bytes[..bytes.len() - 20]).unwrap();

@@ -7,8 +7,10 @@ use super::run_files::{SealedCopyFiles, convert_options, open_and_remove};
 use super::trial::raft_tls_of;
 use crate::action::prelude::*;
 use crate::files::hash_file;
+use crate::model::SilentMeter;
 use crate::storage::barrier::SHAMIR_KEY;
 use crate::storage::convert::edit_snapshot;
+use crate::storage::input::FoundSnapshot;
 use crate::storage::snapshot::RAFT_TLS;
 use crate::storage::{
     self, AUDIT_TABLES, Conversion, ConvertOptions, EntryFilter, PLUGIN_CATALOG, SnapshotReader,
@@ -18,12 +20,12 @@ use crate::storage::{
 /// Rewrites the operator's snapshot with the `core/raft/tls` of the trial restore.
 pub async fn prepare_snapshot(ctx: &Context) -> Result<SealedCopy> {
     let snapshot = ctx.fact::<Snapshot>()?.with_given_path(ctx);
+    let snapshot = blocking(move || snapshot.unpack_unchanged()).await?;
     let raft_tls = raft_tls_of(&ctx.fact::<TrialResult>()?)?;
     let keys = Keys::of_source(ctx).await?;
     let mut edits = ctx.platform.protect_copy(&snapshot.path, &keys).await?;
     edits.extend(ctx.leave_out_damage());
-    // A file that is gone or changed is refused below.
-    if matches!(has_retired_key(ctx, &snapshot.path, &keys).await, Ok(true)) {
+    if has_retired_key(ctx, &snapshot.path, &keys).await? {
         // Without the entry a leader keeps the key that it was unsealed with.
         edits.insert(SHAMIR_KEY.to_owned(), None);
     }
@@ -34,7 +36,7 @@ pub async fn prepare_snapshot(ctx: &Context) -> Result<SealedCopy> {
     let (edited, meter) = (ctx.file(CLUSTER_SNAPSHOT), ctx.meter.clone());
     let options = convert_options(ctx, SourceState::Sealed);
     let open = move || {
-        let original = snapshot.open_unchanged()?;
+        let original = snapshot.read()?;
         if edits.is_empty() {
             return Ok(original);
         }
@@ -107,18 +109,24 @@ impl Snapshot {
 
     /// Opens the file, and refuses one that changed since the preflight checks.
     pub(crate) fn open_unchanged(&self) -> Result<SnapshotReader<File>> {
-        let sha256 = hash_file(&self.path).map_err(|error| {
-            Error::refused(format!(
+        Ok(self.unpack_unchanged()?.read()?)
+    }
+
+    /// Removes its packings, with the same refusal.
+    pub(crate) fn unpack_unchanged(&self) -> Result<FoundSnapshot> {
+        let cause = match FoundSnapshot::open(&self.path, &SilentMeter) {
+            Ok(found) if hash_file(&found.path)? == self.sha256 => return Ok(found),
+            Err(storage::Error::File(error)) => bail!(
                 "{error}. If the snapshot has another path on this machine, name it: `baoctl \
                  resume --from-snapshot FILE`"
-            ))
-        })?;
-        ensure!(
-            sha256 == self.sha256,
-            "{} is not the file that was checked: put that one back and resume, or start a new run \
+            ),
+            Ok(_) => String::new(),
+            Err(error) => format!(" ({error})"),
+        };
+        bail!(
+            "{} is not the file that was checked{cause}: put that one back and resume, or start a new run \
              with this one",
             self.path.display()
-        );
-        Ok(SnapshotReader::open(&self.path)?)
+        )
     }
 }

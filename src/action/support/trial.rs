@@ -201,7 +201,9 @@ async fn check_through_node(
     token: &SecretString,
     snapshot: Snapshot,
 ) -> Result<CheckedContents> {
-    let file = read_file(ctx, snapshot.with_given_path(ctx).path).await?;
+    let snapshot = snapshot.with_given_path(ctx);
+    let input = blocking(move || snapshot.unpack_unchanged()).await?;
+    let file = read_file(ctx, input.path.clone()).await?;
     let Some(barrier) = read_data_keys(node, token, &file).await? else {
         return Ok(CheckedContents::default());
     };

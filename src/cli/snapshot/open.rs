@@ -7,7 +7,8 @@ use secrecy::SecretString;
 use zeroize::Zeroizing;
 
 use crate::bao::decode_share;
-use crate::cli::keys::{KeysArgs, is_stream};
+use crate::cli::input::open_input;
+use crate::cli::keys::KeysArgs;
 use crate::model::quote;
 use crate::model::spawn_blocking;
 use crate::session::{CommandError, Exit, OrExit, Result, stop_on_signal};
@@ -15,8 +16,9 @@ use crate::storage::StorageError;
 use crate::storage::barrier::kv::{KvMount, KvStore, SealedKvStore};
 use crate::storage::barrier::offline::OfflineError;
 use crate::storage::barrier::{BarrierError, UNSEAL_KEYS};
+use crate::storage::input::Preference;
 use crate::storage::shamir::Secret;
-use crate::ui::{self, Progress};
+use crate::ui::Progress;
 
 /// Length of the key of a `static` seal.
 const KEY_BYTES: usize = 32;
@@ -24,7 +26,7 @@ const KEY_BYTES: usize = 32;
 /// The file, its keys, and the start of paths in it.
 #[derive(Debug, Clone, clap::Args)]
 pub(super) struct SourceArgs {
-    /// A Raft snapshot, a data directory, or a tar, gzip, zstd or zip file of one
+    /// A Raft snapshot, a Raft volume or a data directory, also in a tar, gzip, zstd or zip file; `-` for standard input
     pub file: PathBuf,
     /// The mount that PATH is relative to
     #[arg(long, value_name = "MOUNT")]
@@ -95,6 +97,7 @@ impl SourceArgs {
             spawn_blocking(move || work(&self, &store)).await?
         }));
         runtime.shutdown_background();
+        crate::files::remove_scratch();
         exit
     }
 
@@ -133,7 +136,7 @@ impl SourceArgs {
             let why = format!("no KV mount has the path /{}", path.trim_end_matches('/'));
             return Exit::Usage.refuse(why, self.suggest_list(""));
         };
-        Exit::Usage.refuse(why, self.suggest_server())
+        Exit::Usage.refuse(why, self.suggest_server(store))
     }
 
     /// Returns the command that lists a resolved path.
@@ -151,11 +154,11 @@ impl SourceArgs {
         words.join(" ")
     }
 
-    fn suggest_server(&self) -> String {
+    fn suggest_server(&self, store: &KvStore) -> String {
         if self.access.seal_key_file.is_some() {
             return "baoctl docs read-a-snapshot".to_owned();
         }
-        let is_copy = crate::storage::DataCopy::is_at(&self.file);
+        let is_copy = store.is_data_directory();
         let flag = if is_copy { "data-dir" } else { "from-snapshot" };
         let file = quote_path(&self.file);
         format!("baoctl rehearse --{flag} {file} --keys-file FILE --keep")
@@ -202,17 +205,10 @@ impl SourceArgs {
     }
 
     fn open(&self) -> Result<SealedKvStore> {
-        if is_stream(&self.file) {
-            let why = "cannot read a pipe or a device: the input is read more than once";
-            return Exit::Usage.refuse(why, "the same command after you save the input to a file");
-        }
-        let progress = Progress::new("read the keyring and the mounts");
-        let sealed = SealedKvStore::open(&self.file).map_err(|it| self.explain(&it))?;
-        drop(progress);
-        if self.file.join("vault.db").exists() {
-            ui::print_note("warning: this reads the old file storage, not the vault.db beside it");
-        }
-        Ok(sealed)
+        let input = open_input(&self.file, Preference::DataDirectory)
+            .map_err(|it| self.explain(&it.into()))?;
+        let _progress = Progress::new("read the keyring and the mounts");
+        SealedKvStore::open(input).map_err(|it| self.explain(&it))
     }
 
     /// Returns the keys for this seal, and the reason to give if they do not fit.

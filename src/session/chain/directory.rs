@@ -10,7 +10,7 @@ use uuid::Uuid;
 
 use super::{Chain, ChainRun};
 use crate::action::cleanup::list_copies_in;
-use crate::context::CONVERTED_DIRECTORY;
+use crate::context::{CONVERTED_DIRECTORY, KEPT_INPUT};
 use crate::files::{self, EARLIER_RUNS, file_error};
 use crate::journal::{self, State};
 use crate::report::write_report;
@@ -27,8 +27,9 @@ fn list_ids(directory: &Path, start: &str, end: &str) -> Vec<(Uuid, PathBuf)> {
 /// Moves the copies of the data and their lists.
 fn move_copies(from: &Path, to: &Path) -> files::Result<()> {
     for file in list_copies_in(from) {
-        // `restore --from-directory` writes its input before its run starts.
-        if let Some(name) = file.file_name().filter(|it| *it != CONVERTED_DIRECTORY) {
+        let name = file.file_name().unwrap_or_default();
+        // A command writes these inputs before its run starts.
+        if name != CONVERTED_DIRECTORY && !name.to_string_lossy().starts_with(KEPT_INPUT) {
             files::rename(&file, &to.join(name))?;
         }
     }

@@ -9,7 +9,6 @@ mod source;
 
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 
 use prost::Message;
 use serde_json::Value;
@@ -18,16 +17,16 @@ use sha2::{Digest as _, Sha256};
 pub(crate) use self::mounts::{KvMount, KvMounts};
 use self::records::VersionData;
 pub(crate) use self::records::{SecretMetadata, VersionMetadata};
-use self::source::EntrySource;
 use super::offline::{Result, SEAL, decode, split_namespace, text, unknown_format};
 use super::{Barrier, KEYRING, UNSEAL_KEYS};
+use crate::storage::input::Input;
 use crate::storage::key::TEMP_SUFFIX;
 use crate::storage::shamir::Secret;
 use crate::storage::{Digest, DigestList, StorageError};
 
 /// A copy before its data keys are decrypted.
 pub(crate) struct SealedKvStore {
-    source: EntrySource,
+    source: Input,
     /// The entries below `core/` of all namespaces.
     core: BTreeMap<String, Vec<u8>>,
     /// The type of its seal, for example `shamir` or `transit`.
@@ -37,9 +36,9 @@ pub(crate) struct SealedKvStore {
 }
 
 impl SealedKvStore {
-    /// Opens a snapshot, a data directory or an archive of one. A snapshot is verified.
-    pub fn open(path: &Path) -> Result<Self> {
-        let (source, mut core) = (EntrySource::open(path)?, BTreeMap::new());
+    /// Reads the entries of the server itself. A snapshot is verified.
+    pub fn open(source: Input) -> Result<Self> {
+        let mut core = BTreeMap::new();
         let wants = |key: &str| match split_namespace(key).1 {
             "" | "namespaces/" => true,
             "core/lock" | "core/migration" => false,
@@ -95,13 +94,18 @@ impl SealedKvStore {
 
 /// A copy whose secrets can be read.
 pub(crate) struct KvStore {
-    source: EntrySource,
+    source: Input,
     barrier: Barrier,
     keys: Vec<Secret>,
     pub mounts: KvMounts,
 }
 
 impl KvStore {
+    /// True if it is of file storage.
+    pub const fn is_data_directory(&self) -> bool {
+        matches!(self.source, Input::Data(_))
+    }
+
     /// Returns the names in a directory of a mount. Those of directories end with a slash.
     ///
     /// `directory` is empty or ends with a slash.

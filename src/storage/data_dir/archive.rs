@@ -10,21 +10,8 @@ use super::members::{Member, MemberVisitor, strip_start};
 use super::tarball::{self, TarInput};
 use crate::storage::error::{Result, StorageError};
 
-/// The first bytes of formats that are not read, with what makes a readable file of them.
-const OTHER_FORMATS: [(&[u8], &str, &str); 9] = [
-    (b"\xfd7zXZ", "xz", "xz -d"),
-    (b"BZh", "bzip2", "bzip2 -d"),
-    (b"\x04\x22\x4d\x18", "lz4", "lz4 -d"),
-    (b"7z\xbc\xaf", "7z", "7z x"),
-    (b"Rar!", "rar", "unrar x"),
-    (b"age-encryption", "age", "age -d"),
-    (b"-----BEGIN AGE", "age", "age -d"),
-    (b"-----BEGIN PGP", "PGP", "gpg -d"),
-    (b"Salted__", "OpenSSL", "openssl enc -d"),
-];
-
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Format {
+pub(in crate::storage) enum Format {
     Tar,
     Gzip,
     Zstd,
@@ -33,22 +20,17 @@ pub(super) enum Format {
 
 impl Format {
     /// Bytes that tell the format.
-    pub(super) const HEAD: u64 = 512;
+    const HEAD: u64 = 512;
 
-    /// Tells the format by the first bytes. The error never quotes them.
-    pub(super) fn of(head: &[u8]) -> Result<Self, String> {
-        let other = OTHER_FORMATS.iter().find(|it| head.starts_with(it.0));
+    /// Tells the format by the first bytes.
+    pub(in crate::storage) fn of(head: &[u8]) -> Option<Self> {
         match head {
-            _ if has_checksum(head) => Ok(Self::Tar),
-            [0x1f, 0x8b, ..] => Ok(Self::Gzip),
+            _ if head.get(..512).is_some_and(has_checksum) => Some(Self::Tar),
+            [0x1f, 0x8b, ..] => Some(Self::Gzip),
             // `pzstd` begins with a frame that is skipped.
-            [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..] => Ok(Self::Zstd),
-            [b'P', b'K', 3, 4, ..] | [b'P', b'K', 5, 6, ..] => Ok(Self::Zip),
-            [] => Err("it is empty".to_owned()),
-            _ if let Some((_, name, command)) = other => Err(format!(
-                "baoctl does not read the format {name}: use `{command}` first"
-            )),
-            _ => Err("it is no directory and no tar, gzip, zstd or zip file".to_owned()),
+            [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..] => Some(Self::Zstd),
+            [b'P', b'K', 3, 4, ..] | [b'P', b'K', 5, 6, ..] => Some(Self::Zip),
+            _ => None,
         }
     }
 }
@@ -65,39 +47,22 @@ pub(crate) fn has_checksum(head: &[u8]) -> bool {
 
 /// An archive that can be read several times.
 #[derive(Debug)]
-pub(super) struct Archive {
+pub(in crate::storage) struct Archive {
     file: File,
     format: Format,
 }
 
 impl Archive {
-    /// Tells the format of a file, and refuses one that is not read.
-    pub(super) fn open(file: File) -> Result<Self, String> {
-        let format = Format::Tar;
-        let mut archive = Self { file, format };
-        archive.format = Format::of(&archive.read_head()?)?;
-        if matches!(archive.format, Format::Gzip | Format::Zstd)
-            && !has_checksum(&archive.read_head()?)
-        {
-            return Err("it is compressed, but what it holds is no tar file".to_owned());
-        }
-        Ok(archive)
+    pub(in crate::storage) const fn new(file: File, format: Format) -> Self {
+        Self { file, format }
     }
 
-    /// Reads the first bytes, after the compression.
-    fn read_head(&self) -> Result<Vec<u8>, String> {
+    /// Returns the contents of a compressed file that is no tar file; `None` if it has members.
+    pub(in crate::storage) fn open_single(&self) -> io::Result<Option<impl Read + use<>>> {
         let mut head = Vec::new();
-        let read = self
-            .open_tar()
-            .and_then(|it| it.take(Format::HEAD).read_to_end(&mut head));
-        read.map_err(|error| format!("it cannot be read: {error}"))?;
-        Ok(head)
-    }
-
-    /// True unless it begins as a Raft snapshot does; `None` if it cannot be read.
-    pub(super) fn is_no_snapshot(&self) -> Option<bool> {
-        let head = self.read_head().ok()?;
-        Some(!head.starts_with(b"meta.json\0") && !head.starts_with(b"state.bin\0"))
+        self.open_tar()?.take(Format::HEAD).read_to_end(&mut head)?;
+        let has_members = self.format == Format::Zip || has_checksum(&head);
+        (!has_members).then(|| self.open_tar()).transpose()
     }
 
     fn rewind(&self) -> io::Result<File> {
@@ -116,7 +81,7 @@ impl Archive {
     }
 
     /// Calls `each` with every member that is no directory.
-    pub(super) fn for_each(&self, each: MemberVisitor<'_>) -> Result<()> {
+    pub(in crate::storage) fn for_each(&self, each: MemberVisitor<'_>) -> Result<()> {
         let unreadable = |error: io::Error| StorageError::broken(error, 0, 0);
         match self.format {
             Format::Zip => for_each_in_zip(self.rewind().map_err(unreadable)?, each),
@@ -146,7 +111,7 @@ fn for_each_in_zip(file: File, each: MemberVisitor<'_>) -> Result<()> {
             continue;
         }
         let size = record.uncompressed_size_hint();
-        let mut read = |into: &mut Vec<u8>| {
+        let mut copy = |into: &mut dyn io::Write, most: u64| {
             let entry = archive.get_entry(record.wayfinder());
             let entry = entry.map_err(io::Error::other)?;
             let plain: Box<dyn Read> = match record.compression_method() {
@@ -156,14 +121,14 @@ fn for_each_in_zip(file: File, each: MemberVisitor<'_>) -> Result<()> {
                 other => return Err(unpack_first(&format!("the compression {other}"))),
             };
             let verified = entry.verifying_reader(plain);
-            verified.take(size + 1).read_to_end(into)
+            io::copy(&mut verified.take(most.min(size.saturating_add(1))), into)
         };
         each(Member {
             path: strip_start(&path),
             special: record.mode().is_symlink().then_some("symbolic link"),
             size,
             position: (offset, files),
-            read: &mut read,
+            copy: &mut copy,
         })?;
     }
     // Archives without Zip64 count in 16 bits.

@@ -1,37 +1,41 @@
 //! A copy of a data directory as people keep it: a directory or an archive, with the data at any depth.
 
 use std::collections::BTreeSet;
-use std::fs::File;
-use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 
-use super::archive::{Archive, Format};
+use super::archive::Archive;
 use super::chunk::{Chunk, Detail};
 use super::layout::{KEYRING_FILE, is_store, is_stray_directory};
 use super::members::MemberReader;
 use super::types::{DataSource, ReadOptions};
 use super::walk::DirectoryReader;
-use crate::files::file_error;
 use crate::storage::error::{DataFileProblem, Result, StorageError};
+use crate::storage::input::{Input, Preference, STORE, is_archive};
 
 /// Levels of directories in which the data is searched.
-const MAX_DEPTH: usize = 32;
+pub(in crate::storage) const MAX_DEPTH: usize = 32;
 /// Keyrings that are remembered. A secrets engine may have any number of entries with that name.
 const MAX_KEYRINGS: usize = 1000;
+const LOCK_FILE: &str = "core/_migration";
 
 /// A copy whose data was found.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct DataCopy {
-    pub(super) container: Container,
+    pub(in crate::storage) container: Container,
     /// The data directory within it: empty, or a path that ends with a slash.
     root: String,
     /// The directories in it that have the data of another time or server.
     backups: BTreeSet<String>,
+    pub(in crate::storage) has_keyring: bool,
+    /// True if a Raft store lies beside the data.
+    pub(in crate::storage) has_store: bool,
+    /// True if the data has the migration lock.
+    pub(in crate::storage) is_locked: bool,
 }
 
 #[derive(Debug)]
-pub(super) enum Container {
+pub(in crate::storage) enum Container {
     Directory(PathBuf),
     Archive(Archive),
 }
@@ -39,18 +43,29 @@ pub(super) enum Container {
 impl DataCopy {
     /// Opens a directory, an archive, a pipe, or `-` for standard input, and finds the data.
     ///
-    /// A pipe is kept in a file without a name in `scratch`: it is read twice.
+    /// A pipe, and an archive within an archive, are kept in a file without a name in `scratch`.
     pub fn open(path: &Path, scratch: &Path) -> Result<Self> {
-        let mut keyrings = BTreeSet::new();
-        let container = if path.is_dir() {
-            find_keyrings(path, "", &mut keyrings);
-            Container::Directory(path.to_owned())
-        } else {
-            let archive = open_archive(path, scratch)?;
-            let mut is_snapshot = false;
-            archive.for_each(&mut |member| {
+        match Input::open_in(path, Preference::DataDirectory, scratch)? {
+            Input::Data(copy) => Ok(copy),
+            Input::Snapshot(_) => Err(refuse(
+                path,
+                "a Raft snapshot or store, and no copy of a data directory",
+            )),
+        }
+    }
+
+    /// Searches a directory or an archive, which errors call `path`.
+    pub(in crate::storage) fn find(container: Container, path: &Path) -> Result<Self> {
+        let (mut keyrings, mut marks) = (BTreeSet::new(), BTreeSet::new());
+        match &container {
+            Container::Directory(top) => find_keyrings(top, "", &mut keyrings),
+            Container::Archive(archive) => archive.for_each(&mut |member| {
                 let name = String::from_utf8_lossy(member.path);
-                is_snapshot |= name == "state.bin";
+                if (name.ends_with(STORE) || name.ends_with(LOCK_FILE))
+                    && marks.len() < MAX_KEYRINGS
+                {
+                    marks.insert(name.to_string());
+                }
                 let root = name.strip_suffix(KEYRING_FILE);
                 let root = root.filter(|it| it.is_empty() || it.ends_with('/'));
                 if let Some(root) = root {
@@ -60,13 +75,8 @@ impl DataCopy {
                     }
                 }
                 Ok(())
-            })?;
-            if is_snapshot && keyrings.is_empty() {
-                let why = "a Raft snapshot, and no copy of a data directory";
-                return Err(refuse(path, why));
-            }
-            Container::Archive(archive)
-        };
+            })?,
+        }
         let mut roots: Vec<String> = Vec::new();
         let mut backups = BTreeSet::new();
         // The shortest first, so that a directory precedes those in it.
@@ -84,17 +94,24 @@ impl DataCopy {
             );
             return Err(refuse(path, &why));
         }
+        let (has_keyring, root) = (!roots.is_empty(), roots.pop().unwrap_or_default());
+        let has = |name: &str| match &container {
+            Container::Directory(top) => top.join(&root).join(name).is_file(),
+            Container::Archive(_) => marks.contains(&format!("{root}{name}")),
+        };
         Ok(Self {
+            has_keyring,
+            has_store: has(STORE),
+            is_locked: has(LOCK_FILE),
             container,
-            root: roots.pop().unwrap_or_default(),
+            root,
             backups,
         })
     }
 
     /// True for a directory, and for an archive that is no Raft snapshot.
     pub fn is_at(path: &Path) -> bool {
-        let is_copy = || Archive::open(File::open(path).ok()?).ok()?.is_no_snapshot();
-        path.is_dir() || path.is_file() && is_copy() == Some(true)
+        path.is_dir() || path.is_file() && is_archive(path)
     }
 
     /// Returns the data directory within the copy; empty if it is the copy itself.
@@ -158,30 +175,9 @@ fn top_of(path: &str) -> &str {
     path.split('/').next().unwrap_or_default()
 }
 
-fn refuse(path: &Path, why: &str) -> StorageError {
+pub(in crate::storage) fn refuse(path: &Path, why: &str) -> StorageError {
     let problem = DataFileProblem::NoCopy(why.to_owned());
     StorageError::data_file(path.display().to_string(), problem)
-}
-
-fn open_archive(path: &Path, scratch: &Path) -> Result<Archive> {
-    let keep = |mut pipe: &mut dyn Read| -> io::Result<File> {
-        let mut file = tempfile::tempfile_in(scratch)?;
-        let mut head = Vec::new();
-        (&mut pipe).take(Format::HEAD).read_to_end(&mut head)?;
-        file.write_all(&head)?;
-        // A device has no end.
-        if Format::of(&head).is_ok() {
-            io::copy(pipe, &mut file)?;
-        }
-        Ok(file)
-    };
-    let file = match path {
-        _ if path == Path::new("-") => keep(&mut io::stdin()),
-        _ if path.is_file() => File::open(path),
-        _ => File::open(path).and_then(|mut pipe| keep(&mut pipe)),
-    };
-    let file = file.map_err(file_error("read", path))?;
-    Archive::open(file).map_err(|why| refuse(path, &why))
 }
 
 /// Adds the directories with a keyring, each after the length of its path. Links are not followed.

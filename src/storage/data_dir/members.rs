@@ -8,18 +8,18 @@ use crate::storage::error::{DataFileProblem, Result, StorageError};
 use crate::storage::key::path_to_key;
 
 /// A member of an archive that is no directory.
-pub(super) struct Member<'a> {
+pub(in crate::storage) struct Member<'a> {
     pub path: &'a [u8],
     /// Its kind, unless it is a file.
     pub special: Option<&'static str>,
     pub size: u64,
     /// Its offset in the archive, and its number from 1.
     pub position: (u64, u64),
-    /// Appends its contents.
-    pub read: &'a mut dyn FnMut(&mut Vec<u8>) -> io::Result<usize>,
+    /// Writes its contents, up to a number of bytes. It can be called once.
+    pub copy: &'a mut dyn FnMut(&mut dyn io::Write, u64) -> io::Result<u64>,
 }
 
-pub(super) type MemberVisitor<'a> = &'a mut dyn FnMut(Member<'_>) -> Result<()>;
+pub(in crate::storage) type MemberVisitor<'a> = &'a mut dyn FnMut(Member<'_>) -> Result<()>;
 
 /// Returns a member's path without `./` or `/` in front.
 pub(super) fn strip_start(mut path: &[u8]) -> &[u8] {
@@ -88,13 +88,16 @@ impl<'a> MemberReader<'a> {
                 let broken = |problem| StorageError::broken(problem, offset, files);
                 check_size(size).map_err(refuse)?;
                 self.buffer.clear();
-                let read = (member.read)(&mut self.buffer).map_err(|error| match error.kind() {
-                    io::ErrorKind::Unsupported => {
-                        refuse(DataFileProblem::NoCopy(error.to_string()))
-                    }
-                    _ => broken(error.to_string()),
-                })?;
-                if read as u64 != size {
+                let read =
+                    (member.copy)(&mut self.buffer, u64::MAX).map_err(|error| {
+                        match error.kind() {
+                            io::ErrorKind::Unsupported => {
+                                refuse(DataFileProblem::NoCopy(error.to_string()))
+                            }
+                            _ => broken(error.to_string()),
+                        }
+                    })?;
+                if read != size {
                     return Err(broken(format!("{key} has {read} of {size} bytes")));
                 }
                 self.chunk

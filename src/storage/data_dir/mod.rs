@@ -1,9 +1,9 @@
 //! The data directory of file storage: one JSON file per entry, read from a directory or an
 //! archive.
 
-mod archive;
+pub(super) mod archive;
 mod chunk;
-mod copy;
+pub(super) mod copy;
 mod entry;
 mod from_raft;
 mod layout;

@@ -50,7 +50,8 @@ impl DataCopy {
                 }
                 check_size(member.size).map_err(refuse)?;
                 content.clear();
-                (member.read)(&mut content).map_err(file_error("read", Path::new(&*path)))?;
+                (member.copy)(&mut content, u64::MAX)
+                    .map_err(file_error("read", Path::new(&*path)))?;
                 add(&key, &content)
             }),
         }

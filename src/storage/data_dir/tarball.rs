@@ -132,7 +132,7 @@ pub(super) fn for_each(input: TarInput<'_>, each: MemberVisitor<'_>) -> Result<(
             },
             size,
             position: (offset, files),
-            read: &mut |into| member.read_to_end(into),
+            copy: &mut |into, most| io::copy(&mut (&mut member).take(most), into),
         })?;
     }
     limit.set(u64::MAX);

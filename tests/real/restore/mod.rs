@@ -1,5 +1,6 @@
 //! From a backup, through the loss of the only voter, to a cluster that serves.
 
+mod packings;
 mod verified;
 
 use std::fs;

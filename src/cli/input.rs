@@ -1,0 +1,80 @@
+//! Opens the data that a command names, and keeps what its run could not read again.
+
+use std::path::{Path, PathBuf};
+
+use super::args::check_readable;
+use super::keys::is_stream;
+use crate::context::{CONVERTED_DIRECTORY, KEPT_INPUT};
+use crate::files::hash_file;
+use crate::session::{CommandError, Exit, Result};
+use crate::storage::input::{FoundSnapshot, Input, Preference};
+use crate::storage::{self, ConvertOptions, DataCopy, ReadOptions, SourceState};
+use crate::ui::{self, Progress};
+
+/// Opens an input, and says which part of it is read.
+pub(super) fn open_input(path: &Path, preference: Preference) -> storage::Result<Input> {
+    Input::open(path, preference).inspect(print_notes)
+}
+
+pub(super) fn print_notes(input: &Input) {
+    for note in input.list_notes() {
+        ui::print_note(&note);
+    }
+}
+
+/// Returns the absolute path of an input that can be opened, or `-`.
+pub(super) fn check_input(option: &str, path: &Path) -> Result<PathBuf> {
+    if path == Path::new("-") {
+        return Ok(path.to_owned());
+    }
+    check_readable(option, path)
+}
+
+pub(super) fn refuse_input(exit: Exit, why: impl std::fmt::Display) -> CommandError {
+    CommandError::new(exit, why)
+        .hint("the same command with another copy, or with this one unpacked")
+}
+
+/// Keeps a snapshot until the cleanup. Its digest names it, so it replaces none of an unfinished run.
+pub(super) fn keep_snapshot(found: &FoundSnapshot, run_dir: &Path) -> storage::Result<PathBuf> {
+    let kept = run_dir.join(format!("{KEPT_INPUT}{:.12}.snap", hash_file(&found.path)?));
+    found.save(&kept).map(|()| kept)
+}
+
+/// Returns the path that a restore reads: the given one, unless it is a pipe or a data directory.
+pub(super) fn prepare_restore(
+    path: &Path,
+    preference: Preference,
+    run_dir: &Path,
+) -> Result<PathBuf> {
+    let out = run_dir.join(CONVERTED_DIRECTORY);
+    // A file that is no snapshot has the exit code of the check `snapshot-intact`.
+    let is_copy = preference == Preference::DataDirectory || DataCopy::is_at(path);
+    let exit = if is_copy {
+        Exit::Usage
+    } else {
+        Exit::Preflight
+    };
+    let kept = match open_input(path, preference).map_err(|it| refuse_input(exit, it))? {
+        Input::Snapshot(_) if !is_stream(path) => Ok(path.to_owned()),
+        Input::Snapshot(found) if found.is_converted => found.save(&out).map(|()| out),
+        Input::Snapshot(found) => keep_snapshot(&found, run_dir),
+        Input::Data(copy) => convert(&copy, &out, run_dir).map(|()| out),
+    };
+    kept.map_err(|it| {
+        refuse_input(
+            Exit::Usage,
+            format!("cannot restore {}: {it}", path.display()),
+        )
+    })
+}
+
+fn convert(copy: &DataCopy, out: &Path, scratch: &Path) -> storage::Result<()> {
+    let options = ConvertOptions::new(ReadOptions::new(SourceState::Sealed), scratch);
+    let title = "convert the data directory";
+    let converted = storage::convert_data(copy.source(), out, &options, &Progress::new(title))?;
+    if let Some(left_out) = converted.data.describe_left_out() {
+        ui::print_note(&format!("warning: {left_out}"));
+    }
+    Ok(())
+}
