@@ -1,5 +1,6 @@
 //! Private files that appear whole or not at all, and errors that name the file.
 
+mod hasher;
 mod ownership;
 mod scratch;
 mod snapshots;
@@ -10,9 +11,9 @@ use std::io::{self, BufWriter, Read, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
-use sha2::{Digest as _, Sha256};
 use tempfile::{NamedTempFile, TempPath};
 
+pub(crate) use hasher::StreamHasher;
 pub(crate) use ownership::{copy_access, prepare_content};
 pub use ownership::{copy_owner, replace_content};
 pub(crate) use scratch::{create_scratch, create_scratch_in, remove_scratch};
@@ -258,7 +259,7 @@ pub(crate) fn directory_of(path: &Path) -> &Path {
 #[derive(Debug)]
 pub struct HashingWriter<W> {
     out: W,
-    hasher: Sha256,
+    hasher: StreamHasher,
     bytes: u64,
 }
 
@@ -267,7 +268,7 @@ impl<W: Write> HashingWriter<W> {
     pub fn new(out: W) -> Self {
         Self {
             out,
-            hasher: Sha256::new(),
+            hasher: StreamHasher::default(),
             bytes: 0,
         }
     }
@@ -275,7 +276,7 @@ impl<W: Write> HashingWriter<W> {
     /// Returns the number of bytes and their SHA-256 in hex.
     pub fn finish(mut self) -> io::Result<(u64, String)> {
         self.out.flush()?;
-        Ok((self.bytes, hex::encode(self.hasher.finalize())))
+        Ok((self.bytes, self.hasher.finish()?))
     }
 }
 

@@ -142,8 +142,9 @@ impl<R: Read> SnapshotReader<R> {
     }
 
     /// Checks that all members exist and match each other.
-    fn check_members(&self) -> Result<(), String> {
-        let (Some(meta), Some(state), Some(sums)) = (&self.meta, &self.state, self.sums()) else {
+    fn check_members(&mut self) -> Result<(), String> {
+        let sums = self.members.get(SUMS);
+        let (Some(meta), Some(state), Some(sums)) = (&self.meta, &mut self.state, sums) else {
             return Err(
                 "a member is missing: a snapshot needs meta.json, state.bin and SHA256SUMS".into(),
             );
@@ -155,7 +156,7 @@ impl<R: Read> SnapshotReader<R> {
         }
         let mut unlisted = BTreeMap::from([
             (META, hex::encode(Sha256::digest(&self.members[META]))),
-            (STATE, hex::encode(state.sha256())),
+            (STATE, state.take_sha256().map_err(|it| it.to_string())?),
         ]);
         for line in String::from_utf8_lossy(sums).lines() {
             let (sum, name) = line.split_once("  ").unwrap_or((line, ""));

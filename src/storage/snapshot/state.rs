@@ -4,9 +4,9 @@ use std::io::Read;
 
 use prost::encoding::encode_varint;
 use prost::length_delimiter_len;
-use sha2::{Digest as _, Sha256};
 
 use super::members::TarReader;
+use crate::files::StreamHasher;
 use crate::storage::error::{Result, StorageError};
 use crate::storage::key::{MAX_KEY_BYTES, MAX_VALUE_BYTES};
 
@@ -44,7 +44,7 @@ fn put_field(tag: u8, content: &[u8], into: &mut Vec<u8>) {
 /// Reads messages, and accepts only well-formed ones in strictly ascending order.
 #[derive(Debug, Default)]
 pub(super) struct StateReader {
-    hasher: Sha256,
+    hasher: StreamHasher,
     /// Offset in `state.bin`, and the start of the current entry.
     offset: u64,
     start: u64,
@@ -72,8 +72,9 @@ impl StateReader {
         self.size
     }
 
-    pub(super) fn sha256(&self) -> [u8; 32] {
-        self.hasher.clone().finalize().into()
+    /// Returns the SHA-256 of all messages in hex, once.
+    pub(super) fn take_sha256(&mut self) -> std::io::Result<String> {
+        std::mem::take(&mut self.hasher).finish()
     }
 
     pub(super) fn entry(&self) -> (&str, &[u8]) {
@@ -160,7 +161,7 @@ impl StateReader {
             let Some(&[byte, ..]) = next else {
                 return Err(self.error("a number is truncated"));
             };
-            self.hasher.update([byte]);
+            self.hasher.update(&[byte]);
             self.offset += 1;
             from.consume(1);
             value |= u64::from(byte & 0x7f) << shift;

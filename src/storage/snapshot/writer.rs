@@ -10,7 +10,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::meta::Meta;
 use super::state::put_entry;
-use crate::files::{HashingWriter, PrivateFile, file_error};
+use crate::files::{HashingWriter, PrivateFile, StreamHasher, file_error};
 use crate::storage::error::{Result, StorageError};
 
 /// Size of the pieces of `state.bin` that the two threads exchange, in bytes.
@@ -82,7 +82,7 @@ fn write_members(out: &mut impl Write, meta: &Meta, pieces: Receiver<Vec<u8>>) -
     text.push(b'\n');
     write_member(out, "meta.json", &text)?;
     write_header(out, "state.bin", meta.size)?;
-    let mut hasher = Sha256::new();
+    let mut hasher = StreamHasher::default();
     let mut size = 0;
     for piece in pieces {
         hasher.update(&piece);
@@ -94,7 +94,7 @@ fn write_members(out: &mut impl Write, meta: &Meta, pieces: Receiver<Vec<u8>>) -
         return Err(io::Error::other(problem));
     }
     write_padding(out, size)?;
-    let [of_meta, of_state] = [Sha256::digest(&text), hasher.finalize()].map(hex::encode);
+    let [of_meta, of_state] = [hex::encode(Sha256::digest(&text)), hasher.finish()?];
     let sums = format!("{of_meta}  meta.json\n{of_state}  state.bin\n");
     write_member(out, "SHA256SUMS", sums.as_bytes())?;
     out.write_all(&[0; 1024])
