@@ -19,7 +19,7 @@ use crate::journal::Armed;
 use crate::model::{ClusterAddress, Finding, Meter, Target};
 use crate::platform::external::StorageTask;
 use crate::platform::local::{
-    Machine, Member, NodeFiles, RaftMember, SCRATCH, Service, version_of,
+    Machine, Member, NodeFiles, RaftMember, SCRATCH, Service, read_version,
 };
 use crate::platform::standbys::ConsistentReads;
 use crate::platform::{Backups, Clients, Jobs, Platform, Result, ScratchServer};
@@ -84,7 +84,7 @@ impl HostPlatform {
                 let (container, program) = (container.clone(), program.clone());
                 blocking(move || copy_program(&container, &program)).await?;
             }
-            let version = version_of(&program).await;
+            let version = read_version(&program, &self.work_dir).await;
             if version.is_err() && matches!(self.installation.runner, Runner::Container(_)) {
                 // The next command copies it again.
                 files::remove_file(&program)?;

@@ -84,7 +84,7 @@ pub(super) fn check(program: &Path) -> Result<()> {
 }
 
 /// Runs the program to get its version, for example `2.6.2`.
-pub(in crate::platform) async fn version_of(program: &Path) -> Result<String> {
+pub(super) async fn version_of(program: &Path) -> Result<String> {
     check(program)?;
     let run = async {
         let mut child = Command::new(program)

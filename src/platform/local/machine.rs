@@ -102,7 +102,7 @@ pub(in crate::platform) trait Service: Send + Sync {
                 let seconds = START_TIMEOUT.as_secs();
                 format!("its API does not answer after {seconds} s")
             } else {
-                tokio::time::sleep(Duration::from_millis(50)).await;
+                tokio::time::sleep(Duration::from_millis(20)).await;
                 continue;
             };
             return Err(Error::DidNotStart {

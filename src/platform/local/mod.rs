@@ -4,6 +4,7 @@ mod binary;
 mod config;
 mod data_dir;
 mod json;
+mod known_version;
 mod layout;
 mod machine;
 mod migrate;
@@ -27,8 +28,8 @@ mod topology;
 mod volume;
 
 pub use binary::find_bao;
-pub(super) use binary::version_of;
 pub(super) use config::RaftMember;
+pub(super) use known_version::read_version;
 pub(super) use layout::{NodeFiles, SCRATCH};
 pub(super) use machine::{Machine, Service};
 pub(super) use migrate::try_migrate;

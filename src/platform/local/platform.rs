@@ -182,7 +182,7 @@ impl LocalPlatform {
 
     /// Returns the version of the server's program.
     pub(super) async fn version(&self) -> Result<&str> {
-        let read = || async { binary::version_of(&self.program()).await };
+        let read = || async { super::read_version(&self.program(), self.directory()).await };
         Ok(self.version.get_or_try_init(read).await?)
     }
 }
