@@ -3,6 +3,7 @@
 //! A check fails if clients or the data are affected now. It warns of what a later fault would cost.
 
 mod members;
+mod scheduled;
 mod snapshots;
 
 use std::sync::Arc;
@@ -22,7 +23,6 @@ use crate::event::{Fanout, Level};
 use crate::model::counted;
 use crate::model::{CheckStatus, Finding, StorageKind, parse_version};
 use crate::platform::SecretName;
-use crate::platform::host::check_timer;
 use crate::platform::kubernetes::KubernetesPlatform;
 
 /// The files of a server hold its data, the log of it and free pages: up to this many times the data.
@@ -30,6 +30,7 @@ const USUAL_GROWTH: u64 = 4;
 
 const MOUNTS: &str = "server-mounts";
 const STORE: &str = "space-store";
+const STORE_ENTRIES: &str = "raft-entries";
 
 /// The purpose of a command, and the command.
 type NextStep = (&'static str, String);
@@ -114,6 +115,7 @@ impl HealthCheck<'_> {
         }
         next.retain(|_| found.list.iter().all(|it| it.status != CheckStatus::Fail));
         next.extend(self.suggest_repair(&members, &found));
+        next.extend(self.suggest_restore(&members));
         Ok(HealthReport {
             findings: found.list,
             is_served,
@@ -142,7 +144,7 @@ impl HealthCheck<'_> {
         self.check_unsealer(status, found).await;
         let (mut voters, mut data) = (None, Source::default());
         let mut seen = ObservedReads::default();
-        if let Some(keys) = self.check_token(&serving[0].0, keys, found).await? {
+        if let Some(keys) = self.check_token(&serving[0].0, keys.clone(), found).await? {
             for (member, _) in &serving {
                 self.check_unseals(member, found).await;
                 let read = self.check_snapshot(member, &keys, &mut seen, found).await;
@@ -169,7 +171,7 @@ impl HealthCheck<'_> {
         match self.kubernetes {
             Some(platform) => found.extend(platform.inspect_health(&land, &schedule).await?),
             None if ctx.platform.stops_sealed_source() => {
-                found.add(check_timer(&ctx.first()?, &schedule));
+                scheduled::check_host_schedule(&ctx.first()?, keys, &schedule, found).await?;
             }
             None => {
                 let hint = self.suggest("backup");

@@ -29,6 +29,7 @@ mod snapshot;
 mod snapshot_contents;
 mod snapshot_file;
 mod snapshot_keys;
+mod snapshot_target;
 mod space;
 mod stopped_server;
 
@@ -50,7 +51,8 @@ pub use released::{
 pub(crate) use repository::{list_key_writers, plan_repository, wanted_update};
 pub(crate) use snapshot_contents::DECRYPTS;
 pub(crate) use snapshot_file::SnapshotFile;
-pub(crate) use snapshot_keys::{KEYS_SNAPSHOT, RETIRED_KEY, SealedSums};
+pub(crate) use snapshot_keys::{KEYS_SNAPSHOT, RETIRED_KEY, SealedSums, open_keyring_of};
+pub(crate) use snapshot_target::find_way_past_data;
 
 use crate::bao::SealStatus;
 use crate::context::internal::{Context, Error, Result};

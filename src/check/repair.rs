@@ -28,7 +28,7 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Opti
     }
     check_members(ctx, &survey, findings);
     check_old_storage(ctx, &survey, findings).await;
-    check_next_version(&survey, findings);
+    check_next_version(ctx, &survey, findings);
     check_situation(ctx, &situation, findings);
     check_given_backup(ctx, &situation, findings);
     let leader = survey
@@ -93,20 +93,28 @@ fn check_members(ctx: &Context, survey: &Survey, findings: &mut Findings) {
 }
 
 /// Warns that a member which starts gets another version than the others have.
-fn check_next_version(survey: &Survey, findings: &mut Findings) {
-    let mut versions = survey.members.iter().filter_map(|it| {
-        let now = &it.status.as_ref()?.version;
-        // A tag may have fewer numbers than a version, or none.
-        let next = parse_version(it.next_version.split('-').next()?);
-        (!parse_version(now).starts_with(&next)).then_some((&it.name, now, &it.next_version))
-    });
-    if let Some((name, now, next)) = versions.next() {
-        let why = format!("{name} runs OpenBao {now}, and a member that starts gets {next}");
-        let hint = format!(
+fn check_next_version(ctx: &Context, survey: &Survey, findings: &mut Findings) {
+    let mut members = survey.members.iter();
+    let Some((member, now)) = members.find_map(|it| Some((it, it.find_outgoing_version()?))) else {
+        return;
+    };
+    let (name, next) = (&member.name, &member.next_version);
+    let why = format!("{name} runs OpenBao {now}, and a member that starts gets {next}");
+    let hint = match &ctx.arguments.history.waiting {
+        Some(run) if run.name == "upgrade" => {
+            format!(
+                "after this repair, `baoctl {}` gives all members one version",
+                run.next
+            )
+        }
+        _ if parse_version(next) < parse_version(now) => {
+            format!("return the release to {now} first")
+        }
+        _ => format!(
             "an upgrade has to follow this repair. To stay on {now}, return to that version first"
-        );
-        findings.warn("server-version", why, hint);
-    }
+        ),
+    };
+    findings.warn("server-version", why, hint);
 }
 
 /// Fails if the old storage may have taken writes since the move, unless the operator gives them up.

@@ -381,9 +381,27 @@ pub(super) async fn check_target(
         let why = existing.join("; ");
         let hint = "baoctl does not restore over existing data. If you do not need it any more, stop the members and move `vault.db`, \
              `raft/`, the data directory and the files of a store away";
-        findings.fail(id, why, hint);
+        if let Some(from) = &ctx.snapshot
+            && let Some((verdict, repair)) =
+                Box::pin(super::find_way_past_data(ctx, &from.path)).await
+        {
+            findings.fail(
+                id,
+                why,
+                format!("{verdict}, and `baoctl {repair}` repairs that. {hint}"),
+            );
+        } else {
+            findings.fail(id, why, hint);
+        }
     } else if read_all {
         findings.pass(id, "no member has any data");
+        if let Some(from) = ctx
+            .snapshot
+            .as_ref()
+            .filter(|_| platform.stops_sealed_source())
+        {
+            super::snapshot_target::check_peers(ctx, &from.path, findings).await?;
+        }
     }
     Ok(())
 }

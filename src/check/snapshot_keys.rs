@@ -123,7 +123,7 @@ fn open_keyring(
 }
 
 /// Opens the keyring of a snapshot, and reads no further than to its entries.
-pub(super) fn open_keyring_of(
+pub(crate) fn open_keyring_of(
     file: &Path,
     keys: &Keys,
 ) -> Result<std::result::Result<Barrier, BarrierError>> {

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::internal::Result;
 use crate::files::{EARLIER_RUNS, read_if_exists, write_private};
+use crate::platform::{Platform, Repairs};
 use crate::storage::raft_store::CLUSTER;
 use crate::storage::{SnapshotReader, StoreLabel};
 
@@ -58,6 +59,18 @@ impl KnownBackup {
         let all = Self::read(snapshot).into_iter().chain(read_record(run_dir));
         let text = serde_json::json!(all.take(RECORDED).collect::<Vec<_>>()).to_string();
         Ok(write_private(&run_dir.join(RECORD), text.as_bytes())?)
+    }
+
+    /// Returns the newest file of `backup` or of its schedule that this machine still has.
+    pub(crate) fn find_newest(platform: &dyn Platform) -> Option<PathBuf> {
+        let recorded = read_record(platform.run_dir())
+            .into_iter()
+            .map(|it| it.path);
+        let scheduled = platform
+            .repairs()
+            .and_then(Repairs::locate_scheduled_snapshot);
+        let add_time = |it: PathBuf| Some((it.metadata().ok()?.modified().ok()?, it));
+        Some(recorded.chain(scheduled).filter_map(add_time).max()?.1)
     }
 
     /// Lists the recorded snapshots of a target, and those with these names that its runs have saved.

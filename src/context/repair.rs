@@ -180,7 +180,7 @@ impl Diagnosis {
             bail!(
                 Remedy::Restore,
                 "no member has a store that can be read. If others run on other machines, name all with --host. \
-                 Otherwise restore a snapshot: `baoctl docs restore`"
+                 Otherwise add --from-backup FILE, or restore a snapshot: `baoctl docs restore`"
             );
         };
         self.check_one_cluster()?;

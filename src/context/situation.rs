@@ -14,6 +14,7 @@ use self::kept_cluster::{KeptCluster, has_data};
 use super::internal::{Error, Result};
 use super::survey::{MemberSurvey, ProcessState, Survey};
 use super::{Remedy, format_gone};
+use crate::model::quote;
 
 /// Reasons for which a repair does not start a member.
 pub(crate) const NAMED_GONE: &str = "--gone names it";
@@ -33,6 +34,8 @@ pub(crate) struct Situation {
     pub(crate) faults: Vec<Fault>,
     /// The members of that cluster, if nothing says that it is the right one of several.
     doubtful: Vec<String>,
+    /// The `restore` of a cluster in which no member has any data.
+    restore: Option<String>,
 }
 
 /// Judges a survey. `gone` are the members whose data the operator has given up.
@@ -59,7 +62,9 @@ pub(crate) fn diagnose(survey: &Survey, gone: &[String]) -> Situation {
     }
     faults.extend(cluster.list_closed_ports(&faults));
     let has_strays = survey.members.iter().any(|it| cluster.is_stray(it));
-    let is_certain = cluster.id.is_some() && cluster.id == survey.cluster_of_runs.as_ref();
+    let is_certain = cluster.id.is_some()
+        && cluster.id == survey.cluster_of_runs.as_ref()
+        && cluster.split.is_none();
     let own = survey
         .members
         .iter()
@@ -70,6 +75,9 @@ pub(crate) fn diagnose(survey: &Survey, gone: &[String]) -> Situation {
         leader: leader.map(|it| it.member.clone()),
         cluster_id: cluster.id.cloned(),
         doubtful: doubtful.map(|it| it.name.clone()).collect(),
+        restore: survey
+            .format_restore()
+            .filter(|_| !survey.is_partial && !is_served),
         faults,
         verdict: String::new(),
     };
@@ -78,6 +86,20 @@ pub(crate) fn diagnose(survey: &Survey, gone: &[String]) -> Situation {
 }
 
 impl Survey {
+    /// Returns the `restore` without its target, if all members that were seen are empty.
+    pub(crate) fn format_restore(&self) -> Option<String> {
+        let is_empty = self.set_back.is_none() && self.members.iter().all(MemberSurvey::is_empty);
+        let file = self
+            .newest_backup
+            .as_ref()
+            .map(|it| quote(&it.to_string_lossy()));
+        let restore = format!("restore {}", file.as_deref().unwrap_or("FILE"));
+        is_empty.then(|| match self.members.len() {
+            voters if voters != 3 && !self.is_on_hosts => format!("{restore} --voters {voters}"),
+            _ => restore,
+        })
+    }
+
     /// Returns the members without a store, and why, if the stores of the others show that no election can be won.
     pub(crate) fn list_lost_majority(&self, gone: &[String]) -> Option<BTreeMap<String, String>> {
         let (mut lost, mut lost_ids, mut stores) = (BTreeMap::new(), gone.to_vec(), Vec::new());
@@ -127,6 +149,16 @@ impl Situation {
             .list_faults(Cure::GiveUp)
             .filter(|it| !gone.contains(&it.name));
         faults.map(|it| it.name.as_str()).collect()
+    }
+
+    /// True if only a snapshot can have the data.
+    pub(crate) const fn has_lost_all_data(&self) -> bool {
+        self.restore.is_some()
+    }
+
+    /// Returns the command that leads out of this situation, without its target.
+    pub(crate) fn format_remedy(&self) -> String {
+        self.restore.clone().unwrap_or_else(|| self.format_repair())
     }
 
     /// Returns the `repair` that takes this situation, without its target.

@@ -4,13 +4,14 @@ mod observe;
 mod set_back;
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::observe::FOLLOW_LIMIT;
 pub(crate) use self::set_back::is_set_back;
 use crate::bao::{RaftServer, SealStatus, VoterState};
-use crate::model::{StorageKind, strip_scheme};
+use crate::model::{StorageKind, parse_version, strip_scheme};
 use crate::platform::ReturnToRaft;
 use crate::storage::StoreLabel;
 
@@ -24,11 +25,15 @@ pub(crate) struct Survey {
     pub(crate) cluster_of_runs: Option<String>,
     /// True if more members may run on other machines.
     pub(crate) is_partial: bool,
+    /// True if each member is the server of a machine of its own.
+    pub(crate) is_on_hosts: bool,
     pub(crate) members: Vec<MemberSurvey>,
     /// The id of the cluster whose leader on another machine the operator has named.
     pub(crate) named_cluster: Option<String>,
     /// What a leader says of its peers. It needs a token.
     pub(crate) view: Option<LeaderView>,
+    /// The newest snapshot of `backup` or of its schedule that this machine has.
+    pub(crate) newest_backup: Option<PathBuf>,
 }
 
 /// The peers as their leader sees them.
@@ -68,6 +73,7 @@ pub(crate) struct MemberSurvey {
     pub(crate) is_false_leader: bool,
     /// True if it has reached the leader's Raft index in time.
     pub(crate) follows: Option<bool>,
+    pub(crate) has_raft_files: Option<bool>,
     pub(crate) store: Option<StoreLabel>,
     /// True if its store does not open, by its file or by its server's log.
     pub(crate) has_damaged_store: bool,
@@ -113,9 +119,14 @@ impl Survey {
     pub(crate) fn join(all: impl IntoIterator<Item = Self>, is_partial: bool) -> Self {
         let mut joined = Self {
             is_partial,
+            is_on_hosts: true,
             ..Self::default()
         };
         for own in all {
+            // A restore reads the file on the first machine.
+            if joined.members.is_empty() {
+                joined.newest_backup = own.newest_backup;
+            }
             joined.set_back = joined.set_back.or(own.set_back);
             joined.cluster_of_runs = joined.cluster_of_runs.or(own.cluster_of_runs);
             joined.members.extend(own.members);
@@ -141,6 +152,29 @@ impl MemberSurvey {
     pub(crate) fn find_old_storage(&self) -> Option<&str> {
         let storage = self.status.as_ref().map(|it| &*it.storage_type);
         storage.filter(|it| *it != StorageKind::Raft.name())
+    }
+
+    /// Returns the version that it runs, if a restart would start another.
+    pub(crate) fn find_outgoing_version(&self) -> Option<&str> {
+        let now = &self.status.as_ref()?.version;
+        // A tag may have fewer numbers than a version, or none.
+        let next = parse_version(self.next_version.split('-').next()?);
+        (!parse_version(now).starts_with(&next)).then_some(now)
+    }
+
+    /// True if it is known to have no data on Raft, not even a damaged store.
+    pub(crate) fn is_empty(&self) -> bool {
+        match self.process {
+            ProcessState::Empty => self.find_old_storage().is_none(),
+            ProcessState::Down => self.has_raft_files == Some(false),
+            _ => false,
+        }
+    }
+
+    /// Returns the Raft index of its server, or else that of its store.
+    pub(crate) fn find_index(&self) -> Option<u64> {
+        let stored = self.store.as_ref().map(|it| it.index);
+        self.index.or(stored).filter(|it| *it > 0)
     }
 
     /// Returns the id of its cluster on Raft, if it is unsealed.

@@ -93,6 +93,10 @@ pub trait Repairs: Send + Sync {
     async fn measure_raft_files(&self, member: &str) -> Result<u64> {
         Ok(self.locate_raft_files(member).map_or(0, |it| it.measure()))
     }
+    /// Returns the newest snapshot of a schedule that saves to this machine.
+    fn locate_scheduled_snapshot(&self) -> Option<PathBuf> {
+        None
+    }
     /// Lists the newest snapshot of each schedule. One that is elsewhere is copied, unless it is older than `age`.
     async fn fetch_scheduled_snapshots(
         &self,
@@ -100,7 +104,7 @@ pub trait Repairs: Send + Sync {
         _: &dyn Meter,
         _: &Armed,
     ) -> Result<Vec<PathBuf>> {
-        Ok(Vec::new())
+        Ok(Vec::from_iter(self.locate_scheduled_snapshot()))
     }
     /// Says how a release that was set back to its old storage returns to Raft.
     async fn plan_return_to_raft(&self) -> Result<ReturnToRaft>;

@@ -169,6 +169,14 @@ async fn check_not_migrated(
              last run still exists: {}",
             data.join("; ")
         );
+        let ctx = target.survey(chain, &RunOptions::default());
+        if let Some((verdict, repair)) =
+            Box::pin(check::find_way_past_data(&ctx, &snapshot.path)).await
+        {
+            let why = format!("{why}. But {verdict}");
+            return Err(target.error(Exit::Preflight, why, &[&repair, "check"]));
+        }
+        let why = why + ". To get single secrets back from the file: `baoctl docs read-a-snapshot`";
         return Err(target.error(Exit::Preflight, why, &["status"]));
     }
     let release = target.platform.release().await;

@@ -111,7 +111,10 @@ fn next_commands(
             let words = continue_command(&format!("rollback {run}"), &inputs);
             vec![session.target.flags.command(&words)]
         }
-        (_, Remedy::Restore) => vec!["baoctl docs restore".to_owned(), start()],
+        (_, Remedy::Restore) => vec![
+            format!("{} --from-backup FILE    # your newest snapshot", start()),
+            "baoctl docs restore".to_owned(),
+        ],
         (Error::Action { kind, .. }, _) if Property::Diagnosis.is_of(kind) => vec![start()],
         _ if !failed_checks(error).is_empty() => cure_commands(session, state, &error.remedy()),
         (_, Remedy::OtherKeys) => vec![other_keys],

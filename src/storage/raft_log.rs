@@ -40,6 +40,12 @@ pub(super) fn read_log(path: &Path, from: u64) -> Result<Vec<LogEntry>> {
     Ok(entries)
 }
 
+/// True if the file is a log with at least one entry.
+pub(crate) fn has_log_entries(path: &Path) -> bool {
+    let found = Store::open(path).and_then(|it| Ok(it.bucket(LOGS)?.next()?.is_some()));
+    found.unwrap_or(false)
+}
+
 fn decode_entry(mut bytes: &[u8]) -> Option<LogEntry> {
     let ValueRef::Map(fields) = read_value_ref(&mut bytes).ok()? else {
         return None;

@@ -160,6 +160,9 @@ pub(crate) struct StoreLabel {
     pub(crate) addresses: BTreeMap<String, String>,
     /// The newest version of OpenBao that has led on this data.
     pub(crate) version: String,
+    /// The term and the index of the last entry that it has applied.
+    pub(crate) term: u64,
+    pub(crate) index: u64,
 }
 
 impl StoreLabel {
@@ -177,11 +180,13 @@ impl StoreLabel {
                 version = name.into_owned();
             }
         }
-        let peers = read_position(&store)?.1.into_iter();
+        let (IndexValue { term, index }, peers) = read_position(&store)?;
         Ok(Some(Self {
             identity: Self::identify(&cluster),
-            addresses: peers.map(|it| (it.id, it.address)).collect(),
+            addresses: peers.into_iter().map(|it| (it.id, it.address)).collect(),
             version,
+            term,
+            index,
         }))
     }
 

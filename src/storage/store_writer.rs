@@ -10,12 +10,14 @@ use std::path::Path;
 
 use prost::Message;
 
+use super::barrier::Barrier;
 use super::barrier::offline::EntryEdits;
 use super::bolt::{BRANCH, BUCKET, HEADER, LEAF, MAGIC, Store, VERSION, checksum};
 use super::error::{Result, StorageError};
 use super::raft_store::{
-    CONFIG, ConfigurationValue, DATA, IndexValue, LAST_INDEX, MEMBERS, Server,
+    CONFIG, ConfigurationValue, DATA, EditedEntries, IndexValue, LAST_INDEX, MEMBERS, Server,
 };
+use super::raft_tls::make_keyring;
 use super::snapshot::{RAFT_TLS, SnapshotReader};
 use crate::files::{PrivateFile, file_error};
 use crate::model::strip_scheme;
@@ -58,28 +60,32 @@ pub(crate) fn write_edited_store(
 
 /// Writes the store that a lost cluster continues from, and compares it with the snapshot.
 ///
-/// It has no Raft TLS keyring, so its server makes a new one. That keeps out members of the lost
-/// cluster, which could elect a leader and overwrite it. The `damaged` entries are left out too.
+/// It gets a new Raft TLS keyring: by `barrier`, or else from its server. That keeps out members of the
+/// lost cluster, which could elect a leader and overwrite it. The `damaged` entries are left out.
 pub(crate) fn write_recovered_store(
     snapshot: &Path,
     damaged: &[String],
-    voter: StoreVoter,
-    index: u64,
+    barrier: Option<&Barrier>,
+    (voter, index): (StoreVoter, u64),
     out: &Path,
 ) -> Result<()> {
-    let left_out = damaged.iter().cloned().chain([RAFT_TLS.to_owned()]);
-    let edits: EntryEdits = left_out.map(|key| (key, None)).collect();
+    let mut edits: EntryEdits = damaged.iter().map(|key| (key.clone(), None)).collect();
+    let keyring = barrier.and_then(|it| it.encrypt_entry(RAFT_TLS, make_keyring()?).ok());
+    edits.insert(RAFT_TLS.to_owned(), keyring.clone());
     write_store_at(snapshot, &edits, (&[voter], index), out)?;
     let store = Store::open(out)?;
-    let (mut written, mut is_same) = (store.bucket(DATA)?, true);
+    let mut is_same = store.get(DATA, RAFT_TLS.as_bytes())? == keyring;
+    let without_keyring = EntryEdits::from([(RAFT_TLS.to_owned(), None)]);
+    let mut written = EditedEntries::new(&store, &without_keyring, "")?;
     SnapshotReader::open(snapshot)?.for_each(|key, value| {
         if !edits.contains_key(key) {
-            let found = written.next()?;
-            is_same &= found.is_some_and(|it| it.key == key.as_bytes() && it.value == value);
+            let mut is_equal = false;
+            written.pass_next(&mut |name, found| is_equal = (name, found) == (key, value))?;
+            is_same &= is_equal;
         }
         Ok(())
     })?;
-    let is_whole = is_same && written.next()?.is_none();
+    let is_whole = is_same && !written.pass_next(&mut |_, _| {})?;
     is_whole
         .then_some(())
         .ok_or_else(|| store.damaged("an entry"))

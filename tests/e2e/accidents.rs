@@ -107,7 +107,7 @@ fn find_repair(output: &CommandOutput) -> Option<Vec<String>> {
     Some(words.take_while(|it| !is_of_target(it)).collect())
 }
 
-fn lead_out(release: &Release, mut paused: Vec<String>) {
+pub fn lead_out(release: &Release, mut paused: Vec<String>) {
     let mut typed = 0;
     loop {
         let mut output = check(release, &paused);

@@ -84,6 +84,7 @@ pub const SHARED: &[Case] = cases![
     platform::full_platform_behaviour,
     repair::damaged_store_and_two_lost_disks_are_repaired,
     repair::full_old_values_are_named_and_repaired_also_after_a_restart,
+    repair::full_second_cluster_of_a_job_is_given_up_for_the_last_real_store,
     repair::full_run_continues_after_the_repair_of_its_first_volume,
     repair::full_repair_of_members_that_start_in_order_survives_kills_and_a_rollback,
     rescue::full_data_that_needs_2_6_is_rescued_with_that_version,

@@ -26,15 +26,20 @@ pub fn damage_store(release: &Release, member: &str) {
 }
 
 /// Deletes the volumes of all members but the leader, which has applied each acknowledged write.
-///
-/// An empty pod that finds the leader still active joins by itself, and the quorum returns. So a
-/// finalizer holds the old PVCs, and with them the new pods, until the leader has stepped down.
 fn lose_followers(release: &Release) {
     let leads = |it: &String| release.health_status(it) == Some(200);
     let (leader, lost): (Vec<_>, Vec<_>) = release.members().into_iter().partition(leads);
     assert_eq!(lost.len(), 2);
+    lose_volumes(release, &lost, &leader[0]);
+}
+
+/// Deletes the volumes of two members.
+///
+/// An empty pod that finds the leader still active joins by itself, and the quorum returns. So a
+/// finalizer holds the old PVCs, and with them the new pods, until the leader has stepped down.
+fn lose_volumes(release: &Release, lost: &[String], survivor: &str) {
     let change_pvcs = |words: &[&str]| {
-        for member in &lost {
+        for member in lost {
             release.kubectl(&[words, &[&format!("pvc/data-{member}")]].concat());
         }
     };
@@ -42,7 +47,7 @@ fn lose_followers(release: &Release) {
     change_pvcs(&["delete", "--wait=false"]);
     release.kubectl(&["delete", "pod", &lost[0], &lost[1]]);
     wait_for("step-down of the leader", || {
-        matches!(release.health_status(&leader[0]), Some(429 | 473 | 503))
+        matches!(release.health_status(survivor), Some(429 | 473 | 503))
     });
     change_pvcs(&["patch", "-p", RELEASE]);
     cluster().renew_volumes();
@@ -154,6 +159,52 @@ pub fn full_old_values_are_named_and_repaired_also_after_a_restart() -> Figures 
     Figures::default()
 }
 
+/// Two volumes are lost. Then a Job initialises the first member, and overwrites the unseal Secret.
+pub fn full_second_cluster_of_a_job_is_given_up_for_the_last_real_store() -> Figures {
+    let release = Release::install("repair-second-cluster", PLAIN);
+    run(&release, &["migrate-raft", "--runbook=migrate-raft-direct"]);
+    let (members, secret) = (release.members(), "secret/openbao-unseal");
+    let old: Value = release
+        .kubectl(&["get", secret, "-o=jsonpath={.data}"])
+        .parse()
+        .unwrap();
+    let patch = |body: Value| release.kubectl(&["patch", secret, "-p", &body.to_string()]);
+    lose_volumes(&release, &members[..2], &members[2]);
+    wait_for("an empty server", || {
+        release.health_status(&members[0]) == Some(501)
+    });
+    let api = release.api(&members[0]);
+    let made = api.put(
+        "sys/init",
+        &json!({"secret_shares": 1, "secret_threshold": 1}),
+    );
+    patch(
+        json!({"stringData": {"unseal-key": made["keys_base64"][0], "root-token": made["root_token"]}}),
+    );
+    wait_for("a second cluster", || {
+        let share = json!({"key": made["keys"][0]});
+        runtime().block_on(api.send(Method::PUT, "sys/unseal", Some(&share)));
+        release.health_status(&members[0]) == Some(200)
+    });
+
+    let said = release.run(&["check"]).expect(5).text;
+    for words in [
+        "clients are not served",
+        "another cluster than openbao-2, which has that of the earlier runs",
+        "`baoctl repair --gone openbao-0",
+    ] {
+        assert!(said.contains(words), "{said}");
+    }
+    let gone = release.with_consent(&["repair", "--gone=openbao-0,openbao-1"]);
+    let said = release.run(&gone).expect(5).text;
+    assert!(said.contains("the shares do not open its data"), "{said}");
+    patch(json!({"data": old}));
+    crate::accidents::lead_out(&release, Vec::new());
+    await_serving(&release);
+    release.verify();
+    Figures::default()
+}
+
 /// The first member loses its volume in the middle of a run, and a Job would initialise it.
 pub fn full_run_continues_after_the_repair_of_its_first_volume() -> Figures {
     let overlays = &["ha-raft"];
@@ -188,9 +239,7 @@ pub fn full_run_continues_after_the_repair_of_its_first_volume() -> Figures {
         ],
     );
     let first = release.member(0);
-    release.kubectl(&["delete", "--wait=false", &format!("pvc/data-{first}")]);
-    release.kubectl(&["delete", "pod", &first]);
-    cluster().renew_volumes();
+    lose_disk(&release, &first);
     wait_for("the first member", || {
         is_running(&release.namespace, &first)
     });

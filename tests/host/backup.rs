@@ -19,6 +19,7 @@ pub fn schedule(host: &Container) {
     baoctl(host, "backup --schedule", 3, &["--yes"]);
     let command = format!("backup {DIRECTORY} --yes --keep 1 --schedule");
     baoctl(host, &format!("{command} '0 3 * * *'"), 1, &["calendar"]);
+    baoctl(host, &format!("{command} 2001-01-01"), 1, &["never run"]);
     baoctl(host, &format!("{command} --dry-run"), 0, &["names no host"]);
     host.shell(&format!("test ! -e {DIRECTORY} && test ! -e {SECRET_ID}"));
     baoctl(host, &command, 0, &["today's shares open"]);
@@ -33,7 +34,23 @@ pub fn schedule(host: &Container) {
          token=$(bao write -field=token auth/baoctl-backup/login role_id=baoctl-backup secret_id=@{SECRET_ID})
          BAO_TOKEN=$token bao read secret/data/app-1 2>&1 | grep -q 'permission denied'"
     ));
-    baoctl(host, "check", 0, &["timer last succeeded"]);
+    baoctl(
+        host,
+        "check",
+        0,
+        &["timer last succeeded", "opens with these shares"],
+    );
+    host.shell(&format!("mv {DIRECTORY} /srv/away"));
+    baoctl(host, "check", 0, &["its directory has no snapshot now"]);
+    host.shell(&format!(
+        "mv /srv/away {DIRECTORY}; truncate -s -9 {DIRECTORY}/scheduled-*"
+    ));
+    baoctl(
+        host,
+        "check",
+        0,
+        &[".snap is damaged", "systemctl start baoctl-backup-openbao"],
+    );
 }
 
 /// Lets the timer elapse, and expects a new snapshot in place of the last one.

@@ -324,7 +324,10 @@ fn full_machines_get_backups_and_new_keys_and_do_without_one_that_is_off() {
     let said = assert_ends(
         &all.command(&["check"]),
         5,
-        &[&format!("`baoctl repair {hosts}")],
+        &[
+            &format!("`baoctl repair {hosts}"),
+            "needs other shares than these",
+        ],
     );
     let unseal = said
         .split('`')

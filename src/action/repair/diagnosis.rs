@@ -168,7 +168,7 @@ async fn add_faults(
             }
             Problem::Lags if !is_known => check_is_reached(ctx, fault, armed).await?,
             Problem::FalseLeader => ensure!(is_known, "{fault}, also after a restart"),
-            Problem::OtherCluster { .. } | Problem::NoPeer => found.given_up.push(name.clone()),
+            problem if problem.cure() == Cure::GiveUp => found.given_up.push(name.clone()),
             Problem::WrongAddress { .. } | Problem::DamagedStore => {}
             _ => continue,
         }

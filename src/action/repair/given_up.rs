@@ -4,10 +4,22 @@ use std::path::PathBuf;
 
 use super::stores::{copy_file, fetch_files, save_store};
 use crate::action::prelude::*;
+use crate::storage::has_log_entries;
 
 fn name_file(ctx: &Context, what: &str) -> PathBuf {
     let name = format!("given-up-{}-{what}.snap", ctx.run);
     ctx.platform.run_dir().join(name)
+}
+
+/// Copies the log of a member whose store is lost, unless it has no entry.
+async fn keep_log(ctx: &Context, member: &str) -> Result<Option<PathBuf>> {
+    let files = fetch_files(ctx, member, &ctx.file(CLUSTER_SNAPSHOT)).await?;
+    let Some(files) = files.filter(|it| has_log_entries(&it.log)) else {
+        return Ok(None);
+    };
+    let copy = name_file(ctx, member).with_extension("raft-log");
+    copy_file(&files.log, &copy)?;
+    Ok(Some(copy))
 }
 
 /// Copies the logs of the members whose store is lost. One of them has writes that fit no store.
@@ -18,12 +30,7 @@ async fn keep_logs(ctx: &Context, found: &Diagnosis) -> Result<Vec<PathBuf>> {
         if found.stores.iter().any(is_own) || found.given_up.contains(name) {
             continue;
         }
-        let copy = name_file(ctx, member).with_extension("raft-log");
-        let files = fetch_files(ctx, member, &ctx.file(CLUSTER_SNAPSHOT)).await?;
-        if let Some(files) = files.filter(|it| it.log.is_file()) {
-            copy_file(&files.log, &copy)?;
-            kept.push(copy);
-        }
+        kept.extend(keep_log(ctx, member).await?);
     }
     Ok(kept)
 }
@@ -47,7 +54,10 @@ pub(super) async fn keep_given_up(
         } else {
             match save_store(ctx, member, &file).await {
                 Ok(true) => {}
-                Ok(false) => continue,
+                Ok(false) => {
+                    files.extend(keep_log(ctx, member).await?);
+                    continue;
+                }
                 // That may be why the operator has given it up.
                 Err(error) if !error.is_transient() => {
                     ctx.note(

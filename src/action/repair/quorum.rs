@@ -10,6 +10,7 @@ use crate::action::prelude::*;
 use crate::action::support::cluster::rollback_label;
 use crate::action::support::opening::read_file;
 use crate::action::support::run_files::{BACKUP_SNAPSHOT, WRITTEN_STORE};
+use crate::check::open_keyring_of;
 use crate::files::remove_file;
 use crate::storage::write_recovered_store;
 
@@ -107,8 +108,14 @@ pub(super) async fn place_store(ctx: &Context, armed: &Armed) -> Result<Outcome>
     let (exists, path) = (snapshot.is_file(), snapshot.display());
     ensure!(exists, Remedy::RepairAgain, "this machine lacks {path}");
     let (voter, out) = (platform.identify_voter(&first).await?, store.clone());
-    blocking(move || write_recovered_store(&snapshot, &chosen.details.damaged, voter, index, &out))
-        .await?;
+    let (keys, damaged) = (Keys::of_source(ctx).await?, chosen.details.damaged);
+    blocking(move || -> Result<()> {
+        // With auto-unseal, only a server opens it.
+        let barrier = open_keyring_of(&snapshot, &keys)?.ok();
+        write_recovered_store(&snapshot, &damaged, barrier.as_ref(), (voter, index), &out)?;
+        Ok(())
+    })
+    .await?;
     let (members, label) = (platform.members(), broken_label(ctx));
     platform
         .stop_and_move_raft_aside(&members, &label, armed)

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use itertools::Itertools;
 
-use super::{HealthCheck, NextStep};
+use super::{HealthCheck, NextStep, STORE_ENTRIES};
 use crate::bao::{SealStatus, VoterState};
 use crate::check::Findings;
 use crate::check::reachable::NO_LEADER;
@@ -99,8 +99,7 @@ impl HealthCheck<'_> {
         members: &Members,
         found: &mut Findings,
     ) -> Result<()> {
-        let (platform, serving) = (self.ctx.platform.as_ref(), members.list_serving());
-        for (member, status) in &serving {
+        for (member, status) in &members.list_serving() {
             let leads = members.situation.leader.as_ref() == Some(member);
             let role = if leads { "leads" } else { "follows" };
             found.pass(
@@ -137,17 +136,19 @@ impl HealthCheck<'_> {
                 format!("`{}`", self.format_repair(&members.situation)),
             );
         }
-        let wanted = platform.release().await?.version;
-        // A tag may have fewer numbers than a version, or none.
-        let numbers = parse_version(wanted.split('-').next().unwrap_or_default());
-        let mut versions = serving.iter().map(|it| (&it.0, &it.1.version));
-        if let Some((member, now)) = versions.find(|it| !parse_version(it.1).starts_with(&numbers))
-        {
+        let mut running = members
+            .survey
+            .members
+            .iter()
+            .filter(|it| members.serves(it));
+        if let Some((it, now)) = running.find_map(|it| Some((it, it.find_outgoing_version()?))) {
+            let (member, wanted) = (&it.member, &it.next_version);
+            let numbers = parse_version(wanted.split('-').next().unwrap_or_default());
             let why = format!("{member} runs OpenBao {now}, and a restart would start {wanted}");
             let hint = if parse_version(now) >= numbers {
                 format!("do not restart it: return the release to {now} first")
             } else if numbers.len() == 3 {
-                self.suggest(&format!("upgrade --to {}", quote(&wanted)))
+                self.suggest(&format!("upgrade --to {}", quote(wanted)))
             } else {
                 self.suggest("upgrade --to VERSION")
             };
@@ -156,12 +157,17 @@ impl HealthCheck<'_> {
         Ok(())
     }
 
+    /// Returns the command that leads out of the situation.
     fn format_repair(&self, situation: &Situation) -> String {
+        self.add_target(situation.format_remedy())
+    }
+
+    fn add_target(&self, words: String) -> String {
         // A host has no Secret with the keys.
         let lacks_keys =
             self.ctx.platform.stops_sealed_source() && Keys::find_given(self.ctx).is_empty();
         let keys = if lacks_keys { " --keys-file FILE" } else { "" };
-        (self.command)(&(situation.format_repair() + keys))
+        (self.command)(&(words + keys))
     }
 
     /// Returns the repair, if a member or a peer is broken.
@@ -171,15 +177,22 @@ impl HealthCheck<'_> {
             .faults
             .iter()
             .any(|it| it.problem.cure() != Cure::None);
-        let lacks_voter = found
-            .list
-            .iter()
-            .any(|it| it.id == "raft-voters" && it.status == CheckStatus::Fail);
+        let has_broken_voter = found.list.iter().any(|it| {
+            ["raft-voters", STORE_ENTRIES].contains(&&*it.id) && it.status == CheckStatus::Fail
+        });
         let why = match situation.list_faults(Cure::ByHand).next() {
             Some(_) => "once you have done what the hints say",
+            None if situation.has_lost_all_data() => "as no member has any data",
             None => "to repair it",
         };
-        (has_fault || lacks_voter).then(|| (why, self.format_repair(situation)))
+        (has_fault || has_broken_voter).then(|| (why, self.format_repair(situation)))
+    }
+
+    /// Returns the restore of an empty server that may be one of several.
+    pub(super) fn suggest_restore(&self, members: &Members) -> Option<NextStep> {
+        let survey = &members.survey;
+        let restore = survey.format_restore().filter(|_| survey.is_partial)?;
+        Some(("if no other machine has the data", self.add_target(restore)))
     }
 
     /// Warns of a member that would stay active when Raft elects another.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::HealthCheck;
+use super::{HealthCheck, STORE_ENTRIES};
 use crate::bao::{self, SealStatus, read_shares};
 use crate::check::keys::{OTHER_TOKEN, TOKEN};
 use crate::check::reads::ObservedReads;
@@ -121,7 +121,19 @@ impl HealthCheck<'_> {
             let why = format!("the shares in the unseal Secret would not unseal {member}");
             found.fail("keys-unseal-secret", why, "write today's shares into it");
         }
-        Ok(Some(file.statistics.summarize()))
+        let data = file.statistics.summarize();
+        if file.open(keys).is_ok() {
+            let keys = keys.clone();
+            match blocking(move || file.find_flaw(&keys)).await? {
+                Some(flaw) => found.fail(
+                    STORE_ENTRIES,
+                    format!("{member} serves, but {flaw}"),
+                    self.suggest("repair"),
+                ),
+                None => found.pass(STORE_ENTRIES, format!("no entry of {member} is damaged")),
+            }
+        }
+        Ok(Some(data))
     }
 }
 

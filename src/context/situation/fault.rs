@@ -44,6 +44,10 @@ pub(crate) enum Problem {
         keeper: Option<String>,
         is_of_runs: bool,
     },
+    /// Its cluster has continued on other disks, and one of the two sides has a far higher Raft index.
+    OtherHistory {
+        is_behind: bool,
+    },
     NoPeer,
     OtherId {
         stored: String,
@@ -118,7 +122,7 @@ impl Problem {
             Self::SetBack(ReturnToRaft { call: Some(_), .. }) => Cure::SetRelease,
             Self::DamagedStore | Self::OtherId { .. } | Self::WrongAddress { .. } => Cure::Rejoin,
             Self::NoLeader => Cure::Recover,
-            Self::OtherCluster { .. } | Self::NoPeer => Cure::GiveUp,
+            Self::OtherCluster { .. } | Self::OtherHistory { .. } | Self::NoPeer => Cure::GiveUp,
             Self::SetBack(_)
             | Self::FullVolume(_)
             | Self::ClosedPort { .. }
@@ -137,7 +141,9 @@ impl Problem {
             | Self::Sealed
             | Self::OldStorage(_)
             | Self::NoLeader => "server-reachable",
-            Self::FalseLeader | Self::OtherCluster { .. } => "raft-leader",
+            Self::FalseLeader | Self::OtherCluster { .. } | Self::OtherHistory { .. } => {
+                "raft-leader"
+            }
             Self::Lags => "raft-lag",
             Self::NoPeer | Self::OtherId { .. } | Self::WrongAddress { .. } => "raft-voters",
             Self::FullVolume(_) => "space-volumes",
@@ -194,6 +200,11 @@ impl fmt::Display for Problem {
                 };
                 write!(out, "has the data of another cluster than {keeper}{runs}")
             }
+            Self::OtherHistory { is_behind: true } => write!(
+                out,
+                "lacks the writes of another member, as a disk from before a repair does"
+            ),
+            Self::OtherHistory { .. } => write!(out, "has writes that the leader lacks"),
             Self::NoPeer => write!(out, "has data, and is no peer of the leader"),
             Self::OtherId { stored, configured } => write!(
                 out,

@@ -1,6 +1,7 @@
 //! Chooses the cluster whose data stays, and finds what is wrong with each member of it.
 
 use super::{Fault, Problem};
+use crate::context::INDEX_GAP;
 use crate::context::survey::{ConnectionResult, LeaderView, MemberSurvey, ProcessState, Survey};
 use crate::model::strip_scheme;
 
@@ -29,6 +30,14 @@ pub(super) struct KeptCluster<'a> {
     pub(super) id: Option<&'a String>,
     /// A member that has its data.
     reference: Option<&'a MemberSurvey>,
+    pub(super) split: Option<Split>,
+}
+
+/// Two histories of one cluster: disks from before a repair or a restore have returned.
+pub(super) struct Split {
+    /// A Raft index between them.
+    index: u64,
+    keeps_higher: bool,
 }
 
 impl<'a> KeptCluster<'a> {
@@ -74,15 +83,50 @@ impl<'a> KeptCluster<'a> {
         let own = reference.and_then(|it| it.cluster_id().or(meant.filter(|_| may_be_meant(it))));
         let id = survey.named_cluster.as_ref().or(own);
         let reference = reference.filter(|it| it.cluster_id().is_none_or(|own| Some(own) == id));
-        Self {
+        let mut kept = Self {
             survey,
             gone,
             id,
             reference,
-        }
+            split: None,
+        };
+        kept.split = kept.find_split();
+        kept
     }
 
+    /// A follower may be far behind, but never far ahead of its leader.
+    fn find_split(&self) -> Option<Split> {
+        let own = self
+            .survey
+            .members
+            .iter()
+            .filter(|it| !self.has_other_cluster(it));
+        let own = Vec::from_iter(own.filter_map(|it| Some((it, it.find_index()?))));
+        let index = own
+            .iter()
+            .map(|it| it.1)
+            .max()?
+            .checked_sub(INDEX_GAP / 2)?;
+        let is_split = own
+            .iter()
+            .any(|(it, at)| *at < index && it.process == ProcessState::Active);
+        let keeps_higher = own
+            .iter()
+            .any(|(it, at)| *at >= index && !self.gone.contains(&it.name));
+        is_split.then_some(Split {
+            index,
+            keeps_higher,
+        })
+    }
+
+    /// True if it has data that does not stay.
     pub(super) fn is_stray(&self, member: &MemberSurvey) -> bool {
+        let split = self.split.as_ref().zip(member.find_index());
+        self.has_other_cluster(member)
+            || split.is_some_and(|(it, own)| (own >= it.index) != it.keeps_higher)
+    }
+
+    fn has_other_cluster(&self, member: &MemberSurvey) -> bool {
         if let Some((own, kept)) = member.cluster_id().zip(self.id) {
             return own != kept;
         }
@@ -146,10 +190,14 @@ impl<'a> KeptCluster<'a> {
             return wrong_address;
         } else if let Some(storage) = member.find_old_storage() {
             return Some(Problem::OldStorage(storage.to_owned()));
-        } else if self.is_stray(member) {
+        } else if self.has_other_cluster(member) {
             let is_of_runs = self.id.is_some() && self.id == self.survey.cluster_of_runs.as_ref();
             let keeper = self.reference.map(|it| it.name.clone());
             return Some(Problem::OtherCluster { keeper, is_of_runs });
+        } else if let Some(split) = self.split.as_ref().filter(|_| self.is_stray(member)) {
+            return Some(Problem::OtherHistory {
+                is_behind: split.keeps_higher,
+            });
         } else if self.is_no_peer(member) {
             return Some(Problem::NoPeer);
         }

@@ -29,6 +29,7 @@ fn member(number: usize, letter: char, cluster: &str) -> MemberSurvey {
             identity: cluster.to_owned(),
             addresses: addresses.collect(),
             version: "2.6.2".to_owned(),
+            ..StoreLabel::default()
         }),
         raft_id: Some(name.clone()),
         address: Some(format!("https://{name}:8201")),
@@ -109,6 +110,23 @@ fn cluster_of_the_earlier_runs_stays_even_if_another_one_has_the_majority() {
         "served: m1 leads",
         "repair --gone m0",
     );
+}
+
+#[test]
+fn member_that_is_far_ahead_of_the_leader_keeps_its_data_unless_it_is_given_up() {
+    let with_first_ahead = |letters| {
+        let mut found = survey(letters, "aaa");
+        for (it, index) in found.members.iter_mut().zip([1_000_600, 500, 500]) {
+            it.store.as_mut().unwrap().index = index;
+        }
+        found
+    };
+    assert!(diagnose(&with_first_ahead("Lff"), &[]).faults.is_empty());
+    for found in ["fLf", "sLf", "dLf"].map(with_first_ahead) {
+        assert_means(&found, "clients are not served", "repair --gone m1,m2");
+        let other = diagnose(&found, &["m0".to_owned()]);
+        assert!(other.is_served && other.list_to_give_up(&[]) == ["m0"]);
+    }
 }
 
 #[test]
@@ -196,10 +214,29 @@ fn election_is_given_up_only_if_the_stores_show_that_none_can_be_won() {
     assert_eq!(lost(&unread, &[]), None);
 }
 
+#[test]
+fn restore_is_the_remedy_only_if_each_member_is_known_to_be_empty() {
+    let remedy = |it: &Survey| diagnose(it, &[]).format_remedy();
+    assert_eq!(remedy(&survey("e", "a")), "restore FILE --voters 1");
+    let mut found = survey("eed", "aaa");
+    (found.members[2].store, found.newest_backup) = (None, Some("a b".into()));
+    for (files, expected) in [
+        (None, "repair"),
+        (Some(true), "repair"),
+        (Some(false), "restore 'a b'"),
+    ] {
+        found.members[2].has_raft_files = files;
+        assert_eq!(remedy(&found), expected);
+    }
+    found.is_partial = true;
+    assert_eq!(remedy(&found), "repair");
+}
+
 prop_compose! {
     fn any_member()(
         letter in select(&['L', 'f', 'f', 's', 'e', 'd'][..]),
         cluster in select(&["a", "a", "a", "b", "c"][..]),
+        index in prop::option::of(select(&[500, 500, 500, 1_000_500][..])),
         [follows, has_quorum]: [Option<bool>; 2],
         [is_store_known, is_full, has_other_id, has_other_address, is_newer] in [0.5, 0.1, 0.1, 0.1, 0.1].map(prop::bool::weighted),
         reach in select(&[ConnectionResult::Open, ConnectionResult::Open, ConnectionResult::NoAnswer][..]),
@@ -210,7 +247,7 @@ prop_compose! {
         it.raft_id = has_other_id.then(|| "x".to_owned());
         it.other_address = has_other_address.then(|| "x:1".to_owned());
         it.connections = vec![connection(0, reach)];
-        MemberSurvey { follows, has_quorum, free_bytes: is_full.then_some(0), ..it }
+        MemberSurvey { index, follows, has_quorum, free_bytes: is_full.then_some(0), ..it }
     }
 }
 
@@ -228,7 +265,7 @@ prop_compose! {
         }
         let set_back = set_back.map(|call| ReturnToRaft { call, task: "save it".to_owned(), ..ReturnToRaft::default() });
         let view = peers.map(|(cluster, count)| view(&cluster, count));
-        Survey { set_back, cluster_of_runs, is_partial, members, named_cluster: None, view }
+        Survey { set_back, cluster_of_runs, is_partial, members, view, ..Survey::default() }
     }
 }
 
@@ -239,6 +276,8 @@ proptest! {
         let found = diagnose(&survey, &[]);
         assert_eq!(found.verdict.starts_with("clients are served"), found.is_served);
         assert!(found.is_served || !found.faults.is_empty());
+        let is_restored = found.format_remedy().starts_with("restore");
+        assert!(!is_restored || !survey.is_partial && !survey.members.iter().any(has_data));
         assert!(!found.is_served || survey.members.iter().any(MemberSurvey::is_unsealed));
         assert!(found.list_faults(Cure::ByHand).all(|it| it.problem.describe_task().is_some()));
         assert_eq!(found.check_no_task(&[]).is_err(), found.list_faults(Cure::ByHand).count() > 0);

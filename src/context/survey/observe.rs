@@ -14,7 +14,7 @@ use super::{
 };
 use crate::bao::{self, Health, Node, lookup};
 use crate::context::internal::{Context, Result};
-use crate::context::{RaftLog, ask_quorum, diagnose, is_false_leader};
+use crate::context::{KnownBackup, RaftLog, ask_quorum, diagnose, is_false_leader};
 use crate::model::strip_scheme;
 use crate::platform::Repairs;
 use crate::storage::{StorageError, StoreLabel};
@@ -43,6 +43,7 @@ impl Survey {
         {
             survey.set_back = Some(repairs.plan_return_to_raft().await?);
         }
+        survey.newest_backup = KnownBackup::find_newest(ctx.platform.as_ref());
         for member in &mut survey.members {
             member.next_version.clone_from(&version);
         }
@@ -79,6 +80,7 @@ impl Survey {
             members: try_join_all(members.map(|it| MemberSurvey::observe(ctx, it))).await?,
             cluster_of_runs: ctx.arguments.history.cluster_id.clone(),
             is_partial: ctx.platform.stops_sealed_source(),
+            is_on_hosts: ctx.platform.stops_sealed_source(),
             ..Self::default()
         })
     }
@@ -225,7 +227,9 @@ impl MemberSurvey {
             Some(Err(_)) | None => {}
         }
         if has_volume {
-            self.free_bytes = platform.volume(member).await.ok().map(|it| it.free_bytes);
+            let volume = platform.volume(member).await.ok();
+            (self.free_bytes, self.has_raft_files) =
+                volume.map(|it| (it.free_bytes, it.raft_files)).unzip();
         }
         if self.process == ProcessState::Down {
             let log = ctx.read_log(member, LOG_LINES).await.join("\n");

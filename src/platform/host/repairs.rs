@@ -1,7 +1,6 @@
 //! The Raft files and the backups of this machine's server, and the return of its configuration to Raft.
 
 use std::path::PathBuf;
-use std::time::Duration;
 
 use async_trait::async_trait;
 
@@ -10,7 +9,6 @@ use super::release::ON_RAFT;
 use super::timer::find_newest_snapshot;
 use crate::files;
 use crate::journal::Armed;
-use crate::model::Meter;
 use crate::platform::local::Machine;
 use crate::platform::{RaftFiles, Repairs, Result, ReturnToRaft, refused};
 
@@ -20,15 +18,8 @@ impl Repairs for HostPlatform {
         Some(RaftFiles::in_directory(&self.files(member).ok()?.data()))
     }
 
-    async fn fetch_scheduled_snapshots(
-        &self,
-        _: Duration,
-        _: &dyn Meter,
-        _: &Armed,
-    ) -> Result<Vec<PathBuf>> {
-        Ok(Vec::from_iter(find_newest_snapshot(
-            &self.installation.name,
-        )))
+    fn locate_scheduled_snapshot(&self) -> Option<PathBuf> {
+        find_newest_snapshot(&self.installation.name)
     }
 
     async fn plan_return_to_raft(&self) -> Result<ReturnToRaft> {

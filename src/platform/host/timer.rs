@@ -12,11 +12,11 @@ use super::unit::{SYSTEMCTL, systemctl};
 use super::{HostPlatform, installation::Runner};
 use crate::files::{self, file_error, write_private};
 use crate::journal::Armed;
-use crate::model::{Finding, quote};
+use crate::model::{CheckStatus, Finding, quote};
 use crate::platform::kubernetes::{matching_name, sample_names};
 use crate::platform::local::Machine;
 use crate::platform::schedule::{LOGIN, SCRIPT, Schedule, Scheduler, judge_age};
-use crate::platform::{Result, refused};
+use crate::platform::{Result, ensure, refused};
 
 const UNVERIFIED: &str = "BAO_SKIP_VERIFY";
 
@@ -31,21 +31,32 @@ fn path_of_mark(server: &str) -> PathBuf {
 }
 
 /// Checks that the timer runs, and its last success. `schedule` is the command that sets it up.
-pub(crate) fn check_timer(server: &str, schedule: &str) -> Finding {
+///
+/// Also returns the file of that success. The hint of a passed check is for a flaw of that file.
+pub(crate) fn check_timer(server: &str, schedule: &str) -> (Finding, Option<PathBuf>) {
     let unit = name_unit(server);
     let timer = format!("{unit}.timer");
     if systemctl(&["is-active", &timer]).is_err() || systemctl(&["is-enabled", &timer]).is_err() {
         let hint = format!("unless another job saves snapshots: `{schedule}`");
         let why = format!("{timer} is not enabled and active");
-        return Finding::warn("raft-backup", why, hint);
+        return (Finding::warn("raft-backup", why, hint), None);
     }
     let time = fs::metadata(format!("/var/lib/{unit}/succeeded")).and_then(|it| it.modified());
     let age = time.ok().map(|it| it.elapsed().unwrap_or_default());
     let mut finding = judge_age(&timer, age, format!("`journalctl -u {unit}`"));
     if path_of_mark(server).exists() {
         finding.message += ", and left the snapshot to the timer on the leader's machine";
+    } else if finding.status == CheckStatus::Pass {
+        finding.hint = format!("save a new one: `systemctl start {unit}`");
+        let newest = find_newest_snapshot(server);
+        if newest.is_none() {
+            let why = finding.message + ", but its directory has no snapshot now";
+            let hint = format!("mount or create that directory again, and {}", finding.hint);
+            finding = Finding::warn("raft-backup", why, hint);
+        }
+        return (finding, newest);
     }
-    finding
+    (finding, None)
 }
 
 /// Returns the newest snapshot in the directory that the timer's script names.
@@ -117,7 +128,12 @@ impl HostPlatform {
 impl Scheduler for HostPlatform {
     async fn plan_schedule(&self, schedule: &Schedule) -> Result<Vec<String>> {
         systemctl(&["show", "--property=Version"])?;
-        run("systemd-analyze", &["calendar", "--", &schedule.when])?;
+        let times = run("systemd-analyze", &["calendar", "--", &schedule.when])?;
+        ensure!(
+            !times.contains("Next elapse: never"),
+            "the calendar has no `{}` in the future, so that timer would never run",
+            schedule.when
+        );
         let (unit, to) = (name_unit(&schedule.member), self.backup_directory(schedule));
         let mut calls = vec![
             format!("write a script and its login to /var/lib/{unit}"),

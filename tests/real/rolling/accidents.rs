@@ -54,7 +54,7 @@ fn repair_as_printed(target: &TestTarget, check: &CommandOutput) -> CommandOutpu
     output
 }
 
-fn list_given_up(target: &TestTarget) -> Vec<PathBuf> {
+pub(super) fn list_given_up(target: &TestTarget) -> Vec<PathBuf> {
     let files = fs::read_dir(target.work().join("run")).unwrap();
     let files = files.map(|it| it.unwrap().path());
     files
@@ -116,6 +116,15 @@ fn survivor_keeps_the_writes_that_only_its_log_has() {
     );
     let read = call(&target, "GET", "secret/data/versioned", &Value::Null);
     assert_eq!(read["data"]["data"]["v"], 1);
+    // A server that has to make its own waits for an election timeout.
+    let log = wait(target.platform().log_tail("openbao-0", 2000))
+        .unwrap()
+        .join("\n");
+    let (_, last_start) = log.rsplit_once("server started").unwrap();
+    assert!(
+        !last_start.contains("writing raft TLS keyring"),
+        "{last_start}"
+    );
     assert_verdict(&target, 0, "clients are served");
 }
 
@@ -199,7 +208,17 @@ fn full_repair_that_finds_no_store_leaves_the_cluster_known_to_a_restore() {
         file.to_str().unwrap(),
     ];
     target.run(&check).expect_words(&[&known]);
-    run(&target, &["restore", file.to_str().unwrap(), "--voters=1"]).expect_code(0);
+    let check = assert_verdict(&target, 5, "clients are not served");
+    type_printed(&target, &check, "next, as no member has any data").expect_code(0);
+    assert_verdict(&target, 0, "clients are served");
+
+    // A damaged store keeps a restore out, and a repair takes the file.
+    damage(&target, "openbao-0");
+    let refusal = run(&target, &["restore", file.to_str().unwrap(), "--voters=1"]);
+    refusal
+        .expect_code(5)
+        .expect_words(&["its store is damaged"]);
+    type_printed(&target, &refusal, "next:").expect_code(0);
     assert_verdict(&target, 0, "clients are served");
 }
 
@@ -335,7 +354,12 @@ fn full_damaged_entry_of_the_only_store_is_given_up_by_its_own_flag() {
         bytes[at + 30] ^= u8::from(bytes[at..].starts_with(name));
     }
     fs::write(&store, bytes).unwrap();
-    let refusal = run(&target, &["repair"]);
+    let keys = target.keys(baoctl::platform::SecretName::Unseal).unwrap();
+    assert!(keys::unseals(&target, "openbao-0", &keys));
+    target.leader();
+    let check = assert_verdict(&target, 5, "clients are served");
+    check.expect_words(&["/victim\" is damaged"]);
+    let refusal = type_printed(&target, &check, "next, to repair it");
     refusal
         .expect_code(5)
         .expect_words(&["/victim\" is damaged"]);

@@ -145,3 +145,60 @@ fn repair_refuses_file_storage_and_names_restore_if_no_store_is_left() {
     let store = data(&target, "openbao-0").join("vault.db");
     assert_eq!(fs::read(store).unwrap(), [7; 16384]);
 }
+
+#[test]
+fn full_old_majority_that_returns_cannot_overwrite_the_repaired_cluster() {
+    let target = cluster("3");
+    let lost = ["openbao-1", "openbao-2"];
+    for member in lost {
+        kill(&target, member);
+        fs::rename(data(&target, member), target.path(member)).unwrap();
+        fs::create_dir(data(&target, member)).unwrap();
+    }
+    kill(&target, "openbao-0");
+    run(&target, &["repair"]).expect_code(0);
+    call(&target, "POST", "legacy/later", &json!({"v": 1}));
+    let index = |member| {
+        wait(target.node(member).leader())
+            .unwrap()
+            .raft_applied_index
+    };
+    let repaired = index("openbao-0");
+    let keys = target.keys(baoctl::platform::SecretName::Unseal).unwrap();
+    for member in lost {
+        kill(&target, member);
+        fs::remove_dir_all(data(&target, member)).unwrap();
+        fs::rename(target.path(member), data(&target, member)).unwrap();
+        assert!(keys::unseals(&target, member, &keys));
+    }
+    crate::target::soon("a refusal of the old leader", || {
+        let logs = lost.map(|it| wait(target.platform().log_tail(it, 200)).unwrap());
+        logs.concat()
+            .iter()
+            .any(|it| it.contains("failed to appendEntries") && it.contains("tls: "))
+    });
+    assert!(index("openbao-0") >= repaired && index(lost[0]) < repaired);
+    let check = target.run(&["check"]);
+    check
+        .expect_code(5)
+        .expect_words(&["repair --gone openbao-1,openbao-2"]);
+    run(&target, &["repair"]).expect_code(5);
+    run(&target, &["repair", "--gone=openbao-1,openbao-2"]).expect_code(0);
+    assert_healthy(&target);
+    assert_eq!(
+        call(&target, "GET", "legacy/later", &Value::Null)["data"]["v"],
+        1
+    );
+}
+
+#[test]
+fn full_log_of_a_damaged_store_that_is_given_up_is_kept() {
+    let target = cluster("3");
+    damage(&target, "openbao-1");
+    damage(&target, "openbao-2");
+    let log = fs::read(data(&target, "openbao-2").join("raft/raft.db")).unwrap();
+    run(&target, &["repair", "--gone=openbao-2"]).expect_code(0);
+    run(&target, &["cleanup", "--all", "--grace=0s"]).expect_code(0);
+    let kept = super::accidents::list_given_up(&target);
+    assert!(matches!(&kept[..], [it] if fs::read(it).unwrap() == log));
+}

@@ -81,7 +81,11 @@ impl KubernetesPlatform {
         };
         let age = time.map(|it| Timestamp::now().duration_since(it).unsigned_abs());
         let hint = format!("`{} describe cronjob {name}`", self.cluster.kubectl());
-        Ok(judge_age(&format!("CronJob {name}"), age, hint))
+        let mut finding = judge_age(&format!("CronJob {name}"), age, hint);
+        if age.is_some() {
+            finding.message += "; its file was not opened";
+        }
+        Ok(finding)
     }
 
     async fn check_suspended(&self, land: &str) -> Result<Finding> {

@@ -1,0 +1,75 @@
+//! The servers that stand in the way of a restore: members with data, and those of the lost cluster.
+
+use std::path::Path;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use itertools::Itertools;
+use tokio::time::timeout;
+
+use super::Findings;
+use crate::bao::lookup;
+use crate::context::internal::{Context, Result};
+use crate::context::{Survey, diagnose, is_set_back};
+use crate::model::{StorageKind, quote};
+use crate::storage::SnapshotReader;
+
+/// Time for a port to answer.
+const CONNECT: Duration = Duration::from_secs(3);
+
+/// Returns the verdict on a broken cluster that keeps a snapshot out, and the repair that leads on.
+///
+/// `None` if it serves, or if its data is not on Raft.
+pub(crate) async fn find_way_past_data(ctx: &Context, file: &Path) -> Option<(String, String)> {
+    let is_on_raft = ctx.platform.release().await.ok()?.storage == StorageKind::Raft;
+    if !is_on_raft && !is_set_back(ctx).await.ok()? {
+        return None;
+    }
+    let survey = Survey::observe(ctx, None, Duration::ZERO).await.ok()?;
+    let situation = diagnose(&survey, &[]);
+    let mut repair = situation.format_repair();
+    // The repair compares the file with the stores, and takes it only if it is newer.
+    if is_on_raft && !situation.is_only_sealed() {
+        repair = format!("{repair} --from-backup {}", quote(&file.to_string_lossy()));
+    }
+    (!situation.is_served).then_some((situation.verdict, repair))
+}
+
+/// Checks from one machine that no other member of the snapshot's cluster is unsealed.
+pub(super) async fn check_peers(ctx: &Context, file: &Path, findings: &mut Findings) -> Result<()> {
+    let (id, own) = ("snapshot-peers", ctx.platform.node_id(&ctx.first()?)?);
+    let mut snapshot = SnapshotReader::open(file)?;
+    while snapshot.meta().is_none() && snapshot.next_entry()?.is_some() {}
+    let meta = snapshot.meta().filter(|it| !it.is_of_store());
+    let mut peers = meta
+        .and_then(|it| it.configuration.servers.clone())
+        .unwrap_or_default();
+    // The address of another machine's loopback would lead to this one.
+    let is_local = |it: &str| {
+        ["127.", "localhost:", "[::1]"]
+            .iter()
+            .any(|own| it.starts_with(own))
+    };
+    peers.retain(|it| it.id != own && !is_local(&it.address));
+    let tries = peers
+        .iter()
+        .map(|it| timeout(CONNECT, lookup::connect(&it.address)));
+    let answers = join_all(tries.collect::<Vec<_>>()).await;
+    let open = peers
+        .iter()
+        .zip(answers)
+        .filter(|it| matches!(it.1, Ok(Ok(_))));
+    let open = open.map(|it| it.0.address.escape_debug()).join(", ");
+    if !open.is_empty() {
+        let why = format!("a member of the snapshot's cluster still listens at {open}");
+        let hint = "two clusters would revoke the same leases. If it has the data, repair that cluster: `baoctl docs \
+                    recover-a-host`. Otherwise stop that server";
+        findings.fail(id, why, hint);
+    } else if !peers.is_empty() {
+        findings.pass(
+            id,
+            "no other member of the snapshot's cluster answers this machine",
+        );
+    }
+    Ok(())
+}
