@@ -279,11 +279,16 @@ pub struct SnapshotArgs {
 }
 
 impl SnapshotArgs {
+    /// Returns the operation that the command means without a runbook.
+    pub(super) fn kind(&self) -> RunKind {
+        let snapshot = self.from_snapshot.as_ref();
+        snapshot.map_or(RunKind::Migrate, |_| RunKind::Restore)
+    }
+
     /// Loads the runbook to try. It restores a snapshot exactly if one is given.
     pub(super) fn load_runbook(&self, name_or_file: Option<&str>) -> Result<Loaded> {
         let snapshot = self.from_snapshot.as_ref();
-        let default = snapshot.map_or(RunKind::Migrate, |_| RunKind::Restore);
-        let loaded = load_runbook(name_or_file.unwrap_or(default.default_runbook()))?;
+        let loaded = load_runbook(name_or_file.unwrap_or(self.kind().default_runbook()))?;
         let name = &loaded.runbook.name;
         let kind = RunKind::of(&loaded.runbook);
         let command = kind.details();

@@ -63,7 +63,7 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
     let runbook = if args.vault.is_some() {
         RunKind::Vault.load(named)?
     } else {
-        let named = args.target.runbook(RunKind::Migrate, named);
+        let named = args.target.runbook(args.snapshot.kind(), named);
         args.snapshot.load_runbook(named)?
     };
     let runbook = args.runbook.set_voters(runbook)?;

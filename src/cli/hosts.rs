@@ -16,7 +16,7 @@ use self::plan::{Call, CallKind, Decision, MachineState, Observed, may_offer_rea
 pub(super) use self::request::HostsRequest;
 use self::request::Verb;
 use self::ssh::{Machine, OwnProgram};
-use self::status::Status;
+use self::status::{Run, Status};
 use super::keys::KeysArgs;
 use super::migrate_seal::read_seal;
 use super::reads::offer_reads;
@@ -72,7 +72,20 @@ pub(super) async fn run(matches: ArgMatches, root: &clap::Command) -> Result<Exi
         match plan_next(&request, &seen) {
             Decision::Ask(at) => seen[now].states[at] = ask(&request, &machines[at]),
             Decision::Call(call) => {
-                let exit = make_call(&call, &machines[call.machine], keys.as_ref())?;
+                let (machine, state) = (&machines[call.machine], &seen[now].states[call.machine]);
+                let starts_restore = Verb::of(&call.words[0]) == Some(Verb::Restore);
+                if let Some(file) = &request.snapshot
+                    && starts_restore
+                    && request.sends_snapshot
+                {
+                    machine.send_snapshot(file)?;
+                }
+                let exit = make_call(&call, machine, keys.as_ref())?;
+                let may_end_restore =
+                    starts_restore || call.kind == CallKind::Change && may_need_snapshot(state);
+                if may_end_restore && !may_need_snapshot(&ask(&request, machine)) {
+                    machine.remove_snapshot();
+                }
                 seen.push(seen[now].follow(&call, exit));
             }
             Decision::Refuse(error) => return Err(error),
@@ -116,6 +129,16 @@ fn ask(request: &HostsRequest<'_>, machine: &Machine) -> MachineState {
             MachineState::LacksRun(error)
         }
         Err(error) => MachineState::Failed(error),
+    }
+}
+
+/// True if a machine has an unfinished restore, or does not say.
+fn may_need_snapshot(state: &MachineState) -> bool {
+    let is_open = |it: &Run| !it.finished && Verb::of(&it.command) == Some(Verb::Restore);
+    match state {
+        MachineState::Answers(status) => status.run.as_ref().is_some_and(is_open),
+        MachineState::Outdated => false,
+        MachineState::Off(_) | MachineState::Failed(_) | MachineState::LacksRun(_) => true,
     }
 }
 

@@ -13,13 +13,15 @@ use crate::storage::input::Preference;
 ///
 /// Use it after the loss of a cluster or of a server on file storage. It refuses members that have
 /// data. Try a snapshot first: `baoctl rehearse --from-snapshot FILE --keys-file KEYS`.
-/// It does not work on hosts.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
   # Restore with the keys of the unseal Secret, or of a file
   baoctl restore nightly.snap --context prod -n vault
   baoctl restore nightly.snap --context prod -n vault --keys-file keys.json
+
+  # On new machines: the first gets the data, and the others join it
+  baoctl restore nightly.snap --host bao-1,bao-2,bao-3 --keys-file keys.json
 
   # Only a copy of the data directory is left, as a directory or an archive
   baoctl restore --from-directory data.tar.gz --context prod -n vault")]

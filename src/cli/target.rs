@@ -134,8 +134,6 @@ const DEFAULT_UNSEAL_SECRET: &str = "openbao-unseal";
 pub(super) const DEFAULT_LOCAL: &str = "baoctl-local";
 /// The members of a release that no run has moved.
 pub(super) const DEFAULT_VOTERS: u32 = 3;
-/// The runbook for the server of one machine.
-const HOST_RUNBOOK: &str = "migrate-host";
 
 impl TargetArgs {
     /// Returns the platform that the flags name.
@@ -156,8 +154,11 @@ impl TargetArgs {
         kind: RunKind,
         named: Option<&'name str>,
     ) -> Option<&'name str> {
-        let is_on_host = kind == RunKind::Migrate && self.kind() == PlatformKind::Host;
-        named.or(is_on_host.then_some(HOST_RUNBOOK))
+        named.or(match (self.kind(), kind) {
+            (PlatformKind::Host, RunKind::Migrate) => Some("migrate-host"),
+            (PlatformKind::Host, RunKind::Restore) => Some("restore-host"),
+            _ => None,
+        })
     }
 
     /// Returns the run directory and the flags of the target, without connecting to it.

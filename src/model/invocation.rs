@@ -62,7 +62,7 @@ const COMMANDS: [Syntax; 21] = [
     row("migrate-raft", "", KeysUse::Own, Reach::Hosts, true),
     row("migrate-vault", " --vault RELEASE", KeysUse::Own, Reach::NoHost, false),
     row("join", " ADDRESS", KeysUse::Own, Reach::OneHost, false),
-    row("restore", " FILE", KeysUse::Own, Reach::NoHost, false),
+    row("restore", " FILE", KeysUse::Own, Reach::Hosts, false),
     row("reseed", "", KeysUse::Own, Reach::NoHost, false),
     row("status", "", KeysUse::None, Reach::Hosts, false),
     row("attach", "", KeysUse::None, Reach::OneHost, false),

@@ -9,7 +9,7 @@ pub(super) const COMMAND: Command = Command {
     name: "restore",
     runbook: "restore-snapshot",
     checked_by: Some("restore-snapshot"),
-    on_host: Some("the same command with --context NAME --namespace NAME"),
+    on_host: None,
 };
 
 pub(super) struct Restore;

@@ -24,6 +24,7 @@ mod printed;
 mod pty;
 mod released;
 mod repair;
+mod restore;
 mod rolling;
 mod starts;
 mod terminal;
@@ -56,6 +57,10 @@ const COVERAGE: commands::Coverage = &[
         &["join"],
     ),
     ("damaged_store_and_two_lost_disks_are_repaired", &["repair"]),
+    (
+        "new_unit_gets_the_scheduled_snapshot_of_a_lost_one",
+        &["restore"],
+    ),
 ];
 
 #[test]

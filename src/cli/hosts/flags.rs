@@ -27,7 +27,7 @@ pub(super) const OWN: [&str; 6] = [
 /// Flags that name the server and its runs.
 pub(super) const TARGET: [&str; 4] = ["unit", "container", "work-dir", "journal"];
 /// Flags about the move of the data, which the machines that join have no part in.
-pub(super) const OF_FIRST: [&str; 12] = [
+pub(super) const OF_FIRST: [&str; 13] = [
     "runbook",
     "voters",
     "from",
@@ -37,6 +37,7 @@ pub(super) const OF_FIRST: [&str; 12] = [
     "seal-key-file",
     "vault",
     "from-snapshot",
+    "from-directory",
     "cluster-id",
     "repo",
     "cluster-dir",

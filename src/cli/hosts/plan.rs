@@ -7,6 +7,7 @@ mod absence;
 mod leader;
 mod migrate;
 mod repair;
+mod restore;
 mod rolling;
 #[cfg(test)]
 mod tests;
@@ -140,10 +141,12 @@ impl<'a> Planner<'a> {
             (Verb::CleanUp, _) => self.clean_up(),
             (Verb::RollBack, _) if let Some(at) = self.find_join_to_undo()? => self.undo_join(at),
             (Verb::RollBack, Verb::Migrate) => self.roll_back_migration(),
+            (Verb::RollBack, Verb::Restore) => self.roll_back_restore(),
             (Verb::RollBack, _) => self.roll_back_each(&command),
             (_, Verb::Roll) => self.roll(&command),
             (_, Verb::RotateKeys) => self.rotate_keys(&command),
             (_, Verb::Repair) => self.repair(),
+            (_, Verb::Restore) => self.restore(),
             _ => self.migrate(),
         }
     }
@@ -170,8 +173,12 @@ impl<'a> Planner<'a> {
     fn find_operation(&self) -> Flow<String> {
         let runs = self.order()?.into_iter().filter_map(|it| it.1.run);
         // The others follow the first machine's migration, and have no operation of their own.
+        let is_own = |it: &Run| {
+            let is_restore = Verb::of(&it.command) == Some(Verb::Restore);
+            it.is_on_raft() || is_restore && (it.has_changes || it.finished)
+        };
         let runs =
-            runs.filter(|it| it.is_on_raft() || self.request.verb == Verb::Resume && !it.finished);
+            runs.filter(|it| is_own(it) || self.request.verb == Verb::Resume && !it.finished);
         let newest = runs.max_by_key(Run::rank);
         Ok(newest.map_or_else(String::new, |it| it.command))
     }
@@ -267,7 +274,7 @@ impl<'a> Planner<'a> {
         let migrates = Verb::of(command) == Some(Verb::Migrate);
         let is_other = |it: &&Run| {
             if migrates {
-                it.is_on_raft()
+                it.is_on_raft() || Verb::of(&it.command) == Some(Verb::Restore)
             } else {
                 it.command != command
             }

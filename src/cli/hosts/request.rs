@@ -1,5 +1,7 @@
 //! What the operator wants of several machines.
 
+use std::path::Path;
+
 use clap::{ArgMatches, Command, FromArgMatches};
 use itertools::Itertools;
 
@@ -25,6 +27,7 @@ pub(super) enum Verb {
     Roll,
     RotateKeys,
     Repair,
+    Restore,
 }
 
 impl Verb {
@@ -41,6 +44,7 @@ impl Verb {
             "upgrade" | "migrate-seal" => Self::Roll,
             "rotate-keys" => Self::RotateKeys,
             "repair" => Self::Repair,
+            "restore" => Self::Restore,
             _ => return None,
         })
     }
@@ -57,6 +61,10 @@ pub(in crate::cli) struct HostsRequest<'a> {
     pub(super) run: Option<String>,
     /// The directory of `backup`.
     directory: Option<String>,
+    /// The file of `restore`, as the operator has named it.
+    pub(super) snapshot: Option<String>,
+    /// True if that is on this machine, and not on the first one.
+    pub(super) sends_snapshot: bool,
     /// The text of the file that `--seal` names on this machine.
     pub(super) seal_stanza: String,
     /// A space and the flag that gave the keys.
@@ -99,6 +107,8 @@ impl<'a> HostsRequest<'a> {
             flags: GivenFlags::read(root, command, given),
             run: argument("name"),
             directory: argument("directory"),
+            snapshot: argument("file"),
+            sends_snapshot: argument("file").is_some_and(|it| it == "-" || Path::new(&it).exists()),
             seal_stanza: String::new(),
             keys: match (file, keys.flag_to_repeat()) {
                 (None, flag) => format!(" {}", flag.unwrap_or("--keys-file FILE")),
@@ -119,7 +129,6 @@ impl<'a> HostsRequest<'a> {
                     .map(|it| caller.repeat_on(it))
                     .collect(),
                 "join" | "scale" => vec![caller.format("migrate-raft") + "    # a voter on each"],
-                "restore" => vec!["baoctl docs restore".to_owned()],
                 _ => vec![
                     "the same command with --context NAME --namespace NAME in place of --host"
                         .to_owned(),
@@ -146,8 +155,9 @@ impl<'a> HostsRequest<'a> {
 
     /// Returns the command as the printer of commands needs it.
     pub(super) fn to_caller(&self) -> RemoteCaller {
+        let start = itertools::chain([self.command.to_owned()], self.snapshot.clone());
         RemoteCaller {
-            typed: self.list_words(&[self.command.to_owned()], &TARGET),
+            typed: self.list_words(&start.collect_vec(), &TARGET),
             machines: self.machines.clone(),
             server: self.flags.list_named(&TARGET),
             keys: self.keys.clone(),

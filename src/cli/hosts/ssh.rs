@@ -2,6 +2,7 @@
 //!
 //! The machines do the work and keep the journals. So this one may go at any time.
 
+use std::fs::File;
 use std::io::Write;
 use std::process::{Command, Output, Stdio};
 
@@ -25,6 +26,9 @@ const DESCRIBE: &str =
 /// Installs the program of the standard input and prints its version, if it starts.
 const INSTALL: &str = "cd /usr/local/bin && cat >.baoctl-new && chmod 755 .baoctl-new && \
                        if ./.baoctl-new --version; then mv .baoctl-new baoctl; else rm .baoctl-new; fi";
+
+/// The copy of the operator's snapshot on the first machine, until its restore has ended.
+pub(super) const SENT_SNAPSHOT: &str = "/var/lib/baoctl/snapshot-to-restore";
 
 /// This program, as each machine gets it.
 pub(super) struct OwnProgram {
@@ -67,10 +71,10 @@ impl Machine {
             Some(NOT_CONNECTED) | None => {
                 let name = self.name();
                 let why = format!("{name}: the connection ended, or baoctl was killed there");
-                // A rotation may end meanwhile, and the same command would start another.
-                let rotates =
-                    self.0.typed[0] == "rotate-keys" && !words.iter().any(|it| it == "--dry-run");
-                let next = if rotates {
+                // These may end meanwhile, and the same command would start another.
+                let is_once = ["rotate-keys", "restore"].contains(&&*self.0.typed[0])
+                    && !words.iter().any(|it| it == "--dry-run");
+                let next = if is_once {
                     self.0.format("resume")
                 } else {
                     self.0.repeat()
@@ -144,6 +148,38 @@ impl Machine {
         }
         let next = format!("install baoctl {VERSION} there, then repeat this command");
         Exit::Usage.refuse(why, next)
+    }
+
+    /// Copies a file of this machine, or for `-` the standard input, to [`SENT_SNAPSHOT`].
+    pub fn send_snapshot(&self, file: &str) -> Result<()> {
+        let next = "the same command with a snapshot or an archive";
+        let input = match File::open(file) {
+            _ if file == "-" => Stdio::inherit(),
+            Ok(it) if !it.metadata()?.is_dir() => it.into(),
+            Ok(_) => {
+                return Exit::Usage.refuse(
+                    format!("--host sends no directory: pack {file} with tar"),
+                    next,
+                );
+            }
+            Err(error) => return Exit::Usage.refuse(format!("cannot open {file}: {error}"), next),
+        };
+        let script =
+            format!("umask 077; to={SENT_SNAPSHOT}; mkdir -p ${{to%/*}} && cat >$to && sync $to");
+        let status = self.ssh(false, &script).stdin(input).status();
+        if status.or_exit(Exit::Usage, &NO_SSH)?.success() {
+            return Ok(());
+        }
+        let why = format!(
+            "{}: cannot write {SENT_SNAPSHOT} there; its server is unchanged",
+            self.name()
+        );
+        Exit::Failed.refuse(why, self.0.repeat())
+    }
+
+    /// Removes [`SENT_SNAPSHOT`]. `rm` shows its own failure.
+    pub fn remove_snapshot(&self) {
+        let _ = self.run(&format!("rm -f {SENT_SNAPSHOT}"), b"");
     }
 
     fn run(&self, script: &str, input: &[u8]) -> Result<Output> {

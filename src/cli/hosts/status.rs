@@ -48,6 +48,7 @@ struct Member {
 struct Storage {
     storage_type: String,
     cluster_id: Option<String>,
+    initialized: bool,
 }
 
 /// What a machine has to do until its server is on Raft.
@@ -104,6 +105,13 @@ impl Status {
     /// Returns the id of its cluster, if it is unsealed.
     pub fn cluster_id(&self) -> Option<&String> {
         self.server()?.cluster_id.as_ref()
+    }
+
+    /// True if its server is initialised, or has a Raft store.
+    pub fn has_data(&self) -> bool {
+        let mut members = self.survey.iter().flat_map(|it| &it.members);
+        self.server().is_some_and(|it| it.initialized)
+            || members.any(|it| it.store.is_some() || it.has_damaged_store)
     }
 
     /// Returns what the machine has to do next.

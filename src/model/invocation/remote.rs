@@ -85,6 +85,14 @@ impl RemoteCaller {
                 start.clone_from(&self.typed);
                 flags.retain(|it| it[0] == "--keys-file");
             }
+            ("join" | "repair", "restore") if start.len() > 1 => {
+                start = vec!["resume".to_owned()];
+                flags.retain(|it| is_shared(it) && it[0] != "--dry-run");
+            }
+            // The machine has a copy of the operator's file.
+            ("restore", "restore") if start.len() > 1 && self.typed.len() > 1 => {
+                start[1].clone_from(&self.typed[1]);
+            }
             ("join", "migrate-raft") => {
                 start.clone_from(&self.typed);
                 flags.retain(is_shared);
@@ -181,6 +189,12 @@ mod tests {
             ),
             ("repair --gone=c", "repair https://a", "repair --gone=c"),
             ("resume", "repair https://a", "repair"),
+            (
+                "restore mine",
+                "restore /copy --cluster-id 7",
+                "restore mine --cluster-id 7",
+            ),
+            ("restore mine", "join https://a --yes", "resume --yes"),
             (
                 "check",
                 "cleanup 01a0c1d2-0000-7000-8000-000000000000",

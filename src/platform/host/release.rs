@@ -365,7 +365,8 @@ fn kind_of(config: &Configuration) -> Result<StorageKind> {
     match config.parsed.kind().unwrap_or(StorageKind::File) {
         StorageKind::Pebbledb => Err(refused!(
             "baoctl migrates a server of this machine from `file` and `postgresql` storage only, \
-             and this one uses `pebbledb`"
+             and this one uses `pebbledb`. If it has no data yet, stop it, empty its directory, and write \
+             `storage \"file\"` in its place: it need not start with that"
         )),
         kind => Ok(kind),
     }

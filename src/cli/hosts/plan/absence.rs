@@ -38,8 +38,12 @@ impl Planner<'_> {
         }
         error.message += "; nothing was changed";
         // Clients may wait for these. The rounds of any other run must not leave a machine out.
-        let is_urgent =
-            |run: &Run| matches!(Verb::of(&run.command), Some(Verb::Migrate | Verb::Repair));
+        let is_urgent = |run: &Run| {
+            matches!(
+                Verb::of(&run.command),
+                Some(Verb::Migrate | Verb::Repair | Verb::Restore)
+            )
+        };
         let has_urgent = self
             .list_all()?
             .iter()

@@ -12,7 +12,7 @@ use crate::session::{CommandError, Exit};
 
 /// The flags that say what becomes of the writes of clients.
 const OF_WRITES: [&str; 3] = ["lose-writes", "export", "keep-writes"];
-const FIRST: usize = 0;
+pub(super) const FIRST: usize = 0;
 const MIGRATE: &str = RunKind::Migrate.command();
 const JOIN: &str = RunKind::Join.command();
 
@@ -41,7 +41,7 @@ pub(in crate::cli::hosts) fn may_offer_reads(
 }
 
 impl Planner<'_> {
-    fn list_others(&self) -> std::ops::Range<usize> {
+    pub(super) fn list_others(&self) -> std::ops::Range<usize> {
         1..self.request.machines.len()
     }
 
@@ -69,7 +69,7 @@ impl Planner<'_> {
             .into());
         }
         if exit != Exit::Done && self.status(FIRST)?.next() != Next::Start {
-            let repair = self.format(&situation.format_repair());
+            let repair = self.format(&situation.format_remedy());
             notes.push(format!("next, if a member does not serve: `{repair}`"));
             return Err(Decision::End(exit, notes));
         }
@@ -90,7 +90,7 @@ impl Planner<'_> {
     }
 
     /// Returns the command that lets a server join the first one, with the same reads.
-    fn plan_join(&self) -> Flow<Vec<String>> {
+    pub(super) fn plan_join(&self) -> Flow<Vec<String>> {
         let (first, mut words, mut member) = (self.status(FIRST)?, vec![JOIN.to_owned()], FIRST);
         if first.consistent_reads == Some(true) {
             // Only the leader gives the snapshot that a new member is compared with.

@@ -161,7 +161,10 @@ impl Planner<'_> {
     fn describe_refusal(&self, error: &Error) -> CommandError {
         let caller = self.to_caller_of_present();
         let next = match error.remedy() {
-            Remedy::Restore => vec!["baoctl docs restore".to_owned(), caller.repeat()],
+            Remedy::Restore => vec![
+                caller.repeat() + " --from-backup FILE    # a snapshot on one of them",
+                "baoctl docs restore".to_owned(),
+            ],
             Remedy::RepairWith(flags) => flags
                 .iter()
                 .map(|it| format!("{} {it}", caller.repeat()))

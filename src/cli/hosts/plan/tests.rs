@@ -129,6 +129,7 @@ fn list_states() -> Vec<String> {
     .to_vec();
     for phase in ["tried", "stopped", "running", "done", "undoing", "undone"] {
         all.push(format!("migrate-raft:{phase} new new"));
+        all.push(format!("restore:{phase} new new"));
         all.push(format!("migrate-raft:done join:{phase} new"));
         for command in ["upgrade", "migrate-seal", "repair", "rotate-keys"] {
             all.push(format!("{command}:{phase} join:done join:done"));
@@ -152,6 +153,7 @@ fn give(name: &str, arg: &Arg) -> Option<(String, ArgMatches)> {
     let required = match name {
         "upgrade" => "--to=2.7.2",
         "migrate-seal" => "--seal=FILE",
+        "restore" if long != "from-directory" => "FILE",
         "rotate-keys" => "--shares=3 --threshold=3",
         _ => "",
     };
@@ -261,6 +263,26 @@ fn all_machines_are_tried_before_one_is_changed() {
                 "{line}, {last}: {calls}"
             );
         }
+    }
+}
+
+#[test]
+fn restore_is_for_the_first_machine_and_the_others_join_it() {
+    let joins = "b join https://a; c join https://a";
+    for (line, first, expected) in [
+        ("restore FILE", "new", format!("a restore FILE; {joins}")),
+        (
+            "restore FILE --dry-run",
+            "new",
+            "a restore FILE --dry-run".to_owned(),
+        ),
+        ("resume", "restore:stopped", format!("a resume; {joins}")),
+        ("resume", "restore:done", joins.to_owned()),
+        ("rollback", "restore:stopped", "a rollback".to_owned()),
+        ("restore FILE", "restore:stopped", String::new()),
+        ("migrate-raft", "restore:stopped", String::new()),
+    ] {
+        assert_eq!(run(line, &format!("{first} new new")).0, expected, "{line}");
     }
 }
 

@@ -1,0 +1,56 @@
+# yaml-language-server: $schema=../docs/runbook.schema.json
+#
+# Restores a Raft snapshot into the empty server of one machine: a systemd unit or a container.
+# The server starts on a written store, as in migrate-host.yaml. Other machines join it afterwards.
+version: 1
+name: restore-host
+title: Raft snapshot to the empty server of this machine
+replicas: 1
+steps:
+  - id: check
+    title: Check the snapshot, and that the server holds no data
+    rollback: nothing to undo
+    actions:
+      - preflight: {}
+
+  - id: test-keys
+    title: Test the keys or the seal and a written store, and preview the switch
+    rollback: nothing to undo, only the scratch node was changed
+    actions:
+      - read-keys: {}
+      - trial-restore: {}
+      - trial-store: {}
+      - preview-switch: {}
+
+  - id: switch
+    title: Prepare the snapshot and switch the configuration to Raft
+    rollback: possible; the server is empty again afterwards
+    actions:
+      - suspend-automation: {}
+      - stash-unseal-key: {}
+      - prepare-snapshot: {}
+      - switch-to-raft: {}
+
+  - id: restore
+    title: Write the snapshot as a Raft store, start on it and unseal
+    rollback: possible until the server is unsealed
+    actions:
+      - write-store: {}
+      - replace-source: {}
+      - await-storage: {storage: raft}
+      - unseal: {members: first, key: old}
+      - return-unseal-key: {}
+      - delete-temporary-keys: {}
+
+  - id: verify
+    title: Compare every entry with the snapshot
+    rollback: impossible, there is no older data to return to
+    actions:
+      - await-voters: {}
+      - compare-entries: {}
+
+  - id: finish
+    title: Resume the suspended automation
+    rollback: impossible, there is no older data to return to
+    actions:
+      - resume-automation: {}
