@@ -91,6 +91,9 @@ pub(super) async fn check(
         (known.unwrap_or_default(), !release.audit.is_empty())
     };
     check_target(ctx, findings, &cluster_id).await?;
+    if ctx.platform.stops_sealed_source() {
+        super::snapshot_target::check_peers(ctx, &snapshot.path, findings).await?;
+    }
     let checked = Snapshot {
         path: from.path.clone(),
         ..snapshot.to_snapshot()
@@ -395,13 +398,6 @@ pub(super) async fn check_target(
         }
     } else if read_all {
         findings.pass(id, "no member has any data");
-        if let Some(from) = ctx
-            .snapshot
-            .as_ref()
-            .filter(|_| platform.stops_sealed_source())
-        {
-            super::snapshot_target::check_peers(ctx, &from.path, findings).await?;
-        }
     }
     Ok(())
 }

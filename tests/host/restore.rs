@@ -31,7 +31,13 @@ fn new_unit_gets_the_scheduled_snapshot_of_a_lost_one() {
     );
 
     host.shell(&format!("{LOSE_DISK}; {INSTALL_AGAIN}; {START}"));
-    baoctl(host, &restore, 0, &["0 missing"]);
+    host.shell("tar -C /var -czf /root/all.tgz backups/openbao");
+    baoctl(
+        host,
+        &format!("restore /root/all.tgz {CONSENT}"),
+        0,
+        &["0 missing"],
+    );
     assert_serves(host, "raft");
     assert_eq!(host.shell("find /opt/openbao/data ! -user openbao"), "");
     baoctl(host, "check", 0, &["clients are served"]);
