@@ -249,6 +249,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand join" -s v -l verbose -d '
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l from-directory -d 'Restore this data directory of a stopped server on file storage' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l cluster-id -d 'Id of the cluster that the snapshot must come from, as `bao status` shows it' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l token-out -d 'Make a root token with the shares or recovery keys, and keep it in this new private file' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l platform -d 'Platform of the server' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"

@@ -254,7 +254,7 @@ pub(crate) fn list_copies_in(directory: &Path) -> Vec<PathBuf> {
         COPIES,
         STORES,
         MEMBER_STORES,
-        [GIVEN_SNAPSHOT],
+        [GIVEN_SNAPSHOT, MADE_TOKEN],
         OF_REQUESTS,
         LISTS
     );

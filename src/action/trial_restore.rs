@@ -33,6 +33,11 @@ impl Action for TrialRestore {
             let call =
                 "decrypt every entry; with auto-unseal by scratch: GET sys/raw/core/root-key";
             call.clone_into(&mut calls[4]);
+            let file = ctx.file(MADE_TOKEN);
+            calls.push(format!(
+                "unless your token fits the snapshot: keep the new one in {}",
+                file.display()
+            ));
         }
         if ctx.auto_seal().is_some() {
             calls.splice(1..4, calls![
@@ -72,7 +77,8 @@ impl Action for TrialRestore {
         }
         let mut evidence = evidence(ctx, &trial.result)
             .with(&timings)
-            .with_optional(trial.contents);
+            .with_optional(trial.contents)
+            .with_optional(trial.made_token);
         if trial.source != ctx.fact()? {
             evidence = evidence.with(&trial.source);
         }
@@ -87,6 +93,7 @@ impl Action for TrialRestore {
     }
 
     async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+        crate::files::remove_file(&ctx.file(MADE_TOKEN))?;
         undo_trial(ctx, &armed).await
     }
 }

@@ -83,6 +83,12 @@ pub trait Node: Send + Sync {
     /// default.
     async fn generate_root(&self, shares: &[SecretString], armed: &Armed) -> Result<SecretString>;
 
+    /// `PUT auth/token/revoke-self`. A repeated call gets 403.
+    #[doc(hidden)]
+    async fn revoke_self(&self, _token: &SecretString, _: &Armed) -> Result<()> {
+        Err(lacks_call(self.name(), "PUT auth/token/revoke-self"))
+    }
+
     /// `GET auth/token/lookup-self`. 403 means that the cluster does not know the token, or that
     /// its policies deny the call.
     async fn lookup_self(&self, token: &SecretString) -> Result<TokenDetails>;

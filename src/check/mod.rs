@@ -30,6 +30,7 @@ mod snapshot_contents;
 mod snapshot_file;
 mod snapshot_keys;
 mod snapshot_target;
+mod snapshot_token;
 mod space;
 mod stopped_server;
 
@@ -300,7 +301,14 @@ pub(crate) fn fail_requirement(ctx: &Context, why: String, checked: &mut Checked
 
 /// True for a warning of a harm that follows from the consent: a question never leaves it out.
 pub(crate) fn is_for_consent(finding: &Finding) -> bool {
-    finding.is_hazard() || [reads::PLANNED, "keys-out", "host-seal-file"].contains(&&*finding.id)
+    let harms = [
+        reads::PLANNED,
+        "keys-out",
+        "host-seal-file",
+        DECRYPTS,
+        snapshot_token::SNAPSHOT_TOKEN,
+    ];
+    finding.is_hazard() || harms.contains(&&*finding.id)
 }
 
 /// Counts passed checks and warnings, where none failed.

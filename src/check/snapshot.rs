@@ -2,22 +2,18 @@
 //! to.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 
 use serde_json::json;
 
 use super::Findings;
-use super::keys::{check_has_token, check_shares, check_unseal_secret};
+use super::keys::{check_shares, check_unseal_secret};
 use super::origin::{OLD_SEAL, Version};
 use super::server::AUDIT_HINT;
 use super::snapshot_file::{REQUIRED, SnapshotFile};
 use super::snapshot_keys::{OpenSnapshot, SealedSums};
 use crate::bao::{AuditDevice, SealStatus};
 use crate::context::internal::{Context, Error, Result, blocking};
-use crate::context::sealed_source::{
-    CLUSTER, Identity, SALT, SealConfig, decode_table, salt_token,
-};
-use crate::context::token::POLICY;
+use crate::context::sealed_source::{CLUSTER, Identity, SealConfig, decode_table};
 use crate::context::{
     CONVERTED_DIRECTORY, CheckedContents, Fact, Snapshot, SnapshotSource, Source,
 };
@@ -198,7 +194,7 @@ pub(super) async fn check_seal(
     seal.filter(|_| missing.is_empty())
 }
 
-/// Checks shares and token. Returns the data keys if the shares open the keyring and the sealed
+/// Checks the shares. Returns the data keys if the shares open the keyring and the sealed
 /// checksums.
 async fn check_keys(
     ctx: &Context,
@@ -234,13 +230,6 @@ async fn check_keys(
         } else {
             check_sealed_sums(findings, opened)
         };
-    if let Some(barrier) = &barrier
-        && check_has_token(ctx, findings, "snapshot-token", &keys)
-    {
-        let salt = barrier.decrypt_entry(SALT, snapshot.entry(SALT)).ok();
-        let salted = salt.and_then(|salt| salt_token(&salt, &keys.token));
-        check_token(findings, snapshot.path.clone(), salted).await?;
-    }
     Ok(barrier)
 }
 
@@ -263,27 +252,6 @@ fn check_sealed_sums(findings: &mut Findings, opened: OpenSnapshot) -> Option<Ba
         }
     }
     Some(opened.barrier)
-}
-
-/// Checks that the restored cluster will know the token with this salted id.
-async fn check_token(findings: &mut Findings, path: PathBuf, salted: Option<String>) -> Result<()> {
-    let id = "snapshot-token";
-    let Some(salted) = salted else {
-        let why = "baoctl cannot check whether the snapshot has this kind of token";
-        let hint = "make sure that it was created before the snapshot and has not expired";
-        findings.warn(id, why, hint);
-        return Ok(());
-    };
-    if blocking(move || SnapshotFile::has_token(&path, &salted)).await? {
-        findings.pass(id, "the snapshot has the token");
-    } else {
-        let why = "the snapshot does not have the token: the restored cluster would refuse it";
-        let hint = format!(
-            "use a token that was created before the snapshot, with the policy in {POLICY}"
-        );
-        findings.fail(id, why, hint);
-    }
-    Ok(())
 }
 
 /// Checks the id of the cluster that saved the snapshot.

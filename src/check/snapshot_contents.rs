@@ -15,6 +15,8 @@ pub(crate) const DECRYPTS: &str = "snapshot-decrypts";
 
 impl SnapshotFile {
     /// Checks that each entry decrypts, and that this version has the plugin of each mount.
+    ///
+    /// For a restore it checks the token too.
     pub(super) async fn check_contents(
         &self,
         ctx: &Context,
@@ -22,8 +24,8 @@ impl SnapshotFile {
         version: &str,
         findings: &mut Findings,
     ) -> Result<CheckedContents> {
-        let (path, barrier) = (self.path.clone(), barrier.clone());
-        let found = blocking(move || SnapshotContents::read(&path, &barrier)).await?;
+        let (path, keys) = (self.path.clone(), barrier.clone());
+        let found = blocking(move || SnapshotContents::read(&path, &keys)).await?;
         let is_of_target = ctx.origin() == DataOrigin::Cluster;
         let why = describe_damage(&found.damaged);
         if found.damaged.is_empty() {
@@ -60,6 +62,7 @@ impl SnapshotFile {
             decrypted: found.decrypted,
             damaged: found.damaged,
             sealed: found.sealed,
+            needs_token: !is_of_target && self.check_token(ctx, barrier, findings).await?,
         })
     }
 

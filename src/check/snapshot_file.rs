@@ -8,7 +8,7 @@ use itertools::Itertools;
 use super::data::EntryStatistics;
 use crate::context::Snapshot;
 use crate::context::internal::Result;
-use crate::context::sealed_source::{AUTH_TABLES, CLUSTER, MOUNT_TABLES, SALT, SEAL, TOKENS};
+use crate::context::sealed_source::{AUTH_TABLES, CLUSTER, MOUNT_TABLES, SALT, SEAL};
 use crate::files::hash_file;
 use crate::model::{Meter, Unit};
 use crate::storage::barrier::{KEYRING, SHAMIR_KEY, UNSEAL_KEYS};
@@ -91,16 +91,6 @@ impl SnapshotFile {
     /// True if the list has the same checksums as the snapshot, in any order.
     pub(super) fn has_sums(&self, sums: &[u8]) -> bool {
         sort_lines(sums) == sort_lines(&self.sums)
-    }
-
-    /// True if the snapshot has the token with this salted id.
-    pub(super) fn has_token(path: &Path, id: &str) -> Result<bool> {
-        let (wanted, mut found) = (format!("{TOKENS}{id}"), false);
-        SnapshotReader::open(path)?.for_each(|key, _| {
-            found |= key == wanted;
-            Ok(())
-        })?;
-        Ok(found)
     }
 }
 

@@ -23,6 +23,9 @@ Examples:
   # On new machines: the first gets the data, and the others join it
   baoctl restore nightly.snap --host bao-1,bao-2,bao-3 --keys-file keys.json
 
+  # Only the snapshot and the shares are left
+  baoctl restore nightly.snap --context prod -n vault --ask-keys --token-out root-token
+
   # Only a copy of the data directory is left, as a directory or an archive
   baoctl restore --from-directory data.tar.gz --context prod -n vault")]
 pub struct Args {
@@ -40,12 +43,21 @@ pub struct Args {
     /// Restore the snapshot without its damaged entries
     #[arg(long)]
     lose_entries: bool,
+    /// Make a root token with the shares or recovery keys, and keep it in this new private file [default: make one only if
+    /// yours does not fit the snapshot, and revoke it at the end]
+    #[arg(long, value_name = "FILE")]
+    token_out: Option<PathBuf>,
     #[command(flatten)]
     pub(super) start: StartArgs,
 }
 
 pub(super) async fn run(mut args: Args) -> Result<Exit> {
     args.start.arguments.loses_entries = args.lose_entries;
+    args.start.arguments.token_out = args
+        .token_out
+        .as_deref()
+        .map(check_token_file)
+        .transpose()?;
     let (option, given) = match (&args.file, &args.from_directory) {
         (_, Some(directory)) => ("--from-directory", directory.as_path()),
         (file, None) => ("the snapshot", file.as_deref().unwrap_or(Path::new(""))),
@@ -62,4 +74,22 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
         })
     };
     Box::pin(args.start.start_with(RunKind::Restore, options)).await
+}
+
+/// Returns the absolute path of `--token-out`, if a new file can be created there.
+fn check_token_file(given: &Path) -> Result<PathBuf> {
+    let path = std::path::absolute(given)?;
+    let why = if given == Path::new("-") {
+        "baoctl prints no token".to_owned()
+    } else if path.symlink_metadata().is_ok() {
+        "it exists, and baoctl replaces no file".to_owned()
+    } else if let Err(error) = tempfile::tempfile_in(crate::files::directory_of(&path)) {
+        error.to_string()
+    } else {
+        return Ok(path);
+    };
+    Exit::Usage.refuse(
+        format!("--token-out {}: {why}", given.display()),
+        "the same command with --token-out NEW_FILE",
+    )
 }

@@ -16,6 +16,8 @@ pub(crate) const GONE: &str = "gone";
 pub(crate) const FROM_BACKUP: &str = "from-backup";
 pub(crate) const LOSE_WRITES: &str = "lose-writes";
 pub(crate) const LOSE_ENTRIES: &str = "lose-entries";
+/// The input with the file of `restore --token-out`.
+pub(crate) const TOKEN_OUT: &str = "token-out";
 const HISTORY: &str = "earlier-runs";
 
 /// The options of a run beyond the released `RunOptions`. The journal has them among its inputs.
@@ -31,6 +33,8 @@ pub(crate) struct RunArguments {
     pub(crate) loses_writes: bool,
     /// True if the operator gives up its damaged entries.
     pub(crate) loses_entries: bool,
+    /// The file that gets a new root token of the restored cluster.
+    pub(crate) token_out: Option<PathBuf>,
     pub(crate) history: RunHistory,
 }
 
@@ -76,6 +80,7 @@ impl RunArguments {
             backup: inputs.get(FROM_BACKUP).map(PathBuf::from),
             loses_writes: inputs.contains_key(LOSE_WRITES),
             loses_entries: inputs.contains_key(LOSE_ENTRIES),
+            token_out: inputs.get(TOKEN_OUT).map(PathBuf::from),
             history: history.unwrap_or_default(),
         }
     }
@@ -95,6 +100,7 @@ impl RunArguments {
             (IMAGE, self.image),
             (GONE, (!self.gone.is_empty()).then(|| self.gone.join(","))),
             (FROM_BACKUP, self.backup.map(|it| it.display().to_string())),
+            (TOKEN_OUT, self.token_out.map(|it| it.display().to_string())),
             (LOSE_WRITES, yes(self.loses_writes)),
             (LOSE_ENTRIES, yes(self.loses_entries)),
             (

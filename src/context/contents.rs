@@ -14,6 +14,9 @@ pub(crate) struct CheckedContents {
     pub(crate) damaged: Vec<String>,
     /// The namespaces with a seal of their own.
     pub(crate) sealed: Vec<String>,
+    /// True if the restored cluster may refuse the operator's token.
+    #[serde(default)]
+    pub(crate) needs_token: bool,
 }
 
 impl CheckedContents {

@@ -12,9 +12,9 @@ use super::external::{ConsulPrefix, ExternalStorage, StorageLock};
 use super::internal::{Error, Result};
 use super::{
     Achievement, AutoSeal, AwaitedPromotion, CheckedCluster, CheckedContents, ChosenStore,
-    Diagnosis, FormerImage, FormerShares, GivenUpFiles, LeaderGap, NewShares, RecoveredIndex,
-    RestartFindings, RetiredShares, ReturnPoint, RolledMembers, SilentMounts, Timings, TriedChange,
-    VerifiedKeys,
+    Diagnosis, EndedToken, FormerImage, FormerShares, GivenUpFiles, LeaderGap, MadeToken,
+    NewShares, RecoveredIndex, RestartFindings, RetiredShares, ReturnPoint, RolledMembers,
+    SilentMounts, Timings, TriedChange, VerifiedKeys,
 };
 use crate::bao::{AuditDevice, Mount};
 use crate::journal::State;
@@ -91,6 +91,8 @@ facts! {
     Backup: "backup" from "back-up",
     KeysFingerprint: "keys-fingerprint" from "read-keys",
     TrialResult: "trial-result" from "trial-restore",
+    MadeToken: "made-token" from "trial-restore",
+    EndedToken: "ended-token" from "end-token",
     AbandonedData: "abandoned-data" from "abandon-data",
     StoppedCluster: "stopped-cluster" from "stop-other-cluster",
     SealedSource: "sealed-source" from "seal-source",

@@ -21,6 +21,9 @@ impl Keys {
         if let Some(token) = &ctx.cli_token {
             token.complete(&mut keys);
         }
+        if let Some(made) = ctx.read_made_token()? {
+            keys.token = made;
+        }
         let waiting = ctx.arguments.history.waiting.as_ref();
         // Their holders may have removed the file since, and give them themselves.
         if let Some(Ok(new)) = waiting
@@ -81,7 +84,7 @@ impl Keys {
         }
     }
 
-    /// Finds the token alone, which may be empty. Recovery keys are of no use to a run.
+    /// Finds the token alone, which may be empty. Recovery keys unseal nothing.
     async fn find_token(ctx: &Context) -> Result<Self> {
         let token = if let Some(given) = Self::find_given(ctx).into_iter().next() {
             Some(given?.token)

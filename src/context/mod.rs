@@ -14,6 +14,7 @@ mod facts;
 pub(crate) mod interrupt;
 mod kept_writes;
 mod keys;
+mod made_token;
 mod member_health;
 mod members;
 mod mount_answers;
@@ -36,7 +37,8 @@ mod unseals;
 
 pub(crate) use addresses::{TestedAddresses, UsedAddresses};
 pub(crate) use arguments::{
-    FROM_BACKUP, GONE, IMAGE, LOSE_ENTRIES, LOSE_WRITES, RunArguments, RunHistory, WaitingRun,
+    FROM_BACKUP, GONE, IMAGE, LOSE_ENTRIES, LOSE_WRITES, RunArguments, RunHistory, TOKEN_OUT,
+    WaitingRun,
 };
 pub(crate) use auto_seal::{AutoSeal, AwaitedPromotion};
 pub(crate) use backups::KnownBackup;
@@ -50,6 +52,7 @@ pub use facts::*;
 pub(crate) use interrupt::CTRL_C;
 pub(crate) use interrupt::Interrupt;
 pub use keys::{Keys, ROOT_TOKEN, UNSEAL_KEY, decode_share, read_shares};
+pub(crate) use made_token::{EndedToken, MADE_TOKEN, MadeToken};
 pub use member_health::MemberHealth;
 pub(crate) use member_health::{FALSE_LEADER, ask_quorum, is_false_leader};
 pub(crate) use mount_answers::{MountAnswers, START_PLUGIN};

@@ -108,6 +108,7 @@ impl Engine<'_> {
             let last = &self.plan.steps[*range.end()];
             return Ok(RunOutcome::Reached(last.id.clone()));
         }
+        Box::pin(self.end_token()).await?;
         self.finish_run().await?;
         Ok(RunOutcome::Finished)
     }

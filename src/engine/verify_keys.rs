@@ -1,11 +1,12 @@
-//! The action that ends each operation, after the last step of its runbook.
+//! The actions that end each operation, after the last step of its runbook.
 
 use super::execution_plan::StepAction;
 use super::internal::{Engine, Result};
-use crate::action::VerifyKeys;
 use crate::action::internal::Action;
+use crate::action::{EndToken, VerifyKeys};
+use crate::context::MadeToken;
 use crate::event::Level;
-use crate::journal::VERIFY_KEYS;
+use crate::journal::{END_TOKEN, VERIFY_KEYS};
 use crate::model::Impact;
 
 /// The step of that action. A step of the runbook may have the same id.
@@ -37,6 +38,17 @@ impl Engine<'_> {
             inner: inner.into(),
             ..closing
         }
+    }
+
+    /// Ends the token that the run has made, if there is one.
+    pub(super) async fn end_token(&self) -> Result<()> {
+        let action = self.action_at_end(5, END_TOKEN, Box::new(EndToken));
+        let ctx = self.context(&action);
+        if ctx.find::<MadeToken>().is_some() && !action.is_done(&ctx.state) {
+            self.show_start(&action, action.get().title(&ctx));
+            self.run_action(&action, ctx).await?;
+        }
+        Ok(())
     }
 
     /// Shows that the operator's keys open each member's data, unless the run had ended before.

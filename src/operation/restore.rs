@@ -1,7 +1,7 @@
 //! `baoctl restore`: empty members get the data of a snapshot. There is no old data to return to.
 
 use super::{Command, OldData, Operation, Profile, Progress, RunKind, Service};
-use crate::context::{CheckGroup, CheckedContents, DataOrigin, fact};
+use crate::context::{CheckGroup, CheckedContents, DataOrigin, EndedToken, fact};
 use crate::journal::{Phase, State};
 
 pub(super) const COMMAND: Command = Command {
@@ -55,9 +55,11 @@ impl Operation for Restore {
     }
 
     fn list_leftovers(&self, state: &State) -> Vec<String> {
-        fact::<CheckedContents>(state)
+        let mut tasks = fact::<CheckedContents>(state)
             .unwrap_or_default()
-            .list_tasks()
+            .list_tasks();
+        tasks.extend(fact::<EndedToken>(state).map(|it| it.0));
+        tasks
     }
 
     fn announce_rollback(&self, _: &State, _: bool) -> &'static str {

@@ -3,7 +3,7 @@
 use similar::TextDiff;
 
 use super::model::Runbook;
-use crate::journal::{State, VERIFY_KEYS};
+use crate::journal::{END_TOKEN, State, VERIFY_KEYS};
 
 /// A unified diff of two runbooks; empty if they are equal.
 pub fn diff(old: &str, new: &str) -> String {
@@ -25,7 +25,12 @@ impl Runbook {
                 .step(step)
                 .and_then(|its| its.list_actions().into_iter().nth(*index))
             {
-                _ if was == VERIFY_KEYS || it.intents == 0 && it.result.is_none() => continue,
+                _ if was == VERIFY_KEYS
+                    || was == END_TOKEN
+                    || it.intents == 0 && it.result.is_none() =>
+                {
+                    continue;
+                }
                 Some(action) if action.kind() == was => continue,
                 Some(action) => format!("now `{}`", action.kind()),
                 None => "missing now".to_owned(),

@@ -7,7 +7,7 @@ use super::inputs::{
     KEYS_ONCE, LOSE_DATA, REPOSITORY, SINGLE_BACKUP, SOPS_FILE, TAKE_SERVICES, VAULT,
 };
 use super::{DRIVER, Inputs, RunCommand, RunSession, join_flags};
-use crate::context::{FROM_BACKUP, GONE, IMAGE, LOSE_ENTRIES, LOSE_WRITES};
+use crate::context::{FROM_BACKUP, GONE, IMAGE, LOSE_ENTRIES, LOSE_WRITES, TOKEN_OUT};
 use crate::journal::State;
 use crate::model::quote;
 use crate::operation::{self, RunKind};
@@ -39,7 +39,8 @@ const COMMON: [&str; 8] = [
     "helper-image",
 ];
 /// Further inputs of the commands that start, try and resume a run.
-const START: [&str; 14] = [
+const START: [&str; 15] = [
+    TOKEN_OUT,
     GONE,
     FROM_BACKUP,
     LOSE_WRITES,

@@ -249,13 +249,6 @@ fn assert_refused_before_a_server_starts(cluster: &Cluster) {
         &["the shares do not open core/hsm/barrier-unseal-keys"],
     );
 
-    // A token that is not in the snapshot.
-    let mut keys: serde_json::Value =
-        serde_json::from_slice(&fs::read(&cluster.keys).unwrap()).unwrap();
-    keys["token"] = "s.0123456789abcdefghijklmn".into();
-    fs::write(&other, keys.to_string()).unwrap();
-    refused(&other, &[], &["snapshot-token", "does not have the token"]);
-
     let another = ["--cluster-id", "5f0e4c8e-0000-4000-8000-000000000000"];
     refused(&cluster.keys, &another, &["snapshot-cluster"]);
 }

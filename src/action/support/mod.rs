@@ -16,6 +16,7 @@ pub(super) mod keys;
 pub(crate) mod last_writes;
 pub(super) mod live_copy;
 pub mod lost_writes;
+pub(super) mod made_token;
 pub(super) mod majority;
 pub(crate) mod mounts;
 pub(crate) mod new_cluster;

@@ -25,6 +25,7 @@ pub async fn prepare_snapshot(ctx: &Context) -> Result<SealedCopy> {
     let keys = Keys::of_source(ctx).await?;
     let mut edits = ctx.platform.protect_copy(&snapshot.path, &keys).await?;
     edits.extend(ctx.leave_out_damage());
+    edits.extend(ctx.add_made_token()?);
     if has_retired_key(ctx, &snapshot.path, &keys).await? {
         // Without the entry a leader keeps the key that it was unsealed with.
         edits.insert(SHAMIR_KEY.to_owned(), None);

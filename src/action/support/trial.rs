@@ -11,6 +11,7 @@ use futures_util::{TryStreamExt, stream};
 
 use super::cluster::{await_status, unseal_node};
 use super::data_keys::data_key_fingerprints;
+use super::made_token::keep_made_token;
 use super::opening::{has_retired_key, read_file};
 use super::run_files::{STORE_SNAPSHOT, convert_options, open_run_file};
 use super::seal_opening::{find_own_root_token, make_token_by_recovery, read_data_keys};
@@ -67,6 +68,8 @@ pub struct FinishedTrial {
     pub source: Source,
     /// The entries of the snapshot to restore, if they were decrypted.
     pub contents: Option<CheckedContents>,
+    /// The token that was made for the restored cluster.
+    pub made_token: Option<MadeToken>,
 }
 
 /// Refuses a trial whose Raft TLS keyring the server may soon replace.
@@ -161,8 +164,14 @@ async fn open_on_scratch_node(
     };
     let mut contents = ctx.find::<CheckedContents>();
     if let Some(snapshot) = unchecked {
-        if token.is_none() {
+        let is_wanted = ctx.arguments.token_out.is_some();
+        if token.is_none() || is_wanted {
             token = make_token_by_recovery(ctx, node, armed).await?;
+            ensure!(
+                token.is_some() || !is_wanted,
+                Remedy::OtherKeys,
+                "--token-out needs the recovery keys of the snapshot: give them, or start again without that flag"
+            );
         }
         if let Some(token) = &token {
             contents = Some(check_through_node(ctx, node, token, snapshot).await?);
@@ -177,12 +186,19 @@ async fn open_on_scratch_node(
         data_keys: data_key_fingerprints(ctx, &old, inert.clone()).await?,
         raft_tls: String::new(),
     };
+    let mut made_token = None;
     if let Some(token) = token {
         result.decrypted = match &contents {
             Some(contents) => contents.decrypted,
-            None => decrypt_entries(ctx, node, &token, inert).await?,
+            None => decrypt_entries(ctx, node, &token, inert.clone()).await?,
         };
-        result.raft_tls = hex::encode(read_raft_tls(ctx, node, &token).await?);
+        let saved = ctx.file("trial.snap");
+        node.save_snapshot(&token, &saved, ctx.meter.as_ref())
+            .await?;
+        if contents.as_ref().is_some_and(|it| it.needs_token) {
+            made_token = keep_made_token(ctx, &token, [inert, saved.clone()]).await?;
+        }
+        result.raft_tls = hex::encode(read_raft_tls(saved).await?);
         // `trial-store` measures a store that has this keyring.
         timings.store = None;
     }
@@ -191,6 +207,7 @@ async fn open_on_scratch_node(
         timings,
         source,
         contents,
+        made_token,
     })
 }
 
@@ -205,7 +222,10 @@ async fn check_through_node(
     let input = blocking(move || snapshot.unpack_unchanged()).await?;
     let file = read_file(ctx, input.path.clone()).await?;
     let Some(barrier) = read_data_keys(node, token, &file).await? else {
-        return Ok(CheckedContents::default());
+        return Ok(CheckedContents {
+            needs_token: true,
+            ..CheckedContents::default()
+        });
     };
     let version = node.seal_status().await?.version;
     Ok(file.require_contents(ctx, &barrier, &version).await?.0)
@@ -325,11 +345,8 @@ pub async fn test_seal(
     opened.map(drop)
 }
 
-/// Returns the Raft TLS keyring that the scratch node has made.
-async fn read_raft_tls(ctx: &Context, node: &dyn Node, token: &SecretString) -> Result<Vec<u8>> {
-    let snapshot = ctx.file("trial.snap");
-    node.save_snapshot(token, &snapshot, ctx.meter.as_ref())
-        .await?;
+/// Returns the Raft TLS keyring in a snapshot of the scratch node, and removes the file.
+async fn read_raft_tls(snapshot: PathBuf) -> Result<Vec<u8>> {
     let found = blocking(move || -> Result<_> {
         let found = storage::read_raft_tls(SnapshotReader::open(&snapshot)?)?;
         let _ = std::fs::remove_file(&snapshot);

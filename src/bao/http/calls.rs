@@ -174,6 +174,11 @@ impl Node for HttpNode {
         Err(started.call.malformed(why))
     }
 
+    async fn revoke_self(&self, token: &SecretString, _armed: &Armed) -> Result<()> {
+        let request = self.put("auth/token/revoke-self", &json!({}))?;
+        request.token(token)?.send().await.map(drop)
+    }
+
     async fn lookup_self(&self, token: &SecretString) -> Result<TokenDetails> {
         self.data(token, "auth/token/lookup-self").await
     }

@@ -27,7 +27,7 @@ pub(super) const OWN: [&str; 6] = [
 /// Flags that name the server and its runs.
 pub(super) const TARGET: [&str; 4] = ["unit", "container", "work-dir", "journal"];
 /// Flags about the move of the data, which the machines that join have no part in.
-pub(super) const OF_FIRST: [&str; 13] = [
+pub(super) const OF_FIRST: [&str; 15] = [
     "runbook",
     "voters",
     "from",
@@ -38,6 +38,8 @@ pub(super) const OF_FIRST: [&str; 13] = [
     "vault",
     "from-snapshot",
     "from-directory",
+    "lose-entries",
+    "token-out",
     "cluster-id",
     "repo",
     "cluster-dir",

@@ -1,6 +1,7 @@
 //! From a backup, through the loss of the only voter, to a cluster that serves.
 
 mod packings;
+mod tokens;
 mod verified;
 
 use std::fs;

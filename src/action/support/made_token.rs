@@ -1,0 +1,46 @@
+//! Takes a root token from the scratch node into a restore.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use secrecy::ExposeSecret;
+
+use super::key_files::write_checked;
+use crate::action::prelude::*;
+use crate::storage::SnapshotReader;
+
+/// Returns the entries of tokens that only the second snapshot has, in hex.
+fn read_new_tokens(before: &Path, after: &Path) -> Result<BTreeMap<String, String>> {
+    let (mut known, mut added) = (BTreeSet::new(), BTreeMap::new());
+    let is_of_token = |key: &str| key.starts_with("sys/token/");
+    SnapshotReader::open(before)?.for_each(|key, _| {
+        known.extend(is_of_token(key).then(|| key.to_owned()));
+        Ok(())
+    })?;
+    SnapshotReader::open(after)?.for_each(|key, value| {
+        if is_of_token(key) && !known.contains(key) {
+            added.insert(key.to_owned(), hex::encode(value));
+        }
+        Ok(())
+    })?;
+    Ok(added)
+}
+
+/// Stores a token of the scratch node, and returns the entries that it has added to the copy.
+///
+/// `None` if it has added none: the token is the operator's own.
+pub async fn keep_made_token(
+    ctx: &Context,
+    token: &SecretString,
+    [before, after]: [PathBuf; 2],
+) -> Result<Option<MadeToken>> {
+    let entries = blocking(move || read_new_tokens(&before, &after)).await?;
+    if !entries
+        .keys()
+        .any(|it| it.starts_with(sealed_source::TOKENS))
+    {
+        return Ok(None);
+    }
+    write_checked(&ctx.file(MADE_TOKEN), token.expose_secret().as_bytes())?;
+    Ok(Some(MadeToken(entries)))
+}
