@@ -17,8 +17,8 @@ use super::barrier::offline::EntryEdits;
 use super::bolt::{Elements, Store};
 use super::digests::{DigestList, DigestSource};
 use super::error::{Result, StorageError};
-use super::snapshot::{Meta, Written, entry_length, write};
-use crate::files::file_error;
+use super::snapshot::{Meta, entry_length, pack};
+use crate::files::{PrivateFile, file_error};
 use crate::model::parse_version;
 
 pub(super) const DATA: &[u8] = b"data";
@@ -82,7 +82,9 @@ pub(super) fn save_edited(
         .map(|it| it.id)
         .collect();
     let mut all = EditedEntries::new(store, edits, "")?;
-    let _: Written = write(out, &Meta::of_store(index, size), |put| all.pass_next(put))?;
+    let (mut file, meta) = (PrivateFile::create(out)?, Meta::of_store(index, size));
+    pack(&mut file, out, &meta, |put| all.pass_next(put))?;
+    file.publish()?;
     Ok(Some(SavedStore {
         index,
         entries,
@@ -264,8 +266,8 @@ pub(super) struct Server {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::storage::SnapshotReader;
     use crate::storage::bolt::{BRANCH, BUCKET, HEADER, LEAF, MAGIC, VERSION, checksum};
+    use crate::storage::{SnapshotReader, StoreVoter, write_recovered_store};
 
     const PAGE: usize = 4096;
 
@@ -379,6 +381,23 @@ mod tests {
                 assert_eq!(saved.entries, found.len() as u64);
             }
         }
+    }
+
+    #[test]
+    fn saved_store_that_is_damaged_later_is_not_recovered() {
+        let directory = tempfile::tempdir().unwrap();
+        let [old, saved, new] = ["old", "saved", "new"].map(|it| directory.path().join(it));
+        std::fs::write(&old, store()).unwrap();
+        save_store(&old, &saved).unwrap();
+        let recover = || {
+            let (id, address) = ("a".to_owned(), "a:1".to_owned());
+            write_recovered_store(&saved, &[], None, (StoreVoter { id, address }, 9), &new)
+        };
+        recover().unwrap();
+        let mut bytes = std::fs::read(&saved).unwrap();
+        assert_eq!(std::mem::replace(&mut bytes[PAGE], 6), 7);
+        std::fs::write(&saved, bytes).unwrap();
+        assert!(recover().is_err());
     }
 
     #[test]

@@ -55,7 +55,7 @@ pub(crate) fn write_edited_store(
     voters: &[StoreVoter],
     out: &Path,
 ) -> Result<()> {
-    write_store_at(snapshot, edits, (voters, INDEX), out)
+    write_store_at(SnapshotReader::open(snapshot)?, edits, (voters, INDEX), out)
 }
 
 /// Writes the store that a lost cluster continues from, and compares it with the snapshot.
@@ -72,12 +72,17 @@ pub(crate) fn write_recovered_store(
     let mut edits: EntryEdits = damaged.iter().map(|key| (key.clone(), None)).collect();
     let keyring = barrier.and_then(|it| it.encrypt_entry(RAFT_TLS, make_keyring()?).ok());
     edits.insert(RAFT_TLS.to_owned(), keyring.clone());
-    write_store_at(snapshot, &edits, (&[voter], index), out)?;
+    write_store_at(
+        SnapshotReader::open_again(snapshot)?,
+        &edits,
+        (&[voter], index),
+        out,
+    )?;
     let store = Store::open(out)?;
     let mut is_same = store.get(DATA, RAFT_TLS.as_bytes())? == keyring;
     let without_keyring = EntryEdits::from([(RAFT_TLS.to_owned(), None)]);
     let mut written = EditedEntries::new(&store, &without_keyring, "")?;
-    SnapshotReader::open(snapshot)?.for_each(|key, value| {
+    SnapshotReader::open_again(snapshot)?.for_each(|key, value| {
         if !edits.contains_key(key) {
             let mut is_equal = false;
             written.pass_next(&mut |name, found| is_equal = (name, found) == (key, value))?;
@@ -92,7 +97,7 @@ pub(crate) fn write_recovered_store(
 }
 
 fn write_store_at(
-    snapshot: &Path,
+    snapshot: SnapshotReader<File>,
     edits: &EntryEdits,
     (voters, index): (&[StoreVoter], u64),
     out: &Path,
@@ -113,7 +118,7 @@ fn write_store_at(
         None => Ok(()),
     };
     let mut pending = edits.iter().peekable();
-    SnapshotReader::open(snapshot)?.for_each(|key, value| {
+    snapshot.for_each(|key, value| {
         while let Some((edited, value)) = pending.next_if(|it| it.0.as_str() <= key) {
             push(edited, value.as_deref())?;
         }

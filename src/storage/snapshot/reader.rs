@@ -32,6 +32,7 @@ pub struct SnapshotReader<R: Read> {
     /// The contents of the members that were read, by name; empty for `state.bin`.
     members: BTreeMap<String, Vec<u8>>,
     finished: bool,
+    hashes: bool,
 }
 
 impl<R: Read> std::fmt::Debug for SnapshotReader<R> {
@@ -46,6 +47,14 @@ impl SnapshotReader<File> {
         let file = File::open(path).map_err(file_error("open", path))?;
         Ok(Self::new(file))
     }
+
+    /// Opens a file of the run that was verified before. The CRC-32 of its gzip shows later damage.
+    pub(in crate::storage) fn open_again(path: &Path) -> Result<Self> {
+        Ok(Self {
+            hashes: false,
+            ..Self::open(path)?
+        })
+    }
 }
 
 impl<R: Read> SnapshotReader<R> {
@@ -57,6 +66,7 @@ impl<R: Read> SnapshotReader<R> {
             meta: None,
             members: BTreeMap::new(),
             finished: false,
+            hashes: true,
         }
     }
 
@@ -129,7 +139,7 @@ impl<R: Read> SnapshotReader<R> {
         }
         let mut content = Vec::new();
         if name == STATE {
-            self.state = Some(StateReader::new(size));
+            self.state = Some(StateReader::new(size, self.hashes));
         } else {
             content = self.archive.read_all(SMALL)?;
         }
@@ -155,16 +165,16 @@ impl<R: Read> SnapshotReader<R> {
             return Err(problem);
         }
         let mut unlisted = BTreeMap::from([
-            (META, hex::encode(Sha256::digest(&self.members[META]))),
+            (META, Some(hex::encode(Sha256::digest(&self.members[META])))),
             (STATE, state.take_sha256().map_err(|it| it.to_string())?),
         ]);
         for line in String::from_utf8_lossy(sums).lines() {
             let (sum, name) = line.split_once("  ").unwrap_or((line, ""));
             let problem = match unlisted.remove(name) {
-                Some(actual) if actual == sum => continue,
-                Some(actual) => {
+                Some(Some(actual)) if actual != sum => {
                     format!("the SHA-256 of {name} is {actual}, SHA256SUMS says {sum:?}")
                 }
+                Some(_) => continue,
                 None => format!("SHA256SUMS has an unexpected line: {line:?}"),
             };
             return Err(problem);

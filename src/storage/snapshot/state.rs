@@ -44,7 +44,8 @@ fn put_field(tag: u8, content: &[u8], into: &mut Vec<u8>) {
 /// Reads messages, and accepts only well-formed ones in strictly ascending order.
 #[derive(Debug, Default)]
 pub(super) struct StateReader {
-    hasher: StreamHasher,
+    /// `None` if the checksum of the gzip has to do.
+    hasher: Option<StreamHasher>,
     /// Offset in `state.bin`, and the start of the current entry.
     offset: u64,
     start: u64,
@@ -57,8 +58,9 @@ pub(super) struct StateReader {
 }
 
 impl StateReader {
-    pub(super) fn new(size: u64) -> Self {
+    pub(super) fn new(size: u64, hashes: bool) -> Self {
         Self {
+            hasher: hashes.then(StreamHasher::default),
             size,
             ..Self::default()
         }
@@ -73,8 +75,15 @@ impl StateReader {
     }
 
     /// Returns the SHA-256 of all messages in hex, once.
-    pub(super) fn take_sha256(&mut self) -> std::io::Result<String> {
-        std::mem::take(&mut self.hasher).finish()
+    pub(super) fn take_sha256(&mut self) -> std::io::Result<Option<String>> {
+        let hasher = self.hasher.as_mut().map(std::mem::take);
+        hasher.map(StreamHasher::finish).transpose()
+    }
+
+    fn hash(&mut self, bytes: &[u8]) {
+        if let Some(hasher) = &mut self.hasher {
+            hasher.update(bytes);
+        }
     }
 
     pub(super) fn entry(&self) -> (&str, &[u8]) {
@@ -161,7 +170,7 @@ impl StateReader {
             let Some(&[byte, ..]) = next else {
                 return Err(self.error("a number is truncated"));
             };
-            self.hasher.update(&[byte]);
+            self.hash(&[byte]);
             self.offset += 1;
             from.consume(1);
             value |= u64::from(byte & 0x7f) << shift;
@@ -197,7 +206,7 @@ impl StateReader {
             }
             into.extend_from_slice(chunk);
             let taken = chunk.len();
-            self.hasher.update(chunk);
+            self.hash(chunk);
             self.offset += taken as u64;
             from.consume(taken);
         }

@@ -11,7 +11,7 @@ use sha2::{Digest as _, Sha256};
 use super::meta::Meta;
 use super::state::put_entry;
 use crate::files::{HashingWriter, PrivateFile, StreamHasher, file_error};
-use crate::storage::error::{Result, StorageError};
+use crate::storage::error::Result;
 
 /// Size of the pieces of `state.bin` that the two threads exchange, in bytes.
 const PIECE: usize = 1 << 20;
@@ -42,21 +42,31 @@ pub(crate) fn write(
     entries: impl FnMut(&mut Put<'_>) -> Result<bool> + Send,
 ) -> Result<Written> {
     let mut file = PrivateFile::create(out)?;
-    let failed = || file_error("write", out);
-    let (bytes, sha256) = thread::scope(|scope| {
+    let mut hashed = HashingWriter::new(&mut file);
+    pack(&mut hashed, out, meta, entries)?;
+    let (bytes, sha256) = hashed.finish().map_err(file_error("write", out))?;
+    file.publish()?;
+    Ok(Written { bytes, sha256 })
+}
+
+/// Writes the bytes of such a snapshot. `out` names it in errors.
+pub(crate) fn pack(
+    to: &mut dyn Write,
+    out: &Path,
+    meta: &Meta,
+    entries: impl FnMut(&mut Put<'_>) -> Result<bool> + Send,
+) -> Result<()> {
+    thread::scope(|scope| {
         let (full, pieces) = sync_channel::<Vec<u8>>(QUEUE);
         let handle = scope.spawn(move || encode_entries(entries, &full));
-        let mut gzip = GzBuilder::new().write(HashingWriter::new(&mut file), Compression::none());
+        let mut gzip = GzBuilder::new().write(to, Compression::none());
         let packed = write_members(&mut gzip, meta, pieces);
         // The other thread has ended, because its receiver is gone. Its error explains more than "a
         // short stream".
         crate::storage::join(handle)?;
-        packed.map_err(failed())?;
-        let archive = gzip.finish().and_then(HashingWriter::finish);
-        Ok::<_, StorageError>(archive.map_err(failed())?)
-    })?;
-    file.publish()?;
-    Ok(Written { bytes, sha256 })
+        let finished = packed.and_then(|()| gzip.try_finish());
+        Ok(finished.map_err(file_error("write", out))?)
+    })
 }
 
 fn encode_entries(
