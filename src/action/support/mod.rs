@@ -33,6 +33,7 @@ pub(crate) mod rollback_trial;
 pub(super) mod rolling;
 pub(super) mod rotation;
 pub(super) mod run_files;
+pub(super) mod scratch_keys;
 pub(super) mod seal_opening;
 pub(super) mod sealed_copy;
 pub(super) mod settings;

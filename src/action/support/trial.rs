@@ -14,7 +14,9 @@ use super::data_keys::data_key_fingerprints;
 use super::made_token::keep_made_token;
 use super::opening::{has_retired_key, read_file};
 use super::run_files::{STORE_SNAPSHOT, convert_options, open_run_file};
-use super::seal_opening::{find_own_root_token, make_token_by_recovery, read_data_keys};
+use super::scratch_keys::{
+    find_own_root_token, make_root_token, make_token_by_recovery, read_data_keys,
+};
 use super::stopwatch::Stopwatch;
 use crate::action::prelude::*;
 use crate::bao::{Health, Node};
@@ -229,17 +231,6 @@ async fn check_through_node(
     };
     let version = node.seal_status().await?.version;
     Ok(file.require_contents(ctx, &barrier, &version).await?.0)
-}
-
-/// Makes a root token of the scratch node with these shares.
-pub(crate) async fn make_root_token(
-    node: &dyn Node,
-    keys: &Keys,
-    armed: &Armed,
-) -> Result<SecretString> {
-    let shares = keys.split_into(node.seal_status().await?.t);
-    let shares = shares.unwrap_or_default();
-    Ok(node.generate_root(&shares, armed).await?)
 }
 
 /// Restores a snapshot on a new scratch node, and unseals it with the old shares.
