@@ -199,8 +199,15 @@ async fn compare_voter(
         let note = format!("{voter}: {count} entries under {prefix} {why}");
         ctx.note(Level::Detail, note);
     }
+    if has_own_data(ctx) {
+        // The reference is the leader a moment ago, perhaps in the middle of a revocation. Whether
+        // a follower has what the leader has is the matter of `check_replication`.
+        let mut counts = parity_counts(&parity);
+        counts.deleted += std::mem::take(&mut counts.missing);
+        counts.written += std::mem::take(&mut counts.unexplained);
+        return Ok(counts);
+    }
     let names = parity.missing.first.iter().chain(&parity.unexplained.first);
-
     ensure!(
         parity.passed(),
         "{voter} lacks {} entries, and {} differ for no known reason, for example {}. \
