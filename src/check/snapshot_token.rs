@@ -4,10 +4,11 @@ use jiff::Timestamp;
 use serde::Deserialize;
 
 use super::{Findings, SnapshotFile};
-use crate::context::Keys;
 use crate::context::internal::{Context, Result, blocking};
 use crate::context::sealed_source::{SALT, TOKENS, salt_token};
 use crate::context::token::FOR_A_RUN;
+use crate::context::{Keys, Remedy};
+use crate::model::Invocation;
 use crate::storage::SnapshotReader;
 use crate::storage::barrier::Barrier;
 
@@ -56,6 +57,18 @@ impl SnapshotFile {
             findings.pass(SNAPSHOT_TOKEN, "the snapshot has the token");
             return Ok(false);
         };
+        if Invocation::current().has_other_machines() {
+            findings.remedy = Some(Remedy::RepairWith(vec![
+                "--token-out /root/openbao-token".to_owned(),
+            ]));
+            let hint = "with --token-out FILE your keys make one, which stays in that file on the first machine";
+            findings.fail(
+                SNAPSHOT_TOKEN,
+                format!("{why}, and the other machines need one to join"),
+                hint,
+            );
+            return Ok(true);
+        }
         let why = format!(
             "{why}: your keys make a root token for the restore, which revokes it at its end"
         );

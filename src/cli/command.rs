@@ -396,7 +396,7 @@ mod tests {
             }
         }
         for line in [
-            "baoctl restore a --unit b",
+            "baoctl reseed --unit b",
             "baoctl attach --host a",
             "baoctl status --yes",
         ] {

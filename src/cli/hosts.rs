@@ -22,7 +22,7 @@ use super::migrate_seal::read_seal;
 use super::reads::offer_reads;
 use crate::attach::can_ask;
 use crate::bao::CliToken;
-use crate::context::Keys;
+use crate::context::{Keys, TOKEN_OUT};
 use crate::platform::standbys::CONSISTENT_READS;
 use crate::session::{CommandError, Exit, OrExit, Result};
 use crate::ui;
@@ -42,7 +42,7 @@ pub(super) async fn run(matches: ArgMatches, root: &clap::Command) -> Result<Exi
     if let Some(named) = request.flags.list_values("seal").first() {
         request.seal_stanza = read_seal(named)?.0.stanza;
     }
-    let keys = match matches.subcommand().filter(|_| request.verb != Verb::Show) {
+    let mut keys = match matches.subcommand().filter(|_| request.verb != Verb::Show) {
         Some((_, given)) => read_keys(given).await?,
         None => None,
     };
@@ -79,6 +79,14 @@ pub(super) async fn run(matches: ArgMatches, root: &clap::Command) -> Result<Exi
                     && request.sends_snapshot
                 {
                     machine.send_snapshot(file)?;
+                }
+                if call.machine > 0
+                    && matches!(request.verb, Verb::Restore | Verb::Resume)
+                    && let Some(token) = find_token_file(&seen[now].states[0])
+                        .and_then(|it| machines[0].read_token(it))
+                {
+                    keys.get_or_insert_with(|| Keys::of_shares(Vec::new()))
+                        .token = token;
                 }
                 let exit = make_call(&call, machine, keys.as_ref())?;
                 let may_end_restore =
@@ -140,6 +148,14 @@ fn may_need_snapshot(state: &MachineState) -> bool {
         MachineState::Outdated => false,
         MachineState::Off(_) | MachineState::Failed(_) | MachineState::LacksRun(_) => true,
     }
+}
+
+/// Returns the file with the token that the restore of this machine has made.
+fn find_token_file(state: &MachineState) -> Option<&String> {
+    let MachineState::Answers(status) = state else {
+        return None;
+    };
+    status.run_in_force()?.arguments.get(TOKEN_OUT)
 }
 
 fn make_call(call: &Call, machine: &Machine, keys: Option<&Keys>) -> Result<Exit> {

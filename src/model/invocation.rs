@@ -130,6 +130,11 @@ impl Invocation {
         CURRENT.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// True if the operator's command names more machines than this one.
+    pub(crate) fn has_other_machines(&self) -> bool {
+        self.caller.as_ref().is_some_and(|it| it.machines.len() > 1)
+    }
+
     /// Returns a command to paste. `words` lack the program, and `target` has the flags that name the server.
     ///
     /// A comment, after four spaces and a `#`, stays at the end.

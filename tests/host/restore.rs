@@ -1,5 +1,9 @@
 //! Machines lose all their data, and get it back from a scheduled snapshot.
 
+use std::fs;
+
+use serde_json::Value;
+
 use crate::backup::baoctl;
 use crate::cluster::Machines;
 use crate::machine::{Container, assert_ends, run};
@@ -77,7 +81,19 @@ fn full_three_machines_are_restored_through_a_rollback_and_kills() {
     assert_ne!(first.shell(CONFIGURATION), before);
     all.baoctl(&["rollback"]);
     assert_eq!(first.shell(CONFIGURATION), before);
-    all.run_until(&["restore", file], Some("switch"), "0");
+    let keys = all.own.path().join("keys.json");
+    let with_token: Value = fs::read_to_string(&keys).unwrap().parse().unwrap();
+    fs::write(&keys, with_token["unseal_keys_b64"][0].as_str().unwrap()).unwrap();
+    assert_ends(
+        &all.command(&["restore", file]),
+        5,
+        &["--token-out /root/openbao-token"],
+    );
+    all.run_until(
+        &["restore", file, "--token-out=/root/openbao-token"],
+        Some("switch"),
+        "0",
+    );
     for step in ["restore", "verify"] {
         let events = all.run_until(&["resume"], Some(step), "0");
         assert_eq!(events.last().unwrap()["step"], step, "{events:#?}");

@@ -25,7 +25,7 @@ fn each_command_in_a_message_is_one_of_the_parser() {
 #[test]
 fn printed_command_that_does_not_work_fails_its_test() {
     for output in [
-        "next:    sudo baoctl restore FILE --unit openbao",
+        "next:    sudo baoctl reseed --unit openbao",
         "or:      baoctl upgrade",
         "see `baoctl status --everything`",
         r#"{"next": ["baoctl attach --host a,b"]}"#,

@@ -6,7 +6,9 @@ use std::fs::File;
 use std::io::Write;
 use std::process::{Command, Output, Stdio};
 
+use secrecy::SecretString;
 use sha2::{Digest as _, Sha256};
+use zeroize::Zeroizing;
 
 use crate::attach::can_ask;
 use crate::context::Keys;
@@ -175,6 +177,17 @@ impl Machine {
             self.name()
         );
         Exit::Failed.refuse(why, self.0.repeat())
+    }
+
+    /// Reads the file of `--token-out`; `None` if the operator has moved it.
+    pub fn read_token(&self, file: &str) -> Option<SecretString> {
+        let text = Zeroizing::new(
+            self.run(&format!("cat {} 2>/dev/null", quote(file)), b"")
+                .ok()?
+                .stdout,
+        );
+        let token = str::from_utf8(&text).ok()?.trim();
+        (!token.is_empty()).then(|| token.into())
     }
 
     /// Removes [`SENT_SNAPSHOT`]. `rm` shows its own failure.

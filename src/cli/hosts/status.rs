@@ -39,13 +39,13 @@ pub(super) struct Run {
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 struct Member {
-    seal_status: Option<Storage>,
+    seal_status: Option<ServerStatus>,
     role: String,
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
-struct Storage {
+struct ServerStatus {
     storage_type: String,
     cluster_id: Option<String>,
     initialized: bool,
@@ -98,7 +98,7 @@ impl Status {
     }
 
     /// Returns what the server says, if it runs.
-    fn server(&self) -> Option<&Storage> {
+    fn server(&self) -> Option<&ServerStatus> {
         self.members.first()?.seal_status.as_ref()
     }
 
