@@ -105,7 +105,7 @@ impl HealthCheck<'_> {
             if is_served { Level::Info } else { Level::Warn },
             &members.situation.verdict,
         );
-        self.check_members(&members, &mut found).await?;
+        self.check_members(&members, &mut found)?;
         if let Some(platform) = self.kubernetes {
             found.extend(platform.inspect_initializers().await);
         }

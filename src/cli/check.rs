@@ -160,7 +160,16 @@ async fn check_health(
         findings.extend(check_addresses(ctx, &chain, AddressTest::Health).await);
     }
     let (level, counts, exit) = judge(findings);
-    if let Some(run) = chain.find_unfinished() {
+    let unfinished = chain.find_unfinished();
+    if unfinished.is_some_and(ChainRun::is_spent_repair) && exit != Exit::Done && !next.is_empty() {
+        next.insert(
+            0,
+            (
+                "to end the unfinished repair, which keeps all stores",
+                target.command("rollback"),
+            ),
+        );
+    } else if let Some(run) = unfinished {
         next.retain(|_| exit != Exit::Done && run.can_wait());
         next.push(("for the unfinished run", target.command("status")));
     } else if exit == Exit::Done && chain.list_uncleaned().any(ChainRun::has_finished) {

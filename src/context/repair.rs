@@ -78,6 +78,8 @@ pub(crate) struct StoreDetails {
     pub(crate) term: u64,
     pub(crate) written_at: Option<Timestamp>,
     pub(crate) label: StoreLabel,
+    /// The peers that do not vote yet, or that its log has removed.
+    pub(crate) without_vote: Vec<String>,
     /// The number of entries that only a log had.
     pub(crate) replayed: u64,
     pub(crate) log_problem: Option<String>,
@@ -199,12 +201,15 @@ impl Diagnosis {
         }
         self.check_data(newest, arguments)?;
         let is_open = |it: &&String| self.members.contains(it) && !self.broken.contains_key(*it);
-        let open = newest.peers.iter().filter(is_open).count();
+        let voters = newest
+            .peers
+            .iter()
+            .filter(|it| !newest.details.without_vote.contains(it));
+        let (open, all) = (voters.clone().filter(is_open).count(), voters.count());
         ensure!(
-            self.rewrites_leader || 2 * open <= newest.peers.len(),
-            "{open} of {} members are unsealed, which is a majority, and none leads: read their logs, and open port \
-             8201 between them. To give up the data of some, add --gone NAME,NAME",
-            newest.peers.len()
+            self.rewrites_leader || 2 * open <= all,
+            "{open} of {all} members are unsealed, which is a majority, and none leads: read their logs, and open port \
+             8201 between them. To give up the data of some, add --gone NAME,NAME"
         );
         let mut others: Vec<&str> = newest.peers.iter().map(String::as_str).collect();
         let known = itertools::chain!(&self.members, gone, self.stored_ids.values());

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::next_command::continue_command;
-use super::{Chain, OpenTarget, RunOptions, RunSession};
+use super::{Chain, ChainRun, OpenTarget, RunOptions, RunSession};
 use crate::check;
 use crate::context::internal::{Context, Result};
 use crate::context::{
@@ -75,13 +75,15 @@ impl RunSession {
             &self.chain.journal,
             Vec::new(),
         );
-        if chain.summarize().waiting.is_none_or(|it| it.id != self.run)
-            || !ctx
-                .platform
+        let own = chain.find_unfinished().filter(|it| it.id == self.run);
+        let is_repair = own.is_some_and(|it| it.is_repair() && !it.state.is_rolling_back());
+        let is_on_raft = async || {
+            ctx.platform
                 .release()
                 .await
                 .is_ok_and(|it| it.storage == StorageKind::Raft)
-        {
+        };
+        if !(is_repair || own.is_some_and(ChainRun::can_wait) && is_on_raft().await) {
             return;
         }
         let ctx = &self.target.survey(&chain, &self.options);
@@ -100,6 +102,9 @@ impl RunSession {
         let is_lasting = |problem: &Problem| {
             matches!(problem.cure(), Cure::Rejoin | Cure::GiveUp)
                 || has_request && *problem == Problem::Empty
+                || is_repair
+                    && (matches!(problem, Problem::SetBack(_) | Problem::NoLeader)
+                        || fact::<Achievement>(&state).is_some() && *problem == Problem::Empty)
         };
         let faults = situation
             .faults
@@ -108,8 +113,17 @@ impl RunSession {
         let Some(fault) = faults.rev().max_by_key(|it| is_lasting(&it.problem)) else {
             return;
         };
-        let repair = continue_command("repair", &self.current_inputs(Some(&state)));
-        let repair = self.target.flags.command(&format!("{repair}    # {fault}"));
+        // A repair keeps to its diagnosis, so a later accident needs a new one.
+        let (words, more) = if is_repair {
+            ("rollback", ": end this repair, and repair again")
+        } else {
+            ("repair", "")
+        };
+        let repair = continue_command(words, &self.current_inputs(Some(&state)));
+        let repair = self
+            .target
+            .flags
+            .command(&format!("{repair}    # {fault}{more}"));
         // The last command is `status`.
         let at = if is_lasting(&fault.problem) {
             0

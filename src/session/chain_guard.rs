@@ -42,6 +42,12 @@ pub(super) fn check_others_have_ended(target: &OpenTarget, chain: &Chain) -> Res
         &["cleanup", "status"]
     } else if state.is_rolling_back() {
         &["rollback", "status"]
+    } else if run.is_spent_repair() {
+        &[
+            "resume",
+            "rollback    # if a member has broken since; it keeps all stores",
+            "status",
+        ]
     } else {
         &["resume", "rollback", "status"]
     };

@@ -104,17 +104,13 @@ fn next_commands(
             [keep_writes(), lose_writes(), vec![command("report")]].concat()
         }
         (Error::ExportFailed { .. }, _) => lose_writes(),
-        (_, remedy @ (Remedy::RepairWith(_) | Remedy::RepairPlainly)) => {
+        (_, remedy @ (Remedy::RepairWith(_) | Remedy::RepairPlainly | Remedy::Restore)) => {
             cure_commands(session, state, &remedy)
         }
         (_, Remedy::RollBackRun(run)) => {
             let words = continue_command(&format!("rollback {run}"), &inputs);
             vec![session.target.flags.command(&words)]
         }
-        (_, Remedy::Restore) => vec![
-            format!("{} --from-backup FILE    # your newest snapshot", start()),
-            "baoctl docs restore".to_owned(),
-        ],
         (Error::Action { kind, .. }, _) if Property::Diagnosis.is_of(kind) => vec![start()],
         _ if !failed_checks(error).is_empty() => cure_commands(session, state, &error.remedy()),
         (_, Remedy::OtherKeys) => vec![other_keys],
@@ -258,6 +254,11 @@ fn cure_commands(session: &RunSession, state: Option<&State>, remedy: &Remedy) -
             let start = start_command(&session.runbook, &inputs);
             let with = |flag| target.command(&format!("{start}{dry_run} {flag}"));
             return flags.iter().map(with).collect();
+        }
+        Remedy::Restore => {
+            let flag = "--from-backup FILE    # your newest snapshot".to_owned();
+            let repair = cure_commands(session, state, &Remedy::RepairWith(vec![flag]));
+            return [repair, vec!["baoctl docs restore".to_owned()]].concat();
         }
         Remedy::RepairPlainly => return first(RunKind::Repair),
         Remedy::Repair => {

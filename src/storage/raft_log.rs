@@ -11,10 +11,13 @@ use rmpv::decode::read_value_ref;
 
 use super::bolt::Store;
 use super::error::Result;
+use super::raft_store::Server;
 
 const LOGS: &[u8] = b"logs";
 /// The type of an entry that changes the data.
 const COMMAND: u64 = 0;
+/// The type of one that changes the peers.
+const CONFIGURATION: u64 = 5;
 
 /// An entry of a log.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -22,6 +25,8 @@ pub(super) struct LogEntry {
     pub(super) term: u64,
     pub(super) index: u64,
     pub(super) is_command: bool,
+    /// The new peers, if it changes them. Raft uses them at once, before any store has them.
+    pub(super) peers: Option<Vec<Server>>,
     pub(super) data: Vec<u8>,
     /// Not empty for a part of a command that was too large for one entry.
     pub(super) extensions: Vec<u8>,
@@ -58,10 +63,29 @@ fn decode_entry(mut bytes: &[u8]) -> Option<LogEntry> {
         term: field("Term").as_u64()?,
         index: field("Index").as_u64()?,
         is_command: field("Type").as_u64()? == COMMAND,
+        peers: (field("Type").as_u64()? == CONFIGURATION)
+            .then(|| decode_peers(as_bytes(field("Data"))))
+            .flatten(),
         data: as_bytes(field("Data")).to_vec(),
         extensions: as_bytes(field("Extensions")).to_vec(),
         appended_at: decode_time(as_bytes(field("AppendedAt"))),
     })
+}
+
+fn decode_peers(mut bytes: &[u8]) -> Option<Vec<Server>> {
+    let configuration = read_value_ref(&mut bytes).ok()?.to_owned();
+    let decode = |it: &rmpv::Value| {
+        Some(Server {
+            suffrage: it["Suffrage"].as_u64()?,
+            id: it["ID"].as_str()?.to_owned(),
+            address: it["Address"].as_str()?.to_owned(),
+        })
+    };
+    configuration["Servers"]
+        .as_array()?
+        .iter()
+        .map(decode)
+        .collect()
 }
 
 /// The server's encoder writes bytes and times as strings.
@@ -95,6 +119,7 @@ mod tests {
             term: 3,
             index: 256,
             is_command: true,
+            peers: None,
             data: vec![0xff, 0],
             extensions: Vec::new(),
             appended_at: Timestamp::from_second(0x6000_0000).ok(),

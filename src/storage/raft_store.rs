@@ -254,9 +254,12 @@ pub(super) struct ConfigurationValue {
     pub servers: Vec<Server>,
 }
 
-/// A member. Without its first field it is a voter.
-#[derive(Message)]
+/// A member.
+#[derive(Message, Clone, PartialEq, Eq)]
 pub(super) struct Server {
+    /// 0 for a voter.
+    #[prost(uint64, tag = "1")]
+    pub suffrage: u64,
     #[prost(string, tag = "2")]
     pub id: String,
     #[prost(string, tag = "3")]

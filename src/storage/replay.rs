@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use itertools::Itertools;
 use jiff::Timestamp;
 use prost::Message;
 use serde_json::Value;
@@ -31,6 +32,8 @@ const SHA_384: u8 = 1;
 pub(crate) struct ReplayedStore {
     /// Its index is that of the last entry of the log.
     pub(crate) saved: SavedStore,
+    /// Its members that do not vote at the end of the log.
+    pub(crate) without_vote: Vec<String>,
     pub(crate) term: u64,
     /// The number of entries that only a log had.
     pub(crate) replayed: u64,
@@ -52,7 +55,7 @@ pub(crate) fn save_replayed_store(
     out: &Path,
 ) -> Result<Option<ReplayedStore>> {
     let store = Store::open(store)?;
-    let applied = read_position(&store)?.0;
+    let (applied, mut peers) = read_position(&store)?;
     let mut replay = Replay::new(&store, applied.term, applied.index);
     let (mut entries, mut log_problem) = (Vec::new(), None);
     match read_log(log, applied.index) {
@@ -80,12 +83,22 @@ pub(crate) fn save_replayed_store(
         } else if entry.index != replay.index + 1 || !replay.apply(entry)? {
             log_problem = Some(format!("its log lacks entry {}", replay.index + 1));
             break;
+        } else if let Some(new) = &entry.peers {
+            peers.clone_from(new);
         }
     }
-    let saved = save_edited(&store, &replay.edits, replay.index, out)?;
+    let Some(mut saved) = save_edited(&store, &replay.edits, replay.index, out)? else {
+        return Ok(None);
+    };
+    // One that only the log removes may still run.
+    let all = saved.members.iter().chain(peers.iter().map(|it| &it.id));
+    saved.members = all.unique().cloned().collect();
+    let mut without_vote = saved.members.clone();
+    without_vote.retain(|id| !peers.iter().any(|it| it.id == *id && it.suffrage == 0));
     let ahead = ahead.filter(|it| *it > (replay.term, replay.index));
-    Ok(saved.map(|saved| ReplayedStore {
+    Ok(Some(ReplayedStore {
         saved,
+        without_vote,
         term: replay.term,
         replayed: replay.index - applied.index,
         written_at: replay.written_at,

@@ -133,6 +133,7 @@ fn write_store_at(
 /// Writes what is above the entries: the configuration, the buckets and the meta pages.
 fn write_top(pages: &mut Pages, data: u64, voters: &[StoreVoter], index: u64) -> io::Result<()> {
     let server = |voter: &StoreVoter| Server {
+        suffrage: 0,
         id: voter.id.clone(),
         address: strip_scheme(&voter.address).to_owned(),
     };

@@ -152,6 +152,8 @@ def check_with_revoked_token(world: World, paused: set[str], is_whole: bool) -> 
 
 
 def list_repairs(output: Output) -> list[list[str]]:
+    if end := re.search(r"next, to end the unfinished repair.*`baoctl ([^`]*)`", output.text):
+        return [shlex.split(end[1])]
     return [shlex.split(it) for it in re.findall(r"`baoctl (repair [^`]*)`", output.text)[-1:]]
 
 

@@ -81,6 +81,7 @@ async fn save_files(
         };
         let details = StoreDetails {
             term: found.term,
+            without_vote: found.without_vote,
             written_at: found.written_at,
             label: StoreLabel::read(&store)?.unwrap_or_default(),
             replayed: found.replayed,

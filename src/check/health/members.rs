@@ -94,11 +94,7 @@ impl HealthCheck<'_> {
     }
 
     /// Reports each member, and each fault with its cure.
-    pub(super) async fn check_members(
-        &self,
-        members: &Members,
-        found: &mut Findings,
-    ) -> Result<()> {
+    pub(super) fn check_members(&self, members: &Members, found: &mut Findings) -> Result<()> {
         for (member, status) in &members.list_serving() {
             let leads = members.situation.leader.as_ref() == Some(member);
             let role = if leads { "leads" } else { "follows" };

@@ -25,7 +25,7 @@ impl HealthCheck<'_> {
         let keys = self.read_keys().await?;
         // A follower that has just started may need a moment.
         let members = self.observe_members(&keys, FOLLOW_LIMIT / 5).await?;
-        self.check_members(&members, &mut found).await?;
+        self.check_members(&members, &mut found)?;
         if let Some((member, status)) = members.list_serving().into_iter().next()
             && let Some(keys) = self.check_token(&member, keys, &mut found).await?
         {

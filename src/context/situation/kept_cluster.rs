@@ -101,7 +101,7 @@ impl<'a> KeptCluster<'a> {
             .members
             .iter()
             .filter(|it| !self.has_other_cluster(it));
-        let own = Vec::from_iter(own.filter_map(|it| Some((it, it.find_index()?))));
+        let own: Vec<_> = own.filter_map(|it| Some((it, it.find_index()?))).collect();
         let index = own
             .iter()
             .map(|it| it.1)

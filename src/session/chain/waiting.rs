@@ -6,7 +6,7 @@
 use uuid::Uuid;
 
 use super::{Chain, ChainRun};
-use crate::context::{NewCluster, RunArguments, RunHistory, Source, WaitingRun, fact};
+use crate::context::{Achievement, NewCluster, RunArguments, RunHistory, Source, WaitingRun, fact};
 use crate::journal::{self, Phase};
 
 /// The number of ids before a run that its repairs may take.
@@ -37,7 +37,18 @@ impl ChainRun {
     /// True if a cluster on Raft has today's data, and stays whatever ends this run.
     pub(crate) fn can_wait(&self) -> bool {
         let is_on_raft = !self.profile.replaces_data() || self.state.phase() == Phase::Serving;
-        is_on_raft && self.profile.marker.is_some() && !self.profile.is_started_by("repair")
+        is_on_raft && self.profile.marker.is_some() && !self.is_repair()
+    }
+
+    pub(crate) fn is_repair(&self) -> bool {
+        self.profile.is_started_by("repair")
+    }
+
+    /// True for a repair that has brought all voters back, and so cures no fault of today.
+    pub(crate) fn is_spent_repair(&self) -> bool {
+        self.is_repair()
+            && !self.state.is_cleaning_up()
+            && fact::<Achievement>(&self.state).is_some()
     }
 }
 

@@ -60,7 +60,12 @@ fn rewording_a_refusal_changes_no_decision() {
         ),
         (Remedy::Repair, "repair", Exit::Failed, false),
         (Remedy::RepairAgain, "rollback", Exit::Failed, false),
-        (Remedy::Restore, "docs restore", Exit::Failed, false),
+        (
+            Remedy::Restore,
+            "migrate-raft --from-backup FILE    # your newest snapshot",
+            Exit::Failed,
+            false,
+        ),
     ] {
         let decided = decide(remedy.clone(), "no");
         assert!(

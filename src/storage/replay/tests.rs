@@ -38,6 +38,7 @@ fn apply(replay: &mut Replay<'_>, data: Vec<u8>, extensions: Vec<u8>) {
         term: 1,
         index: replay.index + 1,
         is_command: true,
+        peers: None,
         data,
         extensions,
         appended_at: None,

@@ -38,7 +38,11 @@ fn assert_verdict(target: &TestTarget, code: i32, words: &str) -> CommandOutput 
 
 /// Types the command that follows this text in an output, and consents.
 #[track_caller]
-fn type_printed(target: &TestTarget, output: &CommandOutput, after: &str) -> CommandOutput {
+pub(super) fn type_printed(
+    target: &TestTarget,
+    output: &CommandOutput,
+    after: &str,
+) -> CommandOutput {
     let text = format!("{}{}", output.out, output.err);
     let line = text.lines().rfind(|it| it.contains(after));
     let line = line.unwrap_or_else(|| panic!("no `{after}` in:\n{text}"));
@@ -430,7 +434,7 @@ fn full_member_that_has_initialised_itself_is_given_up_for_the_cluster_of_the_ru
 }
 
 /// Applies the first revision again, and ends the members.
-fn set_back(target: &TestTarget) {
+pub(super) fn set_back(target: &TestTarget) {
     let file = target.work().join("local.json");
     let mut release: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
     let history = release["history"].as_array_mut().unwrap();

@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 
+use super::accidents::{list_given_up, set_back, type_printed};
 use super::*;
 
 pub(super) fn data(target: &TestTarget, member: &str) -> PathBuf {
@@ -199,6 +200,89 @@ fn full_log_of_a_damaged_store_that_is_given_up_is_kept() {
     let log = fs::read(data(&target, "openbao-2").join("raft/raft.db")).unwrap();
     run(&target, &["repair", "--gone=openbao-2"]).expect_code(0);
     run(&target, &["cleanup", "--all", "--grace=0s"]).expect_code(0);
-    let kept = super::accidents::list_given_up(&target);
+    let kept = list_given_up(&target);
     assert!(matches!(&kept[..], [it] if fs::read(it).unwrap() == log));
+}
+
+#[test]
+fn full_accident_inside_a_repair_leads_to_its_end_and_to_a_new_one() {
+    let target = cluster("3");
+    for is_compared in [false, true] {
+        damage(&target, "openbao-2");
+        if is_compared {
+            let mut repair = target.start(&[&["repair"][..], &YES].concat());
+            repair.until_action("join", "compare-entries");
+            repair.signal(9);
+            repair.end();
+        } else {
+            run(&target, &["repair", "--until=save"]).expect_code(0);
+        }
+        let path = format!("legacy/{is_compared}");
+        call(&target, "POST", &path, &json!({"v": 1}));
+        damage(&target, "openbao-0");
+        let (output, after) = if is_compared {
+            set_back(&target);
+            (target.run(&["check"]), "next, to end")
+        } else {
+            (run(&target, &["resume"]), "next:")
+        };
+        type_printed(&target, &output, after)
+            .expect_code(0)
+            .expect_words(&["baoctl repair"]);
+        run(&target, &["repair"]).expect_code(0);
+        assert_healthy(&target);
+        assert_eq!(call(&target, "GET", &path, &Value::Null)["data"]["v"], 1);
+    }
+}
+
+#[test]
+fn full_tokens_that_are_revoked_during_the_comparison_are_no_loss() {
+    let target = cluster("3");
+    let (leader, token) = (target.leader(), target.token());
+    std::thread::scope(|threads| {
+        let repair = threads.spawn(|| run(&target, &["repair"]));
+        // A root token has no lease, whose end could explain that it is gone.
+        let mut last = Value::Null;
+        while !repair.is_finished() {
+            let made = target
+                .ask("POST", &leader, "auth/token/create", &token, &json!({}))
+                .1;
+            let old = std::mem::replace(&mut last, made["auth"]["accessor"].clone());
+            target.send(
+                "POST",
+                &leader,
+                "auth/token/revoke-accessor",
+                &token,
+                &json!({"accessor": old}),
+            );
+        }
+        repair.join().unwrap().expect_code(0);
+        assert!(last.is_string());
+    });
+}
+
+#[test]
+fn full_peer_that_only_the_log_has_removed_counts_for_no_majority() {
+    let target = cluster("3");
+    let (leader, mut others) = (target.leader(), members(&target));
+    others.retain(|it| *it != leader);
+    std::thread::sleep(Duration::from_secs(2));
+    let store = |member: &String| data(&target, member).join("vault.db");
+    let old: Vec<_> = others
+        .iter()
+        .map(|it| fs::read(store(it)).unwrap())
+        .collect();
+    call(
+        &target,
+        "POST",
+        "sys/storage/raft/remove-peer",
+        &json!({"server_id": others[0]}),
+    );
+    damage(&target, &leader);
+    for (member, old) in others.iter().zip(old) {
+        kill(&target, member);
+        fs::write(store(member), old).unwrap();
+    }
+    run(&target, &["repair"]).expect_code(0);
+    assert_healthy(&target);
 }
