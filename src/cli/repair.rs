@@ -39,7 +39,7 @@ pub struct Args {
     #[arg(long, value_name = "NAME,…", value_delimiter = ',')]
     gone: Vec<String>,
     /// Continue from this snapshot or copy of a Raft volume, if the quorum is lost and each store is older
-    #[arg(long, value_name = "FILE", conflicts_with = "lose_writes")]
+    #[arg(long, value_name = "FILE", overrides_with = "from_backup")]
     from_backup: Option<PathBuf>,
     /// Continue from the best store, although a backup or another storage has newer writes
     #[arg(long)]

@@ -310,7 +310,6 @@ impl Diagnosis {
             return Ok(());
         };
         let from = backup.map(|it| format!("--from-backup {}", quote(&it.path.to_string_lossy())));
-        let from = from.filter(|_| arguments.backup.is_none());
         let why = format!(
             "{} is not the newest data: {}. But {newer}",
             store.name(),

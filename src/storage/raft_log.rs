@@ -45,6 +45,14 @@ pub(super) fn read_log(path: &Path, from: u64) -> Result<Vec<LogEntry>> {
     Ok(entries)
 }
 
+/// Returns the last index of a log that goes beyond this one.
+pub(crate) fn find_index_beyond(path: &Path, index: u64) -> Option<u64> {
+    read_log(path, index.saturating_add(1))
+        .ok()?
+        .pop()
+        .map(|it| it.index)
+}
+
 /// True if the file is a log with at least one entry.
 pub(crate) fn has_log_entries(path: &Path) -> bool {
     let found = Store::open(path).and_then(|it| Ok(it.bucket(LOGS)?.next()?.is_some()));

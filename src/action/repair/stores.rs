@@ -13,7 +13,9 @@ use crate::files::{file_error, remove_file};
 use crate::model::counted;
 use crate::platform::RaftFiles;
 use crate::storage::raft_store::read_transaction;
-use crate::storage::{SavedStore, StorageError, StoreLabel, save_replayed_store};
+use crate::storage::{
+    SavedStore, StorageError, StoreLabel, find_index_beyond, save_replayed_store,
+};
 
 /// A store that is saved as a snapshot.
 type Saved = (SavedStore, StoreDetails);
@@ -174,7 +176,13 @@ pub(super) async fn read_stores(ctx: &Context, found: &mut Diagnosis) -> Result<
         };
         judged.push(judge_store(ctx, store).await?);
     }
-    judged.extend(read_given_backup(ctx).await?);
+    if let Some(mut backup) = read_given_backup(ctx).await? {
+        let ahead = logs
+            .iter()
+            .filter_map(|it| find_index_beyond(it, backup.index));
+        backup.details.unreplayed_index = ahead.max();
+        judged.push(backup);
+    }
     found.stores = judged;
     Ok(())
 }
@@ -243,6 +251,16 @@ pub(super) async fn list_backups(
 ) -> Result<Vec<KnownBackup>> {
     let names = ["latest.snap", BACKUP_SNAPSHOT, RETURN_POINT];
     let mut backups = KnownBackup::list(ctx.platform.run_dir(), &names);
+    // An earlier repair may have saved a store that is lost by now.
+    let is_of_today = |it: &KnownBackup| {
+        MEMBER_STORES
+            .iter()
+            .any(|name| it.path.ends_with(ctx.file(name)))
+            || found.stores.iter().any(|store| store.index == it.index)
+    };
+    let mut saved = KnownBackup::list(ctx.platform.run_dir(), &MEMBER_STORES);
+    saved.retain(|it| !is_of_today(it));
+    backups.extend(saved);
     let Some((repairs, store)) = ctx.platform.repairs().zip(found.find_newest()) else {
         return Ok(backups);
     };

@@ -171,6 +171,39 @@ fn full_backup_that_is_newer_than_the_survivor_is_offered_first() {
 }
 
 #[test]
+fn full_named_backup_is_compared_with_the_store_of_an_earlier_repair_and_with_the_log() {
+    let (target, first) = (cluster("1"), "openbao-0");
+    let saved = target.path("saved");
+    target
+        .run(&["backup", saved.to_str().unwrap()])
+        .expect_code(0);
+    let mut files = fs::read_dir(saved).unwrap().map(|it| it.unwrap().path());
+    let file = files.find(|it| it.extension().unwrap() == "snap").unwrap();
+    put(&target, "later");
+    kill(&target, first);
+    fs::write(data(&target, first).join("raft/raft.db"), [7; 16384]).unwrap();
+    run(&target, &["repair"]).expect_code(0);
+    put(&target, "last");
+    damage(&target, first);
+
+    let mut output = run(
+        &target,
+        &["repair", "--from-backup", file.to_str().unwrap()],
+    );
+    for newer in [
+        "member-0.snap of ",
+        "the log of a member whose store is lost",
+    ] {
+        output.expect_code(5).expect_words(&[newer]);
+        output = type_printed(&target, &output, "next:");
+    }
+    output
+        .expect_code(0)
+        .expect_words(&["the Raft log that was given up"]);
+    assert_eq!(["later", "last"].map(|it| has(&target, it)), [true, false]);
+}
+
+#[test]
 fn full_log_that_fits_no_store_is_given_up_by_its_flag_and_kept() {
     let target = cluster("3");
     kill(&target, "openbao-0");
@@ -218,6 +251,7 @@ fn full_repair_that_finds_no_store_leaves_the_cluster_known_to_a_restore() {
 
     // A damaged store keeps a restore out, and a repair takes the file.
     damage(&target, "openbao-0");
+    fs::remove_dir_all(data(&target, "openbao-0").join("raft")).unwrap();
     let refusal = run(&target, &["restore", file.to_str().unwrap(), "--voters=1"]);
     refusal
         .expect_code(5)
