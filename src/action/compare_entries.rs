@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use itertools::Itertools;
 
 use super::prelude::*;
-use super::support::auto_unseal::skip_without_token;
+use super::support::auto_unseal::{skip_between_seals, skip_without_token};
 use super::support::cluster::{await_active_member, start_and_unseal};
 use super::support::cluster_copy::list_leader_entries;
 use super::support::parity::replication::{StoreDigests, check_replication};
@@ -58,7 +58,7 @@ impl Action for CompareEntries {
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
-        if let Some(skipped) = skip_without_token(ctx).await? {
+        if let Some(skipped) = skip_without_token(ctx).await?.or(skip_between_seals(ctx)) {
             return Ok(skipped);
         }
         if ctx.is_repair() && ctx.followers().is_empty() {

@@ -3,6 +3,7 @@
 //! It is in no runbook, so that recorded runbooks and those of users get it too.
 
 use super::prelude::*;
+use super::support::auto_unseal::skip_between_seals;
 use super::support::change_trial::test_start;
 use super::support::cluster::start_and_unseal;
 use super::support::keys::current_keys;
@@ -263,6 +264,9 @@ impl Action for VerifyKeys {
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
+        if let Some(skipped) = skip_between_seals(ctx) {
+            return Ok(skipped);
+        }
         let mut verified = ctx.find::<VerifiedKeys>();
         if verified.is_none() && ctx.lacks_token().await? {
             verified = Some(VerifiedKeys {

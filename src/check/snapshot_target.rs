@@ -13,6 +13,7 @@ use crate::context::internal::{Context, Result};
 use crate::context::{Survey, diagnose, is_set_back};
 use crate::model::{StorageKind, quote};
 use crate::storage::SnapshotReader;
+use crate::storage::snapshot::Meta;
 
 /// Time for a port to answer.
 const CONNECT: Duration = Duration::from_secs(3);
@@ -40,10 +41,7 @@ pub(super) async fn check_peers(ctx: &Context, file: &Path, findings: &mut Findi
     let (id, own) = ("snapshot-peers", ctx.platform.node_id(&ctx.first()?)?);
     let mut snapshot = SnapshotReader::open(file)?;
     while snapshot.meta().is_none() && snapshot.next_entry()?.is_some() {}
-    let meta = snapshot.meta().filter(|it| !it.is_of_store());
-    let mut peers = meta
-        .and_then(|it| it.configuration.servers.clone())
-        .unwrap_or_default();
+    let mut peers = snapshot.meta().map(Meta::list_peers).unwrap_or_default();
     // The address of another machine's loopback would lead to this one.
     let is_local = |it: &str| {
         ["127.", "localhost:", "[::1]"]

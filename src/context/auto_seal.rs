@@ -6,6 +6,7 @@ use serde_json::json;
 use super::internal::{Context, Result};
 use super::{EntryComparison, Fact, Keys, MatchingConfiguration, Source, TrialResult, fact};
 use crate::journal::State;
+use crate::platform::config::SHAMIR;
 use crate::platform::find_auto_seal;
 
 /// The seal of a source that unseals itself.
@@ -67,11 +68,22 @@ impl Context {
 
     /// Asks the platform for such a seal, unless the checks have run.
     pub(crate) async fn observe_auto_seal(&self) {
-        if self.find::<Source>().is_none()
-            && let Some(kind) = find_auto_seal(self.platform.as_ref()).await
-        {
+        if self.find::<Source>().is_some() {
+            return;
+        }
+        // A member that a repair starts gets the new seal, whatever the first one still has.
+        let kind = match self.find_coming_seal().filter(|_| self.is_repair()) {
+            Some(new) => (new != SHAMIR).then(|| new.to_owned()),
+            None => find_auto_seal(self.platform.as_ref()).await,
+        };
+        if let Some(kind) = kind {
             self.set_auto_seal(&kind).await;
         }
+    }
+
+    /// Returns the new seal of a `migrate-seal` that waits. Until that ends, members may differ in theirs.
+    pub(crate) fn find_coming_seal(&self) -> Option<&str> {
+        self.arguments.history.waiting.as_ref()?.new_seal.as_deref()
     }
 
     /// True if the run continues without a token. One that started with a token asks for it again.

@@ -41,16 +41,13 @@ impl KnownBackup {
             }
         }
         let meta = snapshot.meta()?;
-        let peers = meta.configuration.servers.iter().flatten();
+        let modified = || path.metadata().ok()?.modified().ok()?.try_into().ok();
         Some(Self {
             path: std::path::absolute(path).ok()?,
             index: meta.index,
-            saved_at: path.metadata().ok()?.modified().ok()?.try_into().ok()?,
+            saved_at: snapshot.saved_at().or_else(modified)?,
             identity: identity?,
-            peers: peers
-                .filter(|_| !meta.is_of_store())
-                .map(|it| it.id.clone())
-                .collect(),
+            peers: meta.list_peers().into_iter().map(|it| it.id).collect(),
         })
     }
 

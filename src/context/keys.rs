@@ -14,7 +14,7 @@ use crate::platform::{SecretData, SecretName};
 impl Keys {
     /// Finds the source's keys, with the token of the operator's shell if they need it.
     pub(crate) async fn of_source(ctx: &Context) -> Result<Self> {
-        if ctx.request.is_some() || ctx.uses_todays_keys() {
+        if ctx.request.is_some() || ctx.uses_todays_keys() || ctx.find_coming_seal().is_some() {
             return Self::find_any(ctx).await;
         }
         let mut keys = Self::find_stored(ctx).await?;

@@ -50,8 +50,12 @@ impl Operation for Repair {
         let found: Diagnosis = fact(state).unwrap_or_default();
         let mut lines = Vec::from_iter(found.task.map(|it| format!("to do: {it}")));
         lines.extend(RunArguments::of_run(state).history.waiting.map(|it| {
+            let untested = it.new_seal.map_or(
+                "",
+                |_| ". The members are not compared, because their seals may differ",
+            );
             format!(
-                "to do: end the run of `{}` that has waited: `baoctl {}`",
+                "to do: end the run of `{}` that has waited: `baoctl {}`{untested}",
                 it.name, it.next
             )
         }));

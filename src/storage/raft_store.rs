@@ -57,15 +57,17 @@ fn save_entries(store: &Store, out: &Path) -> Result<Option<SavedStore>> {
         store,
         &EntryEdits::new(),
         read_position(store)?.0.index,
+        &[],
         out,
     )
 }
 
-/// Saves a store in which entries are added, replaced or removed, as a snapshot with this index.
+/// Saves a store in which entries are added, replaced or removed, as a snapshot with this index and these peers.
 pub(super) fn save_edited(
     store: &Store,
     edits: &EntryEdits,
     index: u64,
+    peers: &[Server],
     out: &Path,
 ) -> Result<Option<SavedStore>> {
     let (mut entries, mut size) = (0, 0);
@@ -82,7 +84,15 @@ pub(super) fn save_edited(
         .map(|it| it.id)
         .collect();
     let mut all = EditedEntries::new(store, edits, "")?;
-    let (mut file, meta) = (PrivateFile::create(out)?, Meta::of_store(index, size));
+    let (mut file, mut meta) = (PrivateFile::create(out)?, Meta::of_store(index, size));
+    if !peers.is_empty() {
+        let convert = |it: &Server| super::snapshot::Server {
+            suffrage: it.suffrage,
+            id: it.id.clone(),
+            address: it.address.clone(),
+        };
+        meta.configuration.servers = Some(peers.iter().map(convert).collect());
+    }
     pack(&mut file, out, &meta, |put| all.pass_next(put))?;
     file.publish()?;
     Ok(Some(SavedStore {

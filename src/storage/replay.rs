@@ -87,7 +87,7 @@ pub(crate) fn save_replayed_store(
             peers.clone_from(new);
         }
     }
-    let Some(mut saved) = save_edited(&store, &replay.edits, replay.index, out)? else {
+    let Some(mut saved) = save_edited(&store, &replay.edits, replay.index, &peers, out)? else {
         return Ok(None);
     };
     // One that only the log removes may still run.

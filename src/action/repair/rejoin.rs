@@ -9,6 +9,7 @@ use crate::action::support::cluster::{
 };
 use crate::action::support::peers::remove_follower;
 use crate::action::support::restart::{SECOND_UNSEAL, restart_twice_unsealed};
+use crate::action::support::rolling::start_and_open;
 use crate::action::support::voters::{find_remaining_members, read_raft_id};
 use crate::model::counted;
 
@@ -80,6 +81,18 @@ async fn replace_member(
     join(ctx, member, keys, armed).await
 }
 
+/// Starts and unseals the members. One with another seal than the data votes, but tells no status.
+async fn open_all(ctx: &Context, keys: &Keys, armed: &Armed) -> Result<()> {
+    let members = ctx.platform.members();
+    if ctx.find_coming_seal().is_none() {
+        return start_and_unseal(ctx, &members, keys, armed).await;
+    }
+    for member in &members {
+        start_and_open(ctx, member, keys, armed).await?;
+    }
+    Ok(())
+}
+
 pub(super) async fn rejoin_members(ctx: &Context, armed: &Armed) -> Result<Outcome> {
     let (found, keys) = (ctx.fact::<Diagnosis>()?, Keys::of_source(ctx).await?);
     let (members, was_emptied) = (ctx.platform.members(), is_recovery(ctx, &found));
@@ -112,7 +125,7 @@ pub(super) async fn rejoin_members(ctx: &Context, armed: &Armed) -> Result<Outco
         restart_twice_unsealed(ctx, &keys, armed).await?;
     }
     let observe = async || {
-        start_and_unseal(ctx, &members, &keys, armed).await?;
+        open_all(ctx, &keys, armed).await?;
         let leader = await_leader(ctx).await?;
         let health = leader.autopilot_state(&keys.token).await?;
         let mut voters = leader.raft_configuration(&keys.token).await?.servers;
@@ -130,7 +143,11 @@ pub(super) async fn rejoin_members(ctx: &Context, armed: &Armed) -> Result<Outco
     let (what, pause) = ("the members to vote", Duration::from_secs(1));
     let (leader, seen) = ctx.wait_for(what, VOTE_LIMIT, pause, observe).await?;
     let mut source: Source = ctx.fact()?;
-    source.cluster_id = leader.seal_status().await?.cluster_id.unwrap_or_default();
+    source.cluster_id = match leader.seal_status().await {
+        Err(_) if ctx.find_coming_seal().is_some() => found.cluster_id.clone(),
+        status => status?.cluster_id,
+    }
+    .unwrap_or_default();
     let result = Achievement(format!("{seen}; {joined} joined again"));
     Ok(Evidence::new(&result.0).with(&source).with(&result).into())
 }

@@ -71,6 +71,9 @@ pub(super) async fn restart_stuck(ctx: &Context, armed: &Armed) -> Result<()> {
         // A leader with the old seal takes no member with the new one.
         let leads = it.process == ProcessState::Active;
         let is_in_the_way = waiting.is_some_and(|run| leads || run.new_seal.is_none());
+        let seals = ctx.find_coming_seal().zip(it.status.as_ref());
+        let stays_sealed =
+            seals.is_some_and(|(new, own)| own.sealed && !own.migration && own.kind != new);
         let restarted = match it.find_old_storage() {
             _ if ctx.list_gone().contains(&it.name) => continue,
             // A container that only restarts keeps the old arguments.
@@ -82,7 +85,7 @@ pub(super) async fn restart_stuck(ctx: &Context, armed: &Armed) -> Result<()> {
             None if it.is_hung => {
                 restart(ctx, &it.member, &format!("{} hangs", it.name), armed).await
             }
-            None if it.is_unsealed() && it.status.is_none() && is_in_the_way => {
+            None if stays_sealed || it.is_unsealed() && it.status.is_none() && is_in_the_way => {
                 let why = format!("{} has another seal than the data", it.name);
                 restart(ctx, &it.member, &why, armed).await
             }
@@ -123,7 +126,8 @@ pub(super) async fn open_members(
             if !ctx.reports(&member, |_| true).await? {
                 platform.start_server(&member, armed).await?;
             }
-            open_server(ctx, ctx.node(&member)?.as_ref(), &keys, false, armed).await
+            let is_migrating = ctx.find_coming_seal().is_some() && !keys.shares.is_empty();
+            open_server(ctx, ctx.node(&member)?.as_ref(), &keys, is_migrating, armed).await
         };
         let fault = match timeout(OPEN_LIMIT, open).await {
             Ok(Ok(())) => continue,

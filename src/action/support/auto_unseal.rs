@@ -77,3 +77,10 @@ pub async fn skip_without_token(ctx: &Context) -> Result<Option<Observation>> {
     let skipped = || Observation::NotApplicable("left out: there is no token".to_owned());
     Ok(ctx.lacks_token().await?.then(skipped))
 }
+
+/// Returns the observation of a test of all members, if they may differ in their seal.
+pub fn skip_between_seals(ctx: &Context) -> Option<Observation> {
+    let why = "left out: the change of the seal has not ended, and tests each member at its end";
+    ctx.find_coming_seal()
+        .map(|_| Observation::NotApplicable(why.to_owned()))
+}

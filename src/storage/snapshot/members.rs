@@ -18,6 +18,8 @@ pub(super) struct TarReader<R: Read> {
     left: u64,
     padding: u64,
     part: String,
+    /// The time in the last header, in seconds since 1970.
+    pub(super) modified: u64,
 }
 
 impl<R: Read> TarReader<R> {
@@ -29,6 +31,7 @@ impl<R: Read> TarReader<R> {
             left: 0,
             padding: 0,
             part: "first header".to_owned(),
+            modified: 0,
         }
     }
 
@@ -76,6 +79,7 @@ impl<R: Read> TarReader<R> {
             .map_err(|error| self.error(format!("the size of {name}: {error}")))?;
         self.offset = start + BLOCK64;
         self.part.clone_from(&name);
+        self.modified = header.mtime().unwrap_or_default();
         self.left = size;
         self.padding = size.wrapping_neg() % BLOCK64;
         Ok(Some((name, size)))

@@ -64,6 +64,14 @@ impl Meta {
         self.id == OF_STORE
     }
 
+    /// Lists the members of its cluster; none if it was made of a store without them.
+    pub(crate) fn list_peers(&self) -> Vec<Server> {
+        let is_made_up =
+            self.is_of_store() && self.configuration == Self::converted(0).configuration;
+        let servers = self.configuration.servers.clone();
+        servers.filter(|_| !is_made_up).unwrap_or_default()
+    }
+
     /// Returns metadata that a server accepts for a converted snapshot.
     ///
     /// A restore ignores the member in it.

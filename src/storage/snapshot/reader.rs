@@ -105,6 +105,12 @@ impl<R: Read> SnapshotReader<R> {
         self.meta.as_ref()
     }
 
+    /// Returns the time at which a server has saved it. A copy of the file keeps that.
+    pub(crate) fn saved_at(&self) -> Option<jiff::Timestamp> {
+        let seconds = i64::try_from(self.archive.modified).ok();
+        jiff::Timestamp::from_second(seconds.filter(|it| *it > 0)?).ok()
+    }
+
     /// `SHA256SUMS`, once it was read.
     pub fn sums(&self) -> Option<&[u8]> {
         self.members.get(SUMS).map(Vec::as_slice)

@@ -6,28 +6,28 @@ use std::process::Command;
 
 use super::repair::{assert_healthy, damage, data};
 use super::*;
-use crate::target::{signal, soon};
+use crate::target::signal;
 
 const SIGSTOP: i32 = rustix::process::Signal::STOP.as_raw();
 
-fn lose_disk(target: &TestTarget, member: &str) {
+pub(super) fn lose_disk(target: &TestTarget, member: &str) {
     kill(target, member);
     fs::remove_dir_all(data(target, member)).unwrap();
     fs::create_dir(data(target, member)).unwrap();
 }
 
-fn put(target: &TestTarget, name: &str) {
+pub(super) fn put(target: &TestTarget, name: &str) {
     call(target, "POST", &format!("legacy/{name}"), &json!({"v": 1}));
 }
 
-fn has(target: &TestTarget, name: &str) -> bool {
+pub(super) fn has(target: &TestTarget, name: &str) -> bool {
     let (leader, path) = (target.leader(), format!("legacy/{name}"));
     target.send("GET", &leader, &path, &target.token(), &Value::Null) == 200
 }
 
 /// Asserts that the first lines of `check` and `status` have these words. Returns the output of `check`.
 #[track_caller]
-fn assert_verdict(target: &TestTarget, code: i32, words: &str) -> CommandOutput {
+pub(super) fn assert_verdict(target: &TestTarget, code: i32, words: &str) -> CommandOutput {
     let (check, status) = (target.run(&["check"]), target.run(&["status"]));
     check.expect_code(code);
     for text in [&check.out, &status.out] {
@@ -144,65 +144,6 @@ fn full_log_of_a_member_with_a_damaged_store_completes_an_older_store() {
     assert_healthy(&target);
 }
 
-/// Leaves only a member that lacks the write `later`, which a backup has.
-fn outdate_survivor() -> (TestTarget, CommandOutput) {
-    let target = cluster("3");
-    kill(&target, "openbao-2");
-    put(&target, "later");
-    let saved = target.path("saved").display().to_string();
-    target.run(&["backup", &saved, "--keep=1"]).expect_code(0);
-    lose_disk(&target, "openbao-0");
-    lose_disk(&target, "openbao-1");
-    let refusal = run(&target, &["repair"]);
-    refusal
-        .expect_code(5)
-        .expect_words(&["is not the newest data", "ago)"]);
-    (target, refusal)
-}
-
-#[test]
-fn full_backup_that_is_newer_than_the_survivor_is_offered_first() {
-    let (target, refusal) = outdate_survivor();
-    type_printed(&target, &refusal, "next:").expect_code(0);
-    assert!(has(&target, "later"));
-    assert_healthy(&target);
-    let kept = list_given_up(&target);
-    assert!(matches!(&kept[..], [it] if it.to_string_lossy().ends_with("replaced-store.snap")));
-}
-
-#[test]
-fn full_named_backup_is_compared_with_the_store_of_an_earlier_repair_and_with_the_log() {
-    let (target, first) = (cluster("1"), "openbao-0");
-    let saved = target.path("saved");
-    target
-        .run(&["backup", saved.to_str().unwrap()])
-        .expect_code(0);
-    let mut files = fs::read_dir(saved).unwrap().map(|it| it.unwrap().path());
-    let file = files.find(|it| it.extension().unwrap() == "snap").unwrap();
-    put(&target, "later");
-    kill(&target, first);
-    fs::write(data(&target, first).join("raft/raft.db"), [7; 16384]).unwrap();
-    run(&target, &["repair"]).expect_code(0);
-    put(&target, "last");
-    damage(&target, first);
-
-    let mut output = run(
-        &target,
-        &["repair", "--from-backup", file.to_str().unwrap()],
-    );
-    for newer in [
-        "member-0.snap of ",
-        "the log of a member whose store is lost",
-    ] {
-        output.expect_code(5).expect_words(&[newer]);
-        output = type_printed(&target, &output, "next:");
-    }
-    output
-        .expect_code(0)
-        .expect_words(&["the Raft log that was given up"]);
-    assert_eq!(["later", "last"].map(|it| has(&target, it)), [true, false]);
-}
-
 #[test]
 fn full_log_that_fits_no_store_is_given_up_by_its_flag_and_kept() {
     let target = cluster("3");
@@ -270,49 +211,6 @@ fn full_repair_warns_that_a_member_would_start_another_version() {
         .expect_words(&["runs OpenBao 2.6.2, and a member that starts gets 2.7.2"]);
 }
 
-#[test]
-fn full_rollback_of_an_upgrade_stops_nothing_while_a_volume_cannot_be_read() {
-    let target = cluster("3");
-    install(&target, "2.7.2");
-    run(&target, &["upgrade", "--to=2.7.2"]).expect_code(0);
-    install(&target, "2.6.2");
-    let (member, pid) = (follower(&target), target.pid(&target.leader()));
-    kill(&target, &member);
-    fs::remove_dir_all(data(&target, &member)).unwrap();
-    fs::write(data(&target, &member), "no directory").unwrap();
-    let refusal = run(&target, &["rollback", "--lose-writes"]);
-    refusal.expect_code(5).expect_words(&[
-        &format!("cannot reach the volume of {member}"),
-        "baoctl repair",
-    ]);
-    assert_eq!(target.pid(&target.leader()), pid);
-    put(&target, "later");
-}
-
-#[test]
-fn full_store_that_breaks_before_the_data_has_its_new_seal_is_repaired_inside_the_rollback() {
-    let (target, seal) = (cluster("3"), crate::seals::Seal::transit());
-    let flag = super::seal::transit_flag(&seal.server, &json!({"ttl": "24h"}));
-    let member = follower(&target);
-    let mut started = target.start(&[&["migrate-seal", &flag][..], &YES].concat());
-    started.until_action("migrate", "roll-members");
-    started.signal(9);
-    started.end();
-    damage(&target, &member);
-    let mut output = run(&target, &["repair"]);
-    output
-        .expect_code(5)
-        .expect_words(&["while the data has `shamir`"]);
-    for command in ["rollback", "repair"] {
-        let next = format!("next:    baoctl {command}");
-        assert!(output.err.contains(&next), "{}", output.err);
-        output = type_printed(&target, &output, "next:");
-    }
-    output.expect_code(0);
-    run(&target, &["rollback"]).expect_code(0);
-    assert_each(&target, |it| it.kind == "shamir");
-}
-
 /// A file system of its own for a member's data.
 struct OwnVolume(PathBuf);
 
@@ -358,26 +256,6 @@ fn volume_that_is_full_is_named_before_a_repair_changes_anything() {
     run(&target, &["repair"]).expect_code(0);
     assert!(has(&target, "large"));
     assert_healthy(&target);
-}
-
-#[test]
-fn full_newer_backup_that_is_given_up_outlasts_backups_and_cleanups() {
-    let (target, refusal) = outdate_survivor();
-    type_printed(&target, &refusal, "--lose-writes").expect_code(0);
-    assert!(!has(&target, "later"));
-    let saved = target.path("saved").display().to_string();
-    target.run(&["backup", &saved, "--keep=1"]).expect_code(0);
-    run(&target, &["cleanup", "--all", "--grace=0s"]).expect_code(0);
-    let (file, keys) = (list_given_up(&target).remove(0), target.keys_file(""));
-    crate::target::baoctl(&[
-        "snapshot",
-        "get",
-        file.to_str().unwrap(),
-        "legacy/later",
-        "--keys-file",
-        &keys,
-    ])
-    .expect_code(0);
 }
 
 #[test]
@@ -621,48 +499,4 @@ fn full_dead_mount_large_files_and_an_older_version_are_named() {
     run(&target, &["repair"])
         .expect_code(5)
         .expect_words(&["install OpenBao 2.7.2"]);
-}
-
-#[test]
-fn full_store_that_breaks_inside_a_run_is_repaired_and_the_run_ends() {
-    let target = cluster("3");
-    let out = format!("--out={}", target.path("new.json").display());
-    let saved = target.path("saved").display().to_string();
-    for (start, step, end) in [
-        (
-            &["rotate-keys", "--shares=1", "--threshold=1", &out][..],
-            "rotate",
-            "resume",
-        ),
-        (&["upgrade", "--to=2.7.2"], "followers", "rollback"),
-    ] {
-        install(
-            &target,
-            if start[0] == "upgrade" {
-                "2.7.2"
-            } else {
-                "2.6.2"
-            },
-        );
-        run(&target, &[start, &[&format!("--until={step}")]].concat()).expect_code(0);
-        damage(&target, &follower(&target));
-        target.run(&["backup", &saved]).expect_code(0);
-        assert_verdict(&target, 5, "clients are served").expect_words(&["next, to repair it"]);
-        // A kill leaves the repair as the run to resume.
-        let mut repair = target.start(&[&["repair"][..], &YES].concat());
-        repair.until_action("join", "rejoin-members");
-        repair.signal(9);
-        repair.end();
-        run(&target, &["resume"])
-            .expect_code(0)
-            .expect_words(&["1 joined again", "that has waited"]);
-        install(&target, "2.6.2");
-        run(&target, &[end]).expect_code(0);
-        soon("a healthy cluster", || target.run(&["check"]).code == 0);
-    }
-    assert_each(&target, |it| it.version == "2.6.2");
-    target
-        .run(&["history"])
-        .expect_words(&["only with --keep-writes"]);
-    run(&target, &["cleanup", "--all", "--grace=0s"]).expect_code(0);
 }

@@ -2,9 +2,11 @@
 
 mod accidents;
 mod chain;
+mod inside_runs;
 mod keep_writes;
 mod keys;
 mod mounts;
+mod newer_backups;
 mod reads;
 mod repair;
 mod seal;
