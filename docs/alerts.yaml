@@ -41,3 +41,15 @@
     severity: warning
   annotations:
     summary: OpenBao loses its quorum if one more member fails. Run baoctl check.
+- alert: OpenBaoBackupLate
+  # It needs kube-state-metrics. The last start of the CronJob has had no success.
+  expr: >-
+    kube_cronjob_status_last_schedule_time{namespace="NAMESPACE", cronjob=~".+-raft-backup|.+-snapshot"}
+    unless on (namespace, cronjob) (
+    kube_cronjob_status_last_successful_time >= kube_cronjob_status_last_schedule_time
+    )
+  for: 2h
+  labels:
+    severity: warning
+  annotations:
+    summary: A scheduled snapshot of OpenBao is late. Run baoctl check.

@@ -1,4 +1,4 @@
-//! Revokes the root token that a restore has made, or hands it to the operator.
+//! Revokes the root token that a run has made, or hands it to the operator.
 //!
 //! It is in no runbook, so that those of users leave no such token behind either.
 
@@ -10,7 +10,7 @@ use super::support::cluster::await_active_member;
 use super::support::key_files::write_checked;
 use crate::files::{read_if_exists, remove_file};
 
-/// The last action of a restore that has made a token.
+/// The last action of a restore or a repair that has made a token.
 pub(crate) struct EndToken;
 
 fn evidence(ended: &EndedToken) -> Evidence {
@@ -77,7 +77,7 @@ impl Action for EndToken {
         let task = match &ctx.arguments.token_out {
             Some(out) => format!("to do: revoke the root token in {} once you have another way to log in", out.display()),
             None => "to do: log in for later commands, because the root token of this run is revoked. If no login is left, \
-                     see `baoctl docs keys`".to_owned(),
+                     `baoctl repair --token-out FILE` makes a new one".to_owned(),
         };
         Ok(evidence(&EndedToken(task)).into())
     }

@@ -450,7 +450,7 @@ kinds! { |voters|
         Prerequisite("examine-members", "it needs the diagnosis");
 
     SaveStores {}: "save-stores", Outage, Ordered, [Single] => repair::Repair::Save,
-        Prerequisite("plan-repair", "the consent shows the plan"),
+        Prerequisite("plan-repair or give-up-data", "the consent shows the plan"),
         Prerequisite("suspend-automation", "a Job could initialise an empty member");
 
     RecoverQuorum {}: "recover-quorum", Outage, Ordered, [] => repair::Repair::Recover,
@@ -458,6 +458,27 @@ kinds! { |voters|
 
     RejoinMembers {}: "rejoin-members", Change, Ordered, [] => repair::Repair::Rejoin,
         Prerequisite("recover-quorum", "members need a leader to join");
+
+    PlanOverwrite {}: crate::context::PLAN_OVERWRITE, Change, Leftover, [Single, Harmless, Diagnosis]
+        => repair::PlanOverwrite,
+        Prerequisite("examine-members", "it needs today's data"),
+        Deadline("save-stores", "clients would wait for it"),
+        FollowUp("give-up-data", "the operator must agree to the loss");
+
+    GiveUpData {}: crate::context::GIVE_UP_DATA, Outage, Ordered, [Single] => repair::GiveUpData,
+        Prerequisite("plan-overwrite", "the consent shows what would go"),
+        Deadline("save-stores", "members would stop without that consent"),
+        FollowUp("rejoin-members", "the snapshot would never serve");
+
+    WriteSchedule {}: "write-schedule", Change, Ordered, [Single] => schedule::ScheduleStage::Write,
+        FollowUp("try-schedule", "a job that fails would go unnoticed");
+
+    TrySchedule {}: "try-schedule", Change, Ordered, [Single] => schedule::ScheduleStage::Try,
+        Prerequisite("write-schedule", "there is no job before that");
+
+    CommitSchedule {}: "commit-schedule", Change, Ordered, [Single]
+        => schedule::ScheduleStage::Commit,
+        Prerequisite("try-schedule", "Git would get a job that has never run");
 
     Part { part }: crate::earlier::PART, Read, Ordered, [] => pause::Part(part);
 }

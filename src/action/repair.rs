@@ -4,15 +4,20 @@ mod diagnosis;
 mod followers;
 mod given_up;
 mod leader;
+mod overwrite;
 mod quorum;
 mod rejoin;
+mod replacement;
 mod small_cures;
 mod stores;
 
 use itertools::Itertools;
 
+pub use self::overwrite::{GiveUpData, PlanOverwrite};
 pub(crate) use self::small_cures::unseal_members;
 use super::prelude::*;
+use super::support::cluster::broken_label;
+use super::support::made_token::discard_made_token;
 use super::support::release::start_dependents;
 
 /// The stages of a repair, in order.
@@ -30,11 +35,6 @@ fn is_recovery(ctx: &Context, found: &Diagnosis) -> bool {
     !found.has_leader && ctx.cluster_address.is_none()
 }
 
-/// Returns the label of the Raft files that the members had before the repair.
-fn broken_label(ctx: &Context) -> String {
-    format!("before-repair-{}", ctx.run)
-}
-
 /// Lists the names of `--gone` beyond the target. With an address, the run there removes them.
 fn list_lost_machines(ctx: &Context, found: &Diagnosis) -> Vec<String> {
     let mut gone = ctx.list_gone();
@@ -43,8 +43,10 @@ fn list_lost_machines(ctx: &Context, found: &Diagnosis) -> Vec<String> {
 }
 
 /// Says which data the cluster continues from, and what that lacks.
-fn describe_recovery(found: &Diagnosis, store: &MemberStore) -> Vec<String> {
-    let why = if found.rewrites_leader {
+fn describe_recovery(ctx: &Context, found: &Diagnosis, store: &MemberStore) -> Vec<String> {
+    let why = if found.rewrites_leader && ctx.rewrites_cluster() {
+        "only a new store can bring a new token"
+    } else if found.rewrites_leader {
         "no other member can lead"
     } else if store.peers.len() == 1 && found.members.len() == 1 {
         "the only voter does not lead"
@@ -72,11 +74,26 @@ fn describe_recovery(found: &Diagnosis, store: &MemberStore) -> Vec<String> {
     lines
 }
 
+/// Says what becomes of the token that the run has made, if it has.
+fn describe_token(ctx: &Context) -> Option<String> {
+    ctx.find::<MadeToken>()?;
+    Some(match &ctx.arguments.token_out {
+        Some(file) => format!(
+            "the cluster gets a new root token, which stays in {}",
+            file.display()
+        ),
+        None => "the cluster gets a new root token, which the run revokes at its end".to_owned(),
+    })
+}
+
 /// Says what the repair does, a line each; none if it has nothing to do.
 fn plan_repair(ctx: &Context) -> Result<Vec<String>> {
     let (found, mut lines) = (ctx.fact::<Diagnosis>()?, Vec::new());
-    if is_recovery(ctx, &found) {
-        lines = describe_recovery(&found, found.choose_store(&ctx.arguments)?);
+    if ctx.is_overwrite() {
+        return Ok(calls!["all members stop"]);
+    } else if is_recovery(ctx, &found) {
+        lines = describe_recovery(ctx, &found, found.choose_store(&ctx.arguments)?);
+        lines.extend(describe_token(ctx));
     } else if !found.has_leader {
         let at = &ctx.cluster()?.api;
         let line = format!("this server stops until {at} leads, and then gets the data from there");
@@ -106,11 +123,12 @@ impl Action for Repair {
         ctx.find::<Diagnosis>().is_some_and(|it| it.has_leader)
     }
 
-    fn title(&self, _: &Context) -> String {
+    fn title(&self, ctx: &Context) -> String {
         String::from(match self {
             Self::Examine => "start, unseal and examine each member",
             Self::Plan => "decide what to repair",
             Self::Save => "save the data as it is",
+            Self::Recover if ctx.is_overwrite() => "replace the stores",
             Self::Recover => "continue from the most advanced store",
             Self::Rejoin => "let members join again, until all vote",
         })
@@ -125,6 +143,14 @@ impl Action for Repair {
                 "each member that hangs or gets no writes: restart",
             ],
             Self::Plan => Vec::new(),
+            Self::Save if ctx.rewrites_cluster() => calls!["each member: stop, and save its store"],
+            Self::Recover if ctx.rewrites_cluster() => {
+                calls!["move all Raft files aside, and write a store for {first} alone"]
+            }
+            Self::Rejoin if ctx.rewrites_cluster() => calls![
+                "{first}: start, unseal",
+                "each other member: start, join, unseal"
+            ],
             Self::Save => calls![
                 "with a leader: GET sys/storage/raft/snapshot",
                 "without: stop each member, and save its store",
@@ -159,7 +185,7 @@ impl Action for Repair {
                 return skip("no member is broken");
             }
             Self::Plan => return Ok(Observation::done_if(true, plan_repair(ctx)?.join("; "))),
-            Self::Recover if !is_recovery(ctx, &ctx.fact()?) => {
+            Self::Recover if !is_recovery(ctx, &ctx.fact()?) && !ctx.is_overwrite() => {
                 return skip("the leader has the data");
             }
             Self::Examine => ctx.find::<Diagnosis>().is_some(),
@@ -175,16 +201,32 @@ impl Action for Repair {
             Self::Examine => diagnosis::examine_members(ctx, &armed).await,
             Self::Plan => bail!("the plan changes nothing"),
             Self::Save => quorum::save_stores(ctx, &armed).await,
+            Self::Recover if ctx.cluster_address.is_some() => {
+                overwrite::clear_store(ctx, &armed).await
+            }
             Self::Recover => quorum::place_store(ctx, &armed).await,
             Self::Rejoin => rejoin::rejoin_members(ctx, &armed).await,
         }
     }
 
+    async fn check_undo(&self, ctx: &Context) -> Result<Option<String>> {
+        if *self != Self::Recover || !ctx.is_overwrite() {
+            return Ok(None);
+        }
+        overwrite::find_later_writes(ctx).await
+    }
+
     fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {
         Ok(match self {
             Self::Save => calls!["each member: start if it is down, unseal if it is sealed"],
+            Self::Recover if ctx.is_overwrite() => {
+                calls!["each member: stop, move its Raft files aside, return those from before"]
+            }
             Self::Recover => {
                 calls!["unless the repaired cluster has served: return each member's Raft files"]
+            }
+            Self::Examine if ctx.file(MADE_TOKEN).exists() => {
+                calls!["revoke the root token that this run has made"]
             }
             Self::Examine => {
                 calls![if ctx.find::<Diagnosis>().is_none() => "remove the scratch node"]
@@ -194,15 +236,22 @@ impl Action for Repair {
     }
 
     async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
-        if *self == Self::Recover {
+        if *self == Self::Recover && ctx.is_overwrite() {
+            return overwrite::return_data(ctx, &armed).await;
+        } else if *self == Self::Recover {
             return quorum::return_stores(ctx, &armed).await;
         } else if *self == Self::Examine {
             ctx.platform.discard_scratch(&armed).await?;
-            return Ok("there is no scratch node".to_owned());
+            let task = discard_made_token(ctx, &armed).await?;
+            return Ok(task
+                .unwrap_or_else(|| "no scratch node and no token of the run is left".to_owned()));
         }
         let gone = ctx.list_gone().into_iter().map(|it| (it, NAMED_GONE));
         let broken = small_cures::open_members(ctx, &gone.collect(), &armed).await?;
         start_dependents(ctx, &armed).await?;
+        if ctx.is_overwrite() {
+            overwrite::await_old_service(ctx).await?;
+        }
         Ok(match broken.keys().join(", ") {
             names if names.is_empty() => "each member is unsealed".to_owned(),
             names => format!("to do: `baoctl repair`, for {names}"),

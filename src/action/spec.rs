@@ -180,6 +180,16 @@ pub(crate) enum ActionSpec {
     RecoverQuorum {},
     /// Lets members join again without their old Raft files.
     RejoinMembers {},
+    /// Tests a snapshot and the data that it would replace, and counts their differences by mount.
+    PlanOverwrite {},
+    /// Asks for the loss of today's data, and keeps a snapshot of it that no command removes.
+    GiveUpData {},
+    /// Writes the login and the job of a schedule of backups, or removes them.
+    WriteSchedule {},
+    /// Runs that job once, and tests its snapshot.
+    TrySchedule {},
+    /// Commits the objects of that schedule to a new branch.
+    CommitSchedule {},
     /// Runs a program on this machine, without a shell.
     Command {
         /// One line about what it does.

@@ -68,7 +68,8 @@ pub(super) async fn check(
     } else if has_keyring {
         findings.pass("data-entries", statistics.describe());
     } else {
-        let hint = "check that this is the server's volume";
+        let hint = "check that this is the server's volume; \
+                    if its data is lost, `baoctl restore FILE` brings back a backup";
         findings.fail("data-entries", StorageError::NoKeyring.to_string(), hint);
     }
     check_other_files(ctx, &first, findings).await?;

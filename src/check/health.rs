@@ -11,6 +11,7 @@ use std::sync::Arc;
 use indicatif::HumanBytes;
 
 use self::members::Members;
+pub(crate) use self::snapshots::judge_snapshot;
 use super::reads::{self, ObservedReads};
 use super::{Findings, other_cluster, plan_repository};
 use crate::bao::{SealStatus, read_shares};

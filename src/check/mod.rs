@@ -16,6 +16,7 @@ mod next_start;
 mod origin;
 mod other_cluster;
 mod other_release;
+mod overwrite;
 mod reachable;
 mod reads;
 mod release;
@@ -44,7 +45,8 @@ pub(crate) use cluster::are_shares_in_force;
 pub(crate) use damage::list_damage;
 pub(crate) use data::TESTED_VERSION;
 pub use data::{NAMESPACE_RUNBOOK, NOT_MOVED};
-pub(crate) use health::{HealthCheck, has_moved};
+pub(crate) use health::{HealthCheck, has_moved, judge_snapshot};
+pub(crate) use overwrite::check_replacement;
 pub use released::{
     add_missing_requirement, compare_unseal_key, find_existing_data, find_source_reconcilers,
     run_checks, split_source_reconcilers, wanted_release,
@@ -111,6 +113,16 @@ impl Findings {
             .any(is_of_keys)
             .then_some(Remedy::OtherKeys);
         self.remedy.clone().or(keys).unwrap_or(Remedy::ByHand)
+    }
+
+    /// Ends checks outside the preflight. One that has failed is an [`Error::Preflight`].
+    fn require_no_failure(self) -> Result<()> {
+        let (of, remedy, mut failed) = (self.list.len(), self.choose_remedy(), self.list);
+        failed.retain(|it| it.status == CheckStatus::Fail);
+        if failed.is_empty() {
+            return Ok(());
+        }
+        Err(Error::Preflight { failed, of, remedy })
     }
 
     fn add(&mut self, finding: Finding) {

@@ -8,7 +8,8 @@ use crate::context::{
     Cure, Keys, KnownBackup, Problem, ProcessState, Remedy, Situation, Source, Survey, diagnose,
     own_lock, token,
 };
-use crate::model::{StorageKind, parse_version};
+use crate::event::Level;
+use crate::model::{Invocation, StorageKind, parse_version};
 
 pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Option<Source>> {
     ctx.observe_auto_seal().await;
@@ -26,6 +27,11 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Opti
         let why = "the configuration has `initialize`";
         findings.fail("release-stanzas", why, hint);
     }
+    if survey.set_back.is_some() && ctx.is_overwrite() {
+        findings.remedy = Some(Remedy::Repair);
+        findings.fail("raft-leader", &situation.verdict, "repair that first");
+        return Ok(None);
+    }
     check_members(ctx, &survey, findings);
     check_old_storage(ctx, &survey, findings).await;
     check_next_version(ctx, &survey, findings);
@@ -35,36 +41,85 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Opti
         .members
         .iter()
         .find(|it| Some(&it.member) == situation.leader.as_ref());
+    // The snapshot of a restore may be of another cluster.
     let threshold = leader
+        .filter(|_| !ctx.is_overwrite())
         .and_then(|it| it.status.as_ref())
         .map_or(0, |it| it.t);
     let keys = keys::check_shares(ctx, findings, threshold).await?;
     if let Some(keys) = keys
         .as_ref()
-        .filter(|_| situation.list_faults(Cure::GiveUp).next().is_some())
+        .filter(|_| ctx.is_overwrite() || situation.list_faults(Cure::GiveUp).next().is_some())
     {
         // Whatever has initialised that member may have written its own keys there.
         keys::check_unseal_secret(ctx, keys, findings).await?;
     }
-    // No login works without a leader, so this must not keep the run from making one.
-    if leader.is_none() && keys.as_ref().is_some_and(|it| !it.has_token()) {
-        let why = "there is no token: the run will stop as soon as one member serves";
-        let hint = "add --keys-file FILE, or log in then and resume";
-        findings.warn("keys-token", why, hint);
-    }
-    if let Some((leader, keys)) = leader.zip(keys) {
+    if let Some(leader) = leader {
         findings.pass("raft-leader", format!("{} leads", leader.member));
-        let (node, needed) = (ctx.node(&leader.member)?, &token::TO_REMOVE_MEMBERS);
-        keys::check_token(ctx, findings, node.as_ref(), &keys, needed).await?;
-    } else if ctx.cluster_address.is_none() {
+    } else if ctx.cluster_address.is_none() && !ctx.is_overwrite() {
         let hint = "unless there is a leader once all are unsealed, the run continues from the most advanced store";
         findings.warn("raft-leader", "no member of this target leads", hint);
+    }
+    if let Some(keys) = keys.filter(|_| !ctx.is_overwrite()) {
+        check_token(ctx, leader.map(|it| it.member.as_str()), &keys, findings).await?;
     }
     Ok(Some(Source {
         version: release.version,
         storage: StorageKind::Raft,
         ..Source::default()
     }))
+}
+
+/// Checks the token, or that the keys can make one.
+async fn check_token(
+    ctx: &Context,
+    leader: Option<&str>,
+    keys: &Keys,
+    findings: &mut Findings,
+) -> Result<()> {
+    let (id, can_make) = ("keys-token", !Keys::find_any(ctx).await?.shares.is_empty());
+    let offer = "with --token-out FILE your keys make one. All members restart for that, and no write is lost";
+    let has_others = Invocation::current().has_other_machines();
+    if ctx.arguments.token_out.is_some() {
+        if !can_make {
+            findings.fail(
+                id,
+                "--token-out needs the recovery keys",
+                "give them with --keys-file",
+            );
+        }
+    } else if !keys.has_token() && can_make && (leader.is_some() || has_others) {
+        let file = if has_others {
+            "/root/openbao-token"
+        } else {
+            "root-token"
+        };
+        findings.remedy = Some(Remedy::RepairWith(vec![format!(
+            "--token-out {file}    # or set BAO_TOKEN"
+        )]));
+        findings.fail(
+            id,
+            "there is no token",
+            format!("set BAO_TOKEN. Or {offer}"),
+        );
+    } else if let Some(leader) = leader {
+        let (node, needed) = (ctx.node(leader)?, &token::TO_REMOVE_MEMBERS);
+        if !keys::check_token(ctx, findings, node.as_ref(), keys, needed).await? && can_make {
+            ctx.note(Level::Info, format!("if you have no other token: {offer}"));
+        }
+    } else if !keys.has_token() && can_make {
+        let why = "there is no token: if the quorum is lost, your keys make one, and the run revokes it at its end";
+        findings.warn(id, why, "to keep that token, add --token-out FILE");
+    } else if !keys.has_token() {
+        // No login works without a leader, so this must not keep the run from making one.
+        let why = "there is no token: the run will stop as soon as one member serves";
+        findings.warn(
+            id,
+            why,
+            "add --keys-file FILE with the recovery keys, or log in then and resume",
+        );
+    }
+    Ok(())
 }
 
 fn check_members(ctx: &Context, survey: &Survey, findings: &mut Findings) {

@@ -24,6 +24,9 @@ use crate::storage::barrier::{Barrier, BarrierError, UNSEAL_KEYS};
 use crate::storage::input::FoundSnapshot;
 use crate::storage::{AUDIT_TABLES, StorageError};
 
+/// The hint for checksums whose seal cannot be tested.
+pub(super) const UNSEALED_SUMS: &str = "baoctl cannot tell whether entries were removed: restore it only if you trust where it was kept";
+
 /// Runs the checks of a run that restores a snapshot.
 pub(super) async fn check(
     ctx: &Context,
@@ -124,7 +127,11 @@ pub(super) fn check_namespaces(findings: &mut Findings, snapshot: &SnapshotFile)
 }
 
 /// Returns the newest version that ran on the data.
-fn check_version(findings: &mut Findings, snapshot: &SnapshotFile, release: &Release) -> String {
+pub(super) fn check_version(
+    findings: &mut Findings,
+    snapshot: &SnapshotFile,
+    release: &Release,
+) -> String {
     let id = "snapshot-version";
     let (origin, runs) = (&snapshot.statistics.origin, &release.version);
     let Some(version) = &origin.version else {
@@ -222,28 +229,34 @@ async fn check_keys(
     } else {
         findings.pass("snapshot-keys", "the unseal shares open its keyring");
     }
-    let is_rehearsed_store = snapshot.is_of_store && ctx.platform.target().platform == "local";
-    let barrier =
-        if is_converted || snapshot.path == ctx.file(CONVERTED_DIRECTORY) || is_rehearsed_store {
-            // No server has sealed it. Each entry must still decrypt.
-            Some(opened.barrier)
-        } else {
-            check_sealed_sums(findings, opened)
-        };
-    Ok(barrier)
+    if is_converted || snapshot.path == ctx.file(CONVERTED_DIRECTORY) {
+        // No server has sealed it. Each entry must still decrypt.
+        return Ok(Some(opened.barrier));
+    }
+    Ok(check_sealed_sums(findings, snapshot, opened))
 }
 
 /// Returns the data keys unless the snapshot was changed after a server saved it.
-fn check_sealed_sums(findings: &mut Findings, opened: OpenSnapshot) -> Option<Barrier> {
+pub(super) fn check_sealed_sums(
+    findings: &mut Findings,
+    snapshot: &SnapshotFile,
+    opened: OpenSnapshot,
+) -> Option<Barrier> {
     let id = "snapshot-sealed-sums";
     match opened.sums {
+        _ if snapshot.is_of_store => {
+            findings.warn(
+                id,
+                "it is a copy of a store, so no server has sealed it",
+                UNSEALED_SUMS,
+            );
+        }
         SealedSums::Match | SealedSums::OfRetiredKey => {
             findings.pass(id, "unchanged since a server saved and sealed it");
         }
         SealedSums::OfUnknownKey => {
             let why = "other shares have sealed its checksums, as a standby does after a rotation";
-            let hint = "baoctl cannot tell whether entries were removed: restore it only if you trust where it was kept";
-            findings.warn(id, why, hint);
+            findings.warn(id, why, UNSEALED_SUMS);
         }
         SealedSums::Wrong(why) => {
             let hint = "its entries may have been changed: use a snapshot as `bao operator raft snapshot save` wrote it";
@@ -255,7 +268,7 @@ fn check_sealed_sums(findings: &mut Findings, opened: OpenSnapshot) -> Option<Ba
 }
 
 /// Checks the id of the cluster that saved the snapshot.
-fn check_cluster(findings: &mut Findings, id: &str, from: &SnapshotSource) {
+pub(super) fn check_cluster(findings: &mut Findings, id: &str, from: &SnapshotSource) {
     let check = "snapshot-cluster";
     match &from.cluster_id {
         Some(expected) if *expected != id => findings.fail(
@@ -273,7 +286,7 @@ fn check_cluster(findings: &mut Findings, id: &str, from: &SnapshotSource) {
 type Decrypted<T> = std::result::Result<T, BarrierError>;
 
 impl SnapshotFile {
-    fn read_identity(&self, barrier: &Barrier) -> Decrypted<Identity> {
+    pub(super) fn read_identity(&self, barrier: &Barrier) -> Decrypted<Identity> {
         let info = barrier.decrypt_entry(CLUSTER, self.entry(CLUSTER))?;
         serde_json::from_slice(&info).map_err(|_| BarrierError::UnknownFormat(CLUSTER.into()))
     }
@@ -291,7 +304,12 @@ impl SnapshotFile {
     }
 
     /// Checks the audit devices. Returns true if they are kept.
-    fn check_audit(&self, findings: &mut Findings, barrier: &Barrier, release: &Release) -> bool {
+    pub(super) fn check_audit(
+        &self,
+        findings: &mut Findings,
+        barrier: &Barrier,
+        release: &Release,
+    ) -> bool {
         let devices = self.read_audit(barrier);
         let hint = "baoctl cannot compare its audit devices with the release: use another snapshot";
         let devices = findings.accept("snapshot-audit", devices, hint);
@@ -334,7 +352,7 @@ pub(super) fn check_restored_audit(
     false
 }
 
-/// Checks that no member has data: a snapshot is never restored over any.
+/// Checks that no member has data.
 pub(super) async fn check_target(
     ctx: &Context,
     findings: &mut Findings,
@@ -350,8 +368,8 @@ pub(super) async fn check_target(
     }
     if !existing.is_empty() {
         let why = existing.join("; ");
-        let hint = "baoctl does not restore over existing data. If you do not need it any more, stop the members and move `vault.db`, \
-             `raft/`, the data directory and the files of a store away";
+        let hint = "only with --overwrite does `restore` replace data on Raft, and `snapshot get` reads single secrets from the file. \
+             Data on another storage must move away first, while the members are stopped";
         if let Some(from) = &ctx.snapshot
             && let Some((verdict, repair)) =
                 Box::pin(super::find_way_past_data(ctx, &from.path)).await

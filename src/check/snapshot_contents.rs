@@ -2,7 +2,7 @@
 
 use super::engines::check_stored_engines;
 use super::{Findings, SnapshotFile};
-use crate::context::internal::{Context, Error, Result, blocking};
+use crate::context::internal::{Context, Result, blocking};
 use crate::context::{
     CheckedContents, DataOrigin, Remedy, UNSEAL_NAMESPACE, describe_damage, name_all,
 };
@@ -26,7 +26,7 @@ impl SnapshotFile {
     ) -> Result<CheckedContents> {
         let (path, keys) = (self.path.clone(), barrier.clone());
         let found = blocking(move || SnapshotContents::read(&path, &keys)).await?;
-        let is_of_target = ctx.origin() == DataOrigin::Cluster;
+        let is_of_target = ctx.origin() == DataOrigin::Cluster && !ctx.is_overwrite();
         let why = describe_damage(&found.damaged);
         if found.damaged.is_empty() {
             findings.pass(DECRYPTS, format!("{} entries decrypt", found.decrypted));
@@ -68,7 +68,7 @@ impl SnapshotFile {
 
     /// Makes those checks outside the preflight. Also returns true if none has warned.
     ///
-    /// One that fails is an [`Error::Preflight`].
+    /// One that fails is an error.
     pub(crate) async fn require_contents(
         &self,
         ctx: &Context,
@@ -79,17 +79,11 @@ impl SnapshotFile {
         let checked = self
             .check_contents(ctx, barrier, version, &mut findings)
             .await?;
-        let (of, remedy) = (findings.list.len(), findings.choose_remedy());
         let has_passed = findings
             .list
             .iter()
             .all(|it| it.status == CheckStatus::Pass);
-        let mut failed = findings.list;
-        failed.retain(|it| it.status == CheckStatus::Fail);
-        if failed.is_empty() {
-            Ok((checked, has_passed))
-        } else {
-            Err(Error::Preflight { failed, of, remedy })
-        }
+        findings.require_no_failure()?;
+        Ok((checked, has_passed))
     }
 }

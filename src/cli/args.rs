@@ -315,7 +315,11 @@ impl SnapshotArgs {
                 "needs a cluster on another machine",
                 "baoctl join ADDRESS --dry-run",
             ),
-            RunKind::MigrateSeal | RunKind::RotateKeys | RunKind::Upgrade => (
+            RunKind::MigrateSeal
+            | RunKind::RotateKeys
+            | RunKind::Upgrade
+            | RunKind::Overwrite
+            | RunKind::Schedule => (
                 "needs the arguments of its command",
                 &*format!("baoctl {} --dry-run", command.usage()),
             ),

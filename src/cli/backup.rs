@@ -1,16 +1,17 @@
 //! `baoctl backup`.
 
 mod schedule;
-mod verify;
 
 use std::fs::{File, TryLockError};
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
+pub(super) use self::schedule::resume_schedule;
 use super::args::{OutputArgs, RepositoryArgs};
 use super::keys::KeysArgs;
 use super::target::TargetArgs;
+use crate::action::verify_backup;
 use crate::check::{HealthCheck, SnapshotFile};
 use crate::context::internal::{Context, blocking};
 use crate::context::{self, DataOrigin, Keys, KnownBackup, RunArguments};
@@ -19,8 +20,10 @@ use crate::files::{self, SNAPSHOT_TIME, file_error};
 use crate::journal::Armed;
 use crate::model::{CheckStatus, Mode, SilentMeter, StorageKind, quote};
 use crate::operation::RunKind;
+use crate::platform::Schedule;
 use crate::session::{
-    CommandError, Exit, OpenTarget, Result, RunOptions, RunSession, blocks_new_run, check_no_outage,
+    CommandError, Exit, OpenTarget, Result, RunOptions, RunSession, blocks_new_run,
+    check_no_outage, lock_run_dir,
 };
 use crate::ui;
 
@@ -31,7 +34,7 @@ const DRY_RUN: &str = "dry run: nothing was changed";
 ///
 /// It decrypts every entry with your unseal shares, or with auto-unseal by a scratch server. Then it
 /// removes its own older snapshots of this cluster. With --schedule a CronJob or a systemd timer saves them, without baoctl. Repeat the
-/// command to change a schedule, or to complete it.
+/// command to change a schedule; `--schedule off` removes it.
 #[derive(Debug, clap::Args)]
 #[command(mut_arg("repo", |it| it.requires("schedule").help("Checkout of the Git repository that gets the schedule, on a new branch")))]
 #[command(after_help = "\
@@ -46,17 +49,17 @@ pub struct Args {
     /// Number of snapshots to keep; with --s3, of days
     #[arg(long, value_name = "N", default_value_t = 14, value_parser = clap::value_parser!(u32).range(1..))]
     keep: u32,
-    /// Set up a schedule: hourly, daily, or an expression of cron (Kubernetes) or systemd (host)
+    /// Set up a schedule: hourly, daily, or an expression of cron (Kubernetes) or systemd (host). `off` removes it
     /// [default: daily]
     #[arg(long, value_name = "WHEN", num_args = 0..=1, default_missing_value = "daily")]
     schedule: Option<String>,
-    /// Let the chart's snapshot agent upload them, for example to `s3://bucket/openbao`
+    /// Let the chart's snapshot agent upload them, for example to `s3://bucket/openbao`. Untried: no test covers the upload
     #[arg(long, value_name = "URI", requires_all = ["schedule", "s3_host", "s3_secret"])]
     s3: Option<String>,
-    /// Host of that store, for example s3.eu-west-1.amazonaws.com
+    /// Host of that store, for example s3.eu-west-1.amazonaws.com; with `http://` for one without TLS
     #[arg(long, value_name = "HOST", requires = "s3")]
     s3_host: Option<String>,
-    /// Secret with its `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`
+    /// Secret with its `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, and `ca.crt` if it has a private CA
     #[arg(long, value_name = "NAME", requires = "s3")]
     s3_secret: Option<String>,
     /// Copy the newest scheduled snapshot from its PVC, or the newest of a day such as 20270131. It
@@ -67,7 +70,7 @@ pub struct Args {
     /// Print what would change, and change nothing
     #[arg(long)]
     dry_run: bool,
-    /// Set up the schedule without a question
+    /// Set up or remove the schedule without a question
     #[arg(short, long)]
     yes: bool,
     #[command(flatten)]
@@ -111,7 +114,8 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
     if history.waiting.is_none() || args.schedule.is_some() {
         check_no_outage(&target)?;
     }
-    if release.storage != StorageKind::Raft {
+    let removes = args.schedule.as_deref() == Some(Schedule::OFF);
+    if release.storage != StorageKind::Raft && !removes {
         let why = "the server is not on Raft, so it gives no snapshots";
         let next = if history.is_moved {
             "check"
@@ -124,7 +128,11 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
     options.repository = args.repository.clone().source()?;
     let mut session = RunSession::new(target, runbook, Mode::DryRun, options);
     session.replace_refused_token().await;
-    let (target, output) = (&session.target, args.output.open_in_detail());
+    let output = args.output.open_in_detail();
+    if removes {
+        return Box::pin(schedule::run(&args, Schedule::OFF, session, "", &output)).await;
+    }
+    let target = &session.target;
     let ctx = &Context {
         replicas,
         kinds: Vec::new(),
@@ -150,6 +158,9 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
         target.error(Exit::Preflight, why, &["check"])
     })?;
     let id = status.cluster_id.unwrap_or_default();
+    if let Some(when) = &args.schedule {
+        return Box::pin(schedule::run(&args, when, session, &id, &output)).await;
+    }
     let source = BackupSource {
         health,
         member,
@@ -162,10 +173,7 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
             .last()
             .is_some_and(|it| it.newer_copy.is_some() && !it.has_ended()),
     };
-    match &args.schedule {
-        Some(when) => Box::pin(schedule::run(&args, when, target, &source, &output)).await,
-        None => source.save(&args, directory).await,
-    }
+    source.save(&args, directory).await
 }
 
 fn describe_error(error: impl Into<context::internal::Error>) -> CommandError {
@@ -250,7 +258,20 @@ impl BackupSource<'_> {
                 .refuse(why, "the same command; on hosts, on the leader's machine");
         }
         saved.map_err(describe_error)?;
-        let status = self.verify(part.clone()).await?;
+        // A target has one scratch server.
+        let needs_scratch = ctx.auto_seal().is_some() && !self.has_remote_run;
+        let lock = needs_scratch
+            .then(|| lock_run_dir(self.target).ok())
+            .flatten();
+        let armed = lock.as_ref().map(|_| Armed::for_backup());
+        let status = verify_backup(
+            ctx,
+            part.clone(),
+            (member, &self.version),
+            &self.keys,
+            armed.as_ref(),
+        );
+        let status = status.await.map_err(describe_error)?;
         let is_verified = status == CheckStatus::Pass;
         let kind = if is_verified { "backup" } else { "unverified" };
         let prefix = format!("{kind}-{}", self.id);

@@ -39,7 +39,8 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
     if args.json {
         let describe = |(run, verdict): (_, Option<_>)| describe_run(&chain, run, verdict.as_ref());
         let runs: Vec<Value> = checked.into_iter().map(describe).collect();
-        ui::print_json(&json!({"version": 1, "runs": runs}));
+        let schedule = chain.find_schedule().map(|it| json!({"run": it.id, "status": it.status(), "journal": it.journal.to_string_lossy()}));
+        ui::print_json(&json!({"version": 1, "runs": runs, "schedule": schedule}));
     } else if chain.runs.is_empty() {
         ui::print_line("no run");
     } else {
@@ -61,6 +62,12 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
                 ui::print_line(&format!("{row}  {rollback}"));
             }
         }
+    }
+    if let Some(run) = chain.find_schedule().filter(|_| !args.json) {
+        let (status, journal) = (run.status(), run.journal.display());
+        ui::print_line(&format!(
+            "\nthe last `backup --schedule` is {status}: {journal}"
+        ));
     }
     Ok(Exit::Done)
 }

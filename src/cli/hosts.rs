@@ -22,7 +22,7 @@ use super::migrate_seal::read_seal;
 use super::reads::offer_reads;
 use crate::attach::can_ask;
 use crate::bao::CliToken;
-use crate::context::{Keys, TOKEN_OUT};
+use crate::context::Keys;
 use crate::platform::standbys::CONSISTENT_READS;
 use crate::session::{CommandError, Exit, OrExit, Result};
 use crate::ui;
@@ -73,17 +73,16 @@ pub(super) async fn run(matches: ArgMatches, root: &clap::Command) -> Result<Exi
             Decision::Ask(at) => seen[now].states[at] = ask(&request, &machines[at]),
             Decision::Call(call) => {
                 let (machine, state) = (&machines[call.machine], &seen[now].states[call.machine]);
-                let starts_restore = Verb::of(&call.words[0]) == Some(Verb::Restore);
+                let starts_restore =
+                    call.machine == 0 && Verb::of(&call.words[0]) == Some(Verb::Restore);
                 if let Some(file) = &request.snapshot
                     && starts_restore
                     && request.sends_snapshot
                 {
                     machine.send_snapshot(file)?;
                 }
-                if call.machine > 0
-                    && matches!(request.verb, Verb::Restore | Verb::Resume)
-                    && let Some(token) = find_token_file(&seen[now].states[0])
-                        .and_then(|it| machines[0].read_token(it))
+                if let Some((at, file)) = &call.token_file
+                    && let Some(token) = machines[*at].read_token(file)
                 {
                     keys.get_or_insert_with(|| Keys::of_shares(Vec::new()))
                         .token = token;
@@ -148,14 +147,6 @@ fn may_need_snapshot(state: &MachineState) -> bool {
         MachineState::Outdated => false,
         MachineState::Off(_) | MachineState::Failed(_) | MachineState::LacksRun(_) => true,
     }
-}
-
-/// Returns the file with the token that the restore of this machine has made.
-fn find_token_file(state: &MachineState) -> Option<&String> {
-    let MachineState::Answers(status) = state else {
-        return None;
-    };
-    status.run_in_force()?.arguments.get(TOKEN_OUT)
 }
 
 fn make_call(call: &Call, machine: &Machine, keys: Option<&Keys>) -> Result<Exit> {

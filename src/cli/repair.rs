@@ -10,6 +10,7 @@ use super::args::absolute;
 use super::input::{keep_snapshot, open_input, refuse_input};
 use super::join::read_address;
 use super::keys::is_stream;
+use super::restore::check_token_file;
 use super::run::StartArgs;
 use crate::operation::RunKind;
 use crate::session::{Exit, Result, RunOptions};
@@ -47,6 +48,10 @@ pub struct Args {
     /// Continue from the best store without its damaged entries
     #[arg(long)]
     lose_entries: bool,
+    /// Make a root token with the shares or recovery keys, and keep it in this new private file. All members restart for
+    /// that [default: make one only for a lost quorum if you give none, and revoke it at the end]
+    #[arg(long, value_name = "FILE")]
+    token_out: Option<PathBuf>,
     /// Unseal this machine's server, and start no run
     #[arg(long, hide = true, conflicts_with = "host")]
     only_unseal: bool,
@@ -60,6 +65,11 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
         start = start.on_host()?;
         options.cluster_address = Some(read_address(api, args.certificate)?);
     }
+    start.arguments.token_out = args
+        .token_out
+        .as_deref()
+        .map(check_token_file)
+        .transpose()?;
     start.arguments.gone = args.gone;
     start.arguments.loses_writes = args.lose_writes;
     start.arguments.loses_entries = args.lose_entries;

@@ -3,16 +3,18 @@
 use std::path::{Path, PathBuf};
 
 use super::input::{check_input, prepare_restore};
+use super::join::read_address;
 use super::run::StartArgs;
+use crate::check::internal::find_existing_data;
 use crate::context::SnapshotSource;
 use crate::operation::RunKind;
-use crate::session::{Exit, OpenTarget, Result, RunOptions};
+use crate::session::{Exit, OpenTarget, Result, RunOptions, blocks_new_run};
 use crate::storage::input::Preference;
 
-/// Restore a Raft snapshot or a data directory into a release without data
+/// Restore a Raft snapshot or a data directory
 ///
 /// Use it after the loss of a cluster or of a server on file storage. It refuses members that have
-/// data. Try a snapshot first: `baoctl rehearse --from-snapshot FILE --keys-file KEYS`.
+/// data, unless you give --overwrite. Try a snapshot first: `baoctl rehearse --from-snapshot FILE --keys-file KEYS`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
@@ -23,6 +25,9 @@ Examples:
   # On new machines: the first gets the data, and the others join it
   baoctl restore nightly.snap --host bao-1,bao-2,bao-3 --keys-file keys.json
 
+  # The cluster runs, but a mount was deleted
+  baoctl restore nightly.snap --overwrite --context prod -n vault
+
   # Only the snapshot and the shares are left
   baoctl restore nightly.snap --context prod -n vault --ask-keys --token-out root-token
 
@@ -30,7 +35,7 @@ Examples:
   baoctl restore --from-directory data.tar.gz --context prod -n vault")]
 pub struct Args {
     /// A snapshot or a copy of a Raft volume, also in a tar, gzip, zstd or zip file; a pipe, or `-` for standard input
-    #[arg(required_unless_present = "from_directory")]
+    #[arg(required_unless_present_any = ["from_directory", "follow"])]
     file: Option<PathBuf>,
     /// Restore this data directory of a stopped server on file storage: a directory, or a tar, gzip, zstd or zip
     /// file, with the data at any depth
@@ -40,6 +45,25 @@ pub struct Args {
     /// of the target's last run]
     #[arg(long, value_name = "ID")]
     cluster_id: Option<String>,
+    /// Replace the data of a cluster on Raft. It first saves that data, lists by mount what would go, and asks. All members
+    /// restart, and a rollback returns their data
+    #[arg(long, conflicts_with = "from_directory")]
+    overwrite: bool,
+    /// With --overwrite: confirm that these members never return with their data
+    #[arg(
+        long,
+        value_name = "NAME,…",
+        value_delimiter = ',',
+        requires = "overwrite"
+    )]
+    gone: Vec<String>,
+    /// Get the data from the server at this address, which has the snapshot by this run
+    #[arg(long, hide = true, num_args = 2, value_names = ["RUN", "ADDRESS"])]
+    #[arg(conflicts_with_all = ["file", "host", "from_directory"])]
+    follow: Vec<String>,
+    /// Certificate of that server
+    #[arg(long, hide = true, requires = "follow")]
+    certificate: Option<String>,
     /// Restore the snapshot without its damaged entries
     #[arg(long)]
     lose_entries: bool,
@@ -52,6 +76,17 @@ pub struct Args {
 }
 
 pub(super) async fn run(mut args: Args) -> Result<Exit> {
+    if let [run, address] = &args.follow[..] {
+        let options = RunOptions {
+            cluster_address: Some(read_address(address.clone(), args.certificate)?),
+            ..RunOptions::default()
+        };
+        args.start.arguments.overwrite = Some(run.clone());
+        args.start
+            .count_members(RunKind::Overwrite.command())
+            .await?;
+        return args.start.start(RunKind::Overwrite, options).await;
+    }
     args.start.arguments.loses_entries = args.lose_entries;
     args.start.arguments.token_out = args
         .token_out
@@ -73,11 +108,26 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
             ..RunOptions::default()
         })
     };
-    Box::pin(args.start.start_with(RunKind::Restore, options)).await
+    let mut kind = RunKind::Restore;
+    if args.overwrite && has_data(&args.start).await? {
+        kind = RunKind::Overwrite;
+        args.start.count_members("restore --overwrite").await?;
+        args.start.arguments.overwrite = Some("yes".to_owned());
+        args.start.arguments.gone = args.gone;
+    }
+    Box::pin(args.start.start_with(kind, options)).await
+}
+
+/// True if a member has data, or does not say.
+async fn has_data(start: &StartArgs) -> Result<bool> {
+    let (target, _) = Box::pin(start.target.open_with(true, blocks_new_run, None)).await?;
+    Ok(!find_existing_data(target.platform.as_ref(), "")
+        .await
+        .is_ok_and(|it| it.is_empty()))
 }
 
 /// Returns the absolute path of `--token-out`, if a new file can be created there.
-fn check_token_file(given: &Path) -> Result<PathBuf> {
+pub(super) fn check_token_file(given: &Path) -> Result<PathBuf> {
     let path = std::path::absolute(given)?;
     let why = if given == Path::new("-") {
         "baoctl prints no token".to_owned()

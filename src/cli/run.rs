@@ -3,6 +3,7 @@
 use super::args::{
     OutputArgs, RepositoryArgs, RunArgs, RunbookArgs, StepArgs, add_cluster_id, parse_voters,
 };
+use super::backup::resume_schedule;
 use super::command::ON_RAFT;
 use super::interview::{KeysNeed, ask_route, print_command};
 use super::reads::choose_reads;
@@ -147,7 +148,7 @@ impl StartArgs {
             let asked = ask_route(runbook, (&self.runbook, &target), &options.range, &options);
             runbook = Box::pin(asked).await?;
         }
-        if !ON_RAFT.contains(&command.name) {
+        if !ON_RAFT.contains(&command.name) && kind != RunKind::Overwrite {
             choose_reads(&mut target, &chain, self.runbook.reads(may_offer), members).await?;
         }
         print_command();
@@ -212,6 +213,11 @@ impl ReopenArgs {
         let (is_resumed, is_dry_run) = (command == RunCommand::Resume, command.is_dry_run());
         let continues = |state: &State| !is_resumed || state.ended_at().is_none();
         let found = self.target.open_run(is_dry_run, continues).await?;
+        if is_resumed && found.1.has_open_schedule() {
+            let options = self.run.options(&found.0, own, KeysNeed::None).await?;
+            let resume = async |host: &Host| resume_schedule(found.0, options, host).await;
+            return Box::pin(self.run.output.host(resume)).await;
+        }
         let has_ended = found.0.state().is_some_and(|it| it.ended_at().is_some());
         let need = match command {
             RunCommand::Land(_) => KeysNeed::None,

@@ -169,6 +169,12 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
         print_json(&target, &status).await;
     } else {
         print_text(&target, &status);
+        if chain.has_open_schedule() {
+            let resume = target.command("resume");
+            ui::print_line(&format!(
+                "\n`backup --schedule` is unfinished: `{resume}` continues it"
+            ));
+        }
         if chain.runs.len() > 1 {
             let (count, history) = (chain.runs.len(), target.command("history"));
             ui::print_line(&format!("\n`{history}` lists all {count} runs"));

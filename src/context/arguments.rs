@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use crate::journal::State;
+use crate::platform::Schedule;
 
 /// The input with the image of `upgrade --image`.
 pub(crate) const IMAGE: &str = "image";
@@ -16,8 +17,11 @@ pub(crate) const GONE: &str = "gone";
 pub(crate) const FROM_BACKUP: &str = "from-backup";
 pub(crate) const LOSE_WRITES: &str = "lose-writes";
 pub(crate) const LOSE_ENTRIES: &str = "lose-entries";
-/// The input with the file of `restore --token-out`.
+/// The input with the file of `--token-out`.
 pub(crate) const TOKEN_OUT: &str = "token-out";
+/// The input of `restore --overwrite`.
+pub(crate) const OVERWRITE: &str = "overwrite";
+const SCHEDULE: &str = "schedule";
 const HISTORY: &str = "earlier-runs";
 
 /// The options of a run beyond the released `RunOptions`. The journal has them among its inputs.
@@ -35,6 +39,9 @@ pub(crate) struct RunArguments {
     pub(crate) loses_entries: bool,
     /// The file that gets a new root token of the restored cluster.
     pub(crate) token_out: Option<PathBuf>,
+    /// Set for `restore --overwrite`: `yes`, or on a further machine the run of the first one.
+    pub(crate) overwrite: Option<String>,
+    pub(crate) schedule: Option<Schedule>,
     pub(crate) history: RunHistory,
 }
 
@@ -81,6 +88,10 @@ impl RunArguments {
             loses_writes: inputs.contains_key(LOSE_WRITES),
             loses_entries: inputs.contains_key(LOSE_ENTRIES),
             token_out: inputs.get(TOKEN_OUT).map(PathBuf::from),
+            overwrite: inputs.get(OVERWRITE).cloned(),
+            schedule: inputs
+                .get(SCHEDULE)
+                .and_then(|it| serde_json::from_str(it).ok()),
             history: history.unwrap_or_default(),
         }
     }
@@ -98,6 +109,11 @@ impl RunArguments {
         let yes = |is_given: bool| is_given.then(|| "yes".to_owned());
         for (name, value) in [
             (IMAGE, self.image),
+            (OVERWRITE, self.overwrite),
+            (
+                SCHEDULE,
+                self.schedule.map(|it| serde_json::json!(it).to_string()),
+            ),
             (GONE, (!self.gone.is_empty()).then(|| self.gone.join(","))),
             (FROM_BACKUP, self.backup.map(|it| it.display().to_string())),
             (TOKEN_OUT, self.token_out.map(|it| it.display().to_string())),

@@ -12,9 +12,10 @@ use super::external::{ConsulPrefix, ExternalStorage, StorageLock};
 use super::internal::{Error, Result};
 use super::{
     Achievement, AutoSeal, AwaitedPromotion, CheckedCluster, CheckedContents, ChosenStore,
-    Diagnosis, EndedToken, FormerImage, FormerShares, GivenUpFiles, LeaderGap, MadeToken,
-    NewShares, RecoveredIndex, RestartFindings, RetiredShares, ReturnPoint, RolledMembers,
-    SilentMounts, Timings, TriedChange, VerifiedKeys,
+    Diagnosis, EndedToken, FollowedSchedule, FormerImage, FormerShares, GivenUpFiles, LeaderGap,
+    MadeToken, NewShares, OverwritePlan, RecoveredIndex, RestartFindings, RetiredShares,
+    ReturnPoint, RolledMembers, ScheduleBranch, ScheduleTask, SilentMounts, Timings, TriedChange,
+    TriedSchedule, VerifiedKeys,
 };
 use crate::bao::{AuditDevice, Mount};
 use crate::journal::State;
@@ -130,6 +131,11 @@ facts! {
     GivenUpFiles: "given-up-files" from "save-stores",
     ChosenStore: "chosen-store" from "save-stores",
     RecoveredIndex: "recovered-index" from "recover-quorum",
+    OverwritePlan: "overwrite-plan" from "plan-overwrite",
+    ScheduleTask: "schedule-task" from "write-schedule",
+    TriedSchedule: "tried-schedule" from "try-schedule",
+    ScheduleBranch: "schedule-branch" from "commit-schedule",
+    FollowedSchedule: "followed-schedule" from "follow-schedule",
     UnkeptRevision: "unkept-revision" from "keep-revisions",
     KeptSnapshot: "kept-snapshot" from "keep-snapshot",
     Achievement: "achievement" from "roll-members` or `activate-keys",

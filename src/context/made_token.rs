@@ -1,4 +1,4 @@
-//! The root token that a restore makes where the operator's does not fit the snapshot.
+//! The root token that a restore or a repair makes where the operator has none that fits.
 //!
 //! The scratch node makes it by `generate-root`, and its entries go into the restored data. So no
 //! member ever has a listener that makes tokens.

@@ -21,12 +21,14 @@ mod mount_answers;
 mod namespaces;
 mod origin;
 mod outage_end;
+mod overwrite;
 pub(crate) mod own_lock;
 mod released;
 mod remedy;
 mod repair;
 mod request;
 mod run_context;
+mod schedule;
 pub(crate) mod sealed_source;
 mod situation;
 mod source_server;
@@ -37,8 +39,8 @@ mod unseals;
 
 pub(crate) use addresses::{TestedAddresses, UsedAddresses};
 pub(crate) use arguments::{
-    FROM_BACKUP, GONE, IMAGE, LOSE_ENTRIES, LOSE_WRITES, RunArguments, RunHistory, TOKEN_OUT,
-    WaitingRun,
+    FROM_BACKUP, GONE, IMAGE, LOSE_ENTRIES, LOSE_WRITES, OVERWRITE, RunArguments, RunHistory,
+    TOKEN_OUT, WaitingRun,
 };
 pub(crate) use auto_seal::{AutoSeal, AwaitedPromotion};
 pub(crate) use backups::KnownBackup;
@@ -58,6 +60,7 @@ pub(crate) use member_health::{FALSE_LEADER, ask_quorum, is_false_leader};
 pub(crate) use mount_answers::{MountAnswers, START_PLUGIN};
 pub(crate) use namespaces::{MountedPlugin, Namespaces, UNSEAL_NAMESPACE, name_all};
 pub use origin::{CheckGroup, DataOrigin};
+pub(crate) use overwrite::{GIVE_UP_DATA, OverwritePlan, PLAN_OVERWRITE};
 pub use released::{
     Context, Error, Result, blocking, free_bytes, migration_lock, observe_member_health,
     observe_source_server, read_namespaces, read_tables, sealed_data,
@@ -78,6 +81,7 @@ pub use run_context::{
     ADD_MEMBERS, API_LIMIT, CLUSTER_SNAPSHOT, CONVERTED_DIRECTORY, ChildNamespaces, CopyWaiter,
     DATA_ACTIONS, JOIN_CLUSTER, Marker, Readiness, RepositorySource, STORE_KEYS, SnapshotSource,
 };
+pub(crate) use schedule::{FollowedSchedule, ScheduleBranch, ScheduleTask, TriedSchedule};
 pub(crate) use situation::{
     Cure, DAMAGED_STORE, Fault, NAMED_GONE, Problem, SPARE_BYTES, Situation, diagnose,
 };

@@ -211,6 +211,13 @@ impl Diagnosis {
             "{open} of {all} members are unsealed, which is a majority, and none leads: read their logs, and open port \
              8201 between them. To give up the data of some, add --gone NAME,NAME"
         );
+        self.check_all_can_stop(newest, gone)?;
+        self.check_nothing_is_newer(newest, arguments)?;
+        Ok(newest)
+    }
+
+    /// Refuses a store with peers that this run cannot stop, unless they are `gone`.
+    pub(crate) fn check_all_can_stop(&self, newest: &MemberStore, gone: &[String]) -> Result<()> {
         let mut others: Vec<&str> = newest.peers.iter().map(String::as_str).collect();
         let known = itertools::chain!(&self.members, gone, self.stored_ids.values());
         others.retain(|it| !known.clone().any(|name| name == it));
@@ -226,8 +233,7 @@ impl Diagnosis {
                 why,
             ));
         }
-        self.check_nothing_is_newer(newest, arguments)?;
-        Ok(newest)
+        Ok(())
     }
 
     /// Refuses stores of several clusters: the Raft index of one says nothing of another.

@@ -4,8 +4,8 @@ use std::path::Path;
 
 use secrecy::SecretString;
 
-use super::bail;
 use super::internal::{Context, Result};
+use super::{Keys, bail};
 use crate::bao::{self, Node};
 use crate::files::file_error;
 use crate::platform::standbys::{forwards_reads, predates_standby_reads};
@@ -28,7 +28,11 @@ impl Context {
 
     /// Saves the store of a running member as a snapshot without sealed checksums.
     pub(crate) async fn save_running_store(&self, member: &str, to: &Path) -> Result<()> {
-        let why = format!("{member} gives no snapshot as a standby");
+        self.copy_store(member, to, "as a standby").await
+    }
+
+    async fn copy_store(&self, member: &str, to: &Path, cause: &str) -> Result<()> {
+        let why = format!("{member} gives no snapshot {cause}");
         let Some(standbys) = self.platform.standbys() else {
             bail!("{why}");
         };
@@ -42,6 +46,22 @@ impl Context {
             }
             saved => Ok(saved?),
         }
+    }
+
+    /// Saves the data of an unsealed member. Without a token that it takes, that is a copy of its store.
+    pub(crate) async fn save_served_data(&self, member: &str, to: &Path) -> Result<()> {
+        let (node, keys) = (self.node(member)?, Keys::of_source(self).await?);
+        if keys.has_token() {
+            match node
+                .save_snapshot(&keys.token, to, self.meter.as_ref())
+                .await
+            {
+                Err(bao::Error::Redirected { .. }) => {}
+                Err(error) if error.status() == Some(403) => {}
+                saved => return Ok(saved.map(drop)?),
+            }
+        }
+        self.copy_store(member, to, "without a token").await
     }
 
     /// Saves a snapshot of the cluster, and returns its length.

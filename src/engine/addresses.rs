@@ -12,7 +12,7 @@ use crate::operation::Service;
 impl Engine<'_> {
     /// Records the end of the run. A route that leads nowhere keeps a migration from ending.
     pub(super) async fn finish_run(&self) -> Result<()> {
-        let is_operation = self.plan.operation().profile().marker.is_some();
+        let is_operation = self.plan.operation().profile().changes_members();
         if !is_operation || self.state().has_ended_before() {
             return self.record(Record::Finished);
         }
@@ -47,6 +47,7 @@ impl Engine<'_> {
 
     /// Records the end of a rollback.
     pub(super) async fn finish_rollback(&self) -> Result<()> {
+        Box::pin(self.follow_schedule()).await?;
         let ctx = self.observing_context().of_source();
         let tested = match self.plan.operation().service_before(&ctx.state) {
             // The result says that no server runs.

@@ -100,6 +100,7 @@ impl Engine<'_> {
         }
         if next == self.plan.steps.len() {
             Box::pin(self.verify_keys()).await?;
+            Box::pin(self.follow_schedule()).await?;
         }
         if self.journal.is_none() {
             return Ok(RunOutcome::Planned);

@@ -8,7 +8,7 @@ use super::internal::{Engine, Error, Result};
 use super::replicate::IntentKind;
 use crate::action::{UndoRole, new_cluster, previous_release};
 use crate::event::Level;
-use crate::journal::{KEEP_WRITES, Record, VERIFY_KEYS};
+use crate::journal::{FOLLOW_SCHEDULE, KEEP_WRITES, Record, VERIFY_KEYS};
 use crate::model::ActionStatus;
 use crate::operation::Service;
 
@@ -110,7 +110,7 @@ impl Engine<'_> {
     pub(super) async fn undo_action(&self, action: &StepAction) -> Result<String> {
         let started = Instant::now();
         let ctx = self.context(action);
-        let lead = if [VERIFY_KEYS, KEEP_WRITES].contains(&action.kind) {
+        let lead = if [VERIFY_KEYS, KEEP_WRITES, FOLLOW_SCHEDULE].contains(&action.kind) {
             ""
         } else {
             "undo: "

@@ -3,10 +3,10 @@
 use super::execution_plan::StepAction;
 use super::internal::{Engine, Result};
 use crate::action::internal::Action;
-use crate::action::{EndToken, VerifyKeys};
+use crate::action::{EndToken, FollowSchedule, VerifyKeys};
 use crate::context::MadeToken;
 use crate::event::Level;
-use crate::journal::{END_TOKEN, VERIFY_KEYS};
+use crate::journal::{END_TOKEN, FOLLOW_SCHEDULE, VERIFY_KEYS};
 use crate::model::Impact;
 
 /// The step of that action. A step of the runbook may have the same id.
@@ -40,6 +40,33 @@ impl Engine<'_> {
         }
     }
 
+    /// Fits a schedule of backups to the end of the run or of its rollback, if the target has one.
+    pub(super) async fn follow_schedule(&self) -> Result<()> {
+        let action = self.action_at_end(6, FOLLOW_SCHEDULE, Box::new(FollowSchedule));
+        let (ctx, state) = (self.context(&action), self.state());
+        let is_done = if state.is_rolling_back() {
+            state.action(END, action.index).is_some_and(|it| it.undone)
+        } else {
+            action.is_done(&state) || state.has_ended_before()
+        };
+        if is_done
+            || !self.plan.operation().profile().changes_members()
+            || FollowSchedule::list_jobs(&ctx).await.is_empty()
+        {
+            return Ok(());
+        } else if state.is_rolling_back() {
+            return self.undo_and_record(&action).await;
+        }
+        self.show_start(&action, action.get().title(&ctx));
+        match &self.journal {
+            None => self
+                .preview_action(&action, &ctx, &mut false)
+                .await
+                .map(drop),
+            Some(_) => self.run_action(&action, ctx).await.map(drop),
+        }
+    }
+
     /// Ends the token that the run has made, if there is one.
     pub(super) async fn end_token(&self) -> Result<()> {
         let action = self.action_at_end(5, END_TOKEN, Box::new(EndToken));
@@ -54,7 +81,7 @@ impl Engine<'_> {
     /// Shows that the operator's keys open each member's data, unless the run had ended before.
     pub(super) async fn verify_keys(&self) -> Result<()> {
         let (action, state) = (self.closing_action(), self.state());
-        let is_operation = self.plan.operation().profile().marker.is_some();
+        let is_operation = self.plan.operation().profile().changes_members();
         if !is_operation || action.is_done(&state) || state.has_ended_before() {
             return Ok(());
         }

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use secrecy::SecretString;
 
+use super::edit::new_seal::list_start_obstacles;
 use super::edit::settings;
 use super::find::checkout::Checkout;
 use super::find::{choice, foreign};
@@ -101,6 +102,8 @@ fn change_settings(
     change.notes = [compared.name_effects(checkout, &part), part.notes].concat();
     change.hazards.clone_from(&change.notes);
     change.notes.extend(compared.notes);
+    // The merge does not harm the cluster that runs.
+    change.notes.extend(list_start_obstacles(&found, wanted));
     (change.files, change.titles) = (files, vec![part.title]);
     Ok(change)
 }

@@ -25,5 +25,5 @@ pub(crate) use record::KEEP_SNAPSHOT;
 pub use record::{
     ActionId, CLEANUP, FORMAT, Header, LAND, LostWrites, Mark, Record, RunbookText, millis,
 };
-pub(crate) use record::{END_TOKEN, RETURN_TO_SOURCE, VERIFY_KEYS};
+pub(crate) use record::{END_TOKEN, FOLLOW_SCHEDULE, RETURN_TO_SOURCE, VERIFY_KEYS};
 pub use state::{ActionKey, ActionResult, ActionState, Fact, OrderError, Phase, Span, State};

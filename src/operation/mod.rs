@@ -5,6 +5,7 @@
 mod join;
 mod keys;
 mod migrate;
+mod overwrite;
 mod plain;
 mod progress;
 mod repair;
@@ -13,6 +14,7 @@ mod reseed;
 mod restore;
 mod route;
 mod scale;
+mod schedule;
 mod seal;
 mod source;
 mod upgrade;
@@ -105,8 +107,13 @@ impl Profile {
     }
 
     /// True if it leaves the release as it is, so that Git needs nothing of it.
-    pub(crate) fn keeps_release(&self) -> bool {
-        self.command.kind == RunKind::Repair
+    pub(crate) const fn keeps_release(&self) -> bool {
+        matches!(self.command.kind, RunKind::Repair | RunKind::Overwrite)
+    }
+
+    /// True if it may change members, so that it ends with a test of their keys and addresses.
+    pub(crate) fn changes_members(&self) -> bool {
+        self.marker.is_some() && self.command.kind != RunKind::Schedule
     }
 
     /// True if the target has other data afterwards.
@@ -115,9 +122,9 @@ impl Profile {
     }
 
     /// True if the rollback of a finished run loses what clients wrote since.
-    pub(crate) fn loses_writes(&self) -> bool {
+    pub(crate) const fn loses_writes(&self) -> bool {
         matches!(self.old_data, OldData::Replaced | OldData::Abandoned)
-            || self.command.kind == RunKind::Upgrade
+            || matches!(self.command.kind, RunKind::Upgrade | RunKind::Overwrite)
     }
 
     /// Returns why a finished run has no rollback, if it has none.
@@ -125,7 +132,9 @@ impl Profile {
         match self.command.kind {
             RunKind::RotateKeys => Some("the old shares never become valid again"),
             RunKind::Restore => Some("a restore has no old storage to return to"),
+            RunKind::Schedule => Some("`backup --schedule off` removes a schedule"),
             RunKind::Migrate
+            | RunKind::Overwrite
             | RunKind::Vault
             | RunKind::Reseed
             | RunKind::Scale
@@ -166,8 +175,13 @@ pub(crate) struct Command {
 impl Command {
     /// Returns its name, with placeholders for what it needs.
     pub(crate) fn usage(&self) -> String {
+        let flag = match self.kind {
+            RunKind::Overwrite => " --overwrite",
+            RunKind::Schedule => " --schedule",
+            _ => "",
+        };
         format!(
-            "{}{}",
+            "{}{}{flag}",
             self.name,
             Syntax::find(self.name).map_or("", |it| it.arguments)
         )
@@ -225,6 +239,10 @@ pub(crate) enum RunKind {
     Upgrade,
     /// Repairs a broken member or a lost quorum.
     Repair,
+    /// Restores a snapshot over a cluster that has data.
+    Overwrite,
+    /// Sets up or removes a schedule of backups.
+    Schedule,
 }
 
 impl RunKind {
@@ -245,6 +263,8 @@ impl RunKind {
             Self::RotateKeys => &keys::COMMAND,
             Self::Upgrade => &upgrade::COMMAND,
             Self::Repair => &repair::COMMAND,
+            Self::Overwrite => &overwrite::COMMAND,
+            Self::Schedule => &schedule::COMMAND,
         }
     }
 
@@ -260,7 +280,9 @@ impl RunKind {
 }
 
 /// The operations with a marker. Those before the migration seal a source too.
-const MARKED: [&dyn Operation; 10] = [
+const MARKED: [&dyn Operation; 12] = [
+    &schedule::ScheduleBackups,
+    &overwrite::Overwrite,
     &repair::Repair,
     &vault::VAULT,
     &restore::Restore,

@@ -2,8 +2,8 @@
 
 use super::{Command, Operation, Profile, Progress, RunKind, Service};
 use crate::context::{
-    Achievement, CheckGroup, ChosenStore, Diagnosis, EXAMINE_MEMBERS, GivenUpFiles, RunArguments,
-    describe_damage, fact,
+    Achievement, CheckGroup, ChosenStore, Diagnosis, EXAMINE_MEMBERS, EndedToken, GivenUpFiles,
+    RunArguments, describe_damage, fact,
 };
 use crate::journal::State;
 
@@ -80,14 +80,24 @@ impl Operation for Repair {
                 )
             }));
         }
-        let GivenUpFiles(files) = fact(state).unwrap_or_default();
-        lines.extend(files.iter().map(|it| match it.rsplit_once('.') {
+        lines.extend(fact::<EndedToken>(state).map(|it| it.0));
+        [lines, list_given_up(state)].concat()
+    }
+}
+
+/// Lists the files in which the data from before the run stays.
+pub(super) fn list_given_up(state: &State) -> Vec<String> {
+    let mut lines = Vec::new();
+    let GivenUpFiles(files) = fact(state).unwrap_or_default();
+    lines.extend(files.iter().map(|it| match it.rsplit_once('.') {
             Some((_, "snap")) => format!(
                 "the data that was given up in {it}, until you remove it; `baoctl snapshot get` reads it"
             ),
             _ => format!("the Raft log that was given up in {it}, until you remove it"),
         }));
-        lines.push("Raft files that were moved aside on their volumes, until `baoctl cleanup` removes them".to_owned());
-        lines
-    }
+    lines.push(
+        "Raft files that were moved aside on their volumes, until `baoctl cleanup` removes them"
+            .to_owned(),
+    );
+    lines
 }

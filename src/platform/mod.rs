@@ -54,6 +54,8 @@ pub use released::{ServerChange, ServerSettings};
 pub use repairs::{RaftFiles, Repairs, ReturnToRaft};
 #[doc(hidden)]
 pub use rollback::RollbackKeeper;
+#[doc(hidden)]
+pub use schedule::{Schedule, ScheduledJob, Scheduler};
 pub(crate) use scratch::start_trial;
 #[doc(hidden)]
 pub use scratch::{ScratchOptions, StartedScratch};
@@ -136,6 +138,11 @@ pub trait Platform:
     /// Returns what a survey and a repair need; `None` if the platform does not have it.
     #[doc(hidden)]
     fn repairs(&self) -> Option<&dyn Repairs> {
+        None
+    }
+    /// Returns what runs backups on a schedule; `None` if the platform does not have it.
+    #[doc(hidden)]
+    fn scheduler(&self) -> Option<&dyn Scheduler> {
         None
     }
     /// Lists the temporary pods, Jobs and servers of runs that still exist.

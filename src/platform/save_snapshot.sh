@@ -5,7 +5,26 @@
 set -eu
 umask 077
 export BAO_ADDR BAO_MAX_RETRIES=0 BAO_CLIENT_TIMEOUT=30m LC_ALL=C
+for program in tar gzip sha256sum find xargs; do
+    command -v "$program" >/dev/null && continue
+    echo "the job needs $program: install it, or name an image with it and bao by --helper-image" >&2
+    exit 1
+done
+# A server shows its old certificate until a reload, so its issuer counts too.
+issuer=$(printenv ISSUER || true)
+if [ -r "$issuer" ]; then
+    { cat "$BAO_CACERT" && echo && cat "$issuer"; } >"$HOME/ca.pem"
+    export BAO_CACERT="$HOME/ca.pem"
+fi
 cd "$DIRECTORY"
+
+# Sorts the snapshots other than $2, the newest first, and removes number $1 and all after it.
+remove_from() {
+    find . -maxdepth 1 -type f ! -name "$2" | grep -Ex "\./$PREFIX-[0-9]{8}T[0-9]{6}Z\.snap" |
+        sort -r | tail -n "+$1" | xargs rm -f
+}
+# A lower KEEP makes room on a full volume.
+remove_from "$((KEEP + 1))" none
 find . -maxdepth 1 -name ".$PREFIX.??????" -mmin +60 -exec rm {} +
 part=$(mktemp ".$PREFIX.XXXXXX")
 trap 'rm -f "$part"' EXIT
@@ -63,5 +82,4 @@ sync .
 [ -z "$left" ] || rm -f "$left"
 echo "saved $DIRECTORY/$new"
 # The new one stays, also if the clock was set back.
-find . -maxdepth 1 -type f ! -name "$new" | grep -Ex "\./$PREFIX-[0-9]{8}T[0-9]{6}Z\.snap" |
-    sort -r | tail -n "+$KEEP" | xargs rm -f
+remove_from "$KEEP" "$new"

@@ -5,7 +5,9 @@ use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 use indicatif::HumanDuration;
+use jiff::{SignedDuration, Timestamp};
 use secrecy::SecretString;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::Result;
@@ -17,12 +19,15 @@ use crate::model::Finding;
 pub(crate) const LOGIN: &str = "baoctl-backup";
 pub(super) const SCRIPT: &str = include_str!("save_snapshot.sh");
 const POLICY: &str = r#"path "sys/storage/raft/snapshot" { capabilities = ["read"] }"#;
-/// A daily backup is never older, also if it takes a while.
-const BACKUP_AGE: Duration = Duration::from_hours(26);
+/// The time that a job has to succeed in, with its repeats.
+const GRACE: SignedDuration = SignedDuration::from_hours(2);
 
 /// The time and the place of snapshots.
-pub(crate) struct Schedule {
-    /// `hourly`, `daily`, or an expression of the platform.
+#[doc(hidden)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Schedule {
+    /// `hourly`, `daily`, an expression of the platform, or `off`.
     pub(crate) when: String,
     pub(crate) keep: u32,
     /// The start of each file's name. It names the cluster, whose files alone are ever removed.
@@ -30,38 +35,79 @@ pub(crate) struct Schedule {
     pub(crate) directory: Option<PathBuf>,
     /// The URI, the host, and the Secret with the credentials.
     pub(crate) s3: Option<((String, String), String)>,
-    /// The member and the token that set up the login.
-    pub(crate) member: String,
-    pub(crate) token: SecretString,
-}
-
-/// A platform that runs jobs on a schedule.
-#[async_trait]
-pub(crate) trait Scheduler: Sync {
-    /// Tries a schedule without a change, and lists what it would change.
-    async fn plan_schedule(&self, schedule: &Schedule) -> Result<Vec<String>>;
-    /// Sets a schedule up, or completes it, and runs its job once.
-    async fn start_schedule(&self, schedule: &Schedule, armed: &Armed) -> Result<()>;
-    /// True if the job ran beside a standby that gives no snapshot.
-    fn has_left_to_leader(&self, _: &Schedule) -> bool {
-        false
-    }
-    /// Returns the newest snapshot of a schedule. One that is elsewhere is copied to `scratch`.
-    async fn find_newest(&self, of: &Schedule, scratch: &Path, armed: &Armed) -> Result<PathBuf>;
 }
 
 impl Schedule {
+    /// The time that removes a schedule.
+    pub(crate) const OFF: &str = "off";
+
+    pub(crate) fn is_off(&self) -> bool {
+        self.when == Self::OFF
+    }
+
+    /// Returns the prefix of the cluster with this id.
+    pub(crate) fn name_prefix(cluster_id: &str) -> String {
+        let id = cluster_id.chars().filter(char::is_ascii_hexdigit).take(8);
+        format!("scheduled-{}", id.collect::<String>())
+    }
+}
+
+/// A job of a schedule, as the platform has it. Any version of `baoctl` may have written it.
+#[doc(hidden)]
+#[derive(Debug, Clone, Default)]
+pub struct ScheduledJob {
+    pub(crate) name: String,
+    /// The prefix of its files; `None` if it uploads them.
+    pub(crate) prefix: Option<String>,
+    /// True if its operator has suspended it. A pause for another storage does not count.
+    pub(crate) is_suspended: bool,
+    /// True if Flux or Argo CD applies it.
+    pub(crate) is_from_git: bool,
+}
+
+/// A platform that runs jobs on a schedule. Each change states what should be, and can be repeated.
+#[doc(hidden)]
+#[async_trait]
+pub trait Scheduler: Send + Sync {
+    /// Tries a schedule without a change, and lists what it would change.
+    async fn plan_schedule(&self, schedule: &Schedule) -> Result<Vec<String>>;
+    /// Returns the objects of a schedule for Git.
+    async fn build_objects(&self, _: &Schedule) -> Result<Vec<Value>> {
+        Ok(Vec::new())
+    }
+    async fn list_scheduled_jobs(&self) -> Result<Vec<ScheduledJob>>;
+    async fn write_login(&self, member: &str, token: &SecretString, armed: &Armed) -> Result<()>;
+    async fn remove_login(&self, member: &str, token: &SecretString, armed: &Armed) -> Result<()>;
+    async fn write_schedule(&self, schedule: &Schedule, armed: &Armed) -> Result<()>;
+    /// Removes the jobs. Their snapshots stay.
+    async fn remove_schedule(&self, armed: &Armed) -> Result<()>;
+    /// Keeps a job from running while the server is not on Raft.
+    async fn pause_job(&self, job: &ScheduledJob, armed: &Armed) -> Result<()>;
+    /// Ends that pause, and gives a job the server's version. True if Git would need that change.
+    async fn update_job(&self, job: &ScheduledJob, armed: &Armed) -> Result<bool>;
+    /// Runs a job to its end. False if it ran beside a standby that gives no snapshot.
+    async fn run_job_once(&self, job: &ScheduledJob, armed: &Armed) -> Result<bool>;
+    /// Returns the newest snapshot of a schedule. One that is elsewhere is copied to `scratch`.
+    async fn find_newest(&self, of: &Schedule, scratch: &Path, armed: &Armed) -> Result<PathBuf>;
+    /// Returns the bytes that its snapshots can take, if that is known.
+    async fn measure_room(&self, _: &Schedule) -> Option<u64> {
+        None
+    }
+}
+
+/// A member, with a token that may write the login.
+pub(super) struct LoginWriter<'a> {
+    pub(super) node: &'a HttpNode,
+    pub(super) token: &'a SecretString,
+    pub(super) armed: &'a Armed,
+}
+
+impl LoginWriter<'_> {
     /// Writes to the server. A standby refuses that until it has applied the write before.
-    pub(super) async fn write(
-        &self,
-        node: &HttpNode,
-        path: &str,
-        body: &Value,
-        armed: &Armed,
-    ) -> Result<Option<Value>> {
+    pub(super) async fn write(&self, path: &str, body: &Value) -> Result<Option<Value>> {
         let end = Instant::now() + Duration::from_secs(10);
         loop {
-            match node.write(&self.token, path, body, armed).await {
+            match self.node.write(self.token, path, body, self.armed).await {
                 Err(it) if matches!(it.status(), Some(400 | 404)) && Instant::now() < end => {}
                 answer => return Ok(answer?),
             }
@@ -70,13 +116,11 @@ impl Schedule {
     }
 
     /// Writes the policy, an auth method of this kind with its settings, and the role.
-    pub(super) async fn write_login(
+    pub(super) async fn write_all(
         &self,
-        node: &HttpNode,
         kind: &str,
         settings: (String, Value),
         mut role: Value,
-        armed: &Armed,
     ) -> Result<()> {
         role["token_policies"] = json!([LOGIN]);
         role["token_no_default_policy"] = json!(true);
@@ -84,26 +128,42 @@ impl Schedule {
         role["token_ttl"] = json!("1h");
         let policy = json!({"policy": POLICY});
         let mut writes = vec![(format!("sys/policies/acl/{LOGIN}"), policy)];
-        let methods = node.auth_methods(&self.token).await?;
+        let methods = self.node.auth_methods(self.token).await?;
         if !methods.contains_key(&format!("{LOGIN}/")) {
             writes.push((format!("sys/auth/{LOGIN}"), json!({"type": kind})));
         }
         writes.extend([settings, (format!("auth/{LOGIN}/role/{LOGIN}"), role)]);
         for (path, body) in writes {
-            self.write(node, &path, &body, armed).await?;
+            self.write(&path, &body).await?;
+        }
+        Ok(())
+    }
+
+    /// Removes the auth method and the policy.
+    pub(super) async fn remove_all(&self) -> Result<()> {
+        for kind in ["auth", "policies/acl"] {
+            self.node
+                .delete_path(self.token, &format!("sys/{kind}/{LOGIN}"), self.armed)
+                .await?;
         }
         Ok(())
     }
 }
 
-/// Judges a job by the time since its last success.
-pub(super) fn judge_age(job: &str, age: Option<Duration>, hint: String) -> Finding {
-    let Some(age) = age else {
+/// Judges a job by its last success, and by the time since which it owes the next one.
+pub(super) fn judge_job(
+    job: &str,
+    succeeded: Option<Timestamp>,
+    due: Option<Timestamp>,
+    hint: String,
+) -> Finding {
+    let (now, Some(succeeded)) = (Timestamp::now(), succeeded) else {
         return Finding::warn("raft-backup", format!("{job} has not succeeded yet"), hint);
     };
-    let found = format!("{job} last succeeded {} ago", HumanDuration(age));
-    if age > BACKUP_AGE {
-        Finding::warn("raft-backup", found, hint)
+    let age = HumanDuration(now.duration_since(succeeded).unsigned_abs());
+    let found = format!("{job} last succeeded {age} ago");
+    if due.is_some_and(|it| now.duration_since(it) > GRACE) {
+        Finding::warn("raft-backup", found + ", and is late", hint)
     } else {
         Finding::pass("raft-backup", found)
     }
@@ -115,11 +175,16 @@ mod tests {
     use crate::model::CheckStatus::{Pass, Warn};
 
     #[test]
-    fn backup_that_is_missing_or_older_than_a_day_is_a_warning() {
-        let status = |hours: Option<u64>| {
-            judge_age("nightly", hours.map(Duration::from_hours), String::new()).status
-        };
-        assert_eq!([Some(25), Some(27), None].map(status), [Pass, Warn, Warn]);
+    fn backup_is_late_by_its_own_schedule_and_not_by_its_age() {
+        let ago = |hours: i64| Some(Timestamp::now() - SignedDuration::from_hours(hours));
+        let cases = [
+            (ago(150), ago(-18)),
+            (ago(169), ago(1)),
+            (ago(4), ago(3)),
+            (None, None),
+        ];
+        let found = cases.map(|it| judge_job("job", it.0, it.1, String::new()).status);
+        assert_eq!(found, [Pass, Pass, Warn, Warn]);
     }
 
     #[test]

@@ -9,8 +9,9 @@ use crate::action::{
     last_writes::last_export,
 };
 use crate::context::{
-    BackupJobs, KeptSnapshot, LostData, Source, StoppedCluster, SuspendedReconcilers,
-    SyncedClients, TestedAddresses, UnkeptRevision, VerifiedBackups, VerifiedKeys, fact,
+    BackupJobs, FollowedSchedule, KeptSnapshot, LostData, Source, StoppedCluster,
+    SuspendedReconcilers, SyncedClients, TestedAddresses, UnkeptRevision, VerifiedBackups,
+    VerifiedKeys, fact,
 };
 use crate::event::{KEPT, RolledBack, TASK};
 use crate::journal::{RETURN_TO_SOURCE, State};
@@ -69,6 +70,11 @@ pub(super) fn list_leftovers(state: &State, journal: &Path) -> Vec<String> {
     if !state.is_cleaning_up() && !state.is_rolling_back() {
         leftovers = list_migration_leftovers(state, &header.target.platform);
         leftovers.extend(operation.list_leftovers(state));
+        leftovers.extend(
+            fact::<FollowedSchedule>(state)
+                .map(|it| it.0)
+                .filter(|it| it.starts_with(TASK)),
+        );
     } else if !state.is_cleaning_up() && has_files_aside {
         let aside = "Raft files that were moved aside on their volumes, until `baoctl cleanup` \
                      removes them";

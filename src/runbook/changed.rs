@@ -3,7 +3,7 @@
 use similar::TextDiff;
 
 use super::model::Runbook;
-use crate::journal::{END_TOKEN, State, VERIFY_KEYS};
+use crate::journal::{END_TOKEN, FOLLOW_SCHEDULE, State, VERIFY_KEYS};
 
 /// A unified diff of two runbooks; empty if they are equal.
 pub fn diff(old: &str, new: &str) -> String {
@@ -27,6 +27,7 @@ impl Runbook {
             {
                 _ if was == VERIFY_KEYS
                     || was == END_TOKEN
+                    || was == FOLLOW_SCHEDULE
                     || it.intents == 0 && it.result.is_none() =>
                 {
                     continue;

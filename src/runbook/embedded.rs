@@ -36,9 +36,12 @@ pub const EMBEDDED: [(&str, &str); 14] = embed![
 
 /// Lists all built-in runbooks. [`EMBEDDED`] is released, and cannot grow.
 pub(crate) fn list_embedded() -> impl Iterator<Item = (&'static str, &'static str)> {
-    EMBEDDED
-        .into_iter()
-        .chain(embed!["repair", "restore-host",])
+    EMBEDDED.into_iter().chain(embed![
+        "repair",
+        "restore-host",
+        "restore-over",
+        "schedule-backups",
+    ])
 }
 
 /// A runbook with its text and its file.

@@ -67,6 +67,19 @@ impl RunSession {
         arguments.write(&mut self.target.inputs);
     }
 
+    /// Adds the way to a new token to the next commands of a repair whose token is refused.
+    pub(super) fn offer_token(&self, ctx: &Context, failure: &mut Failure) {
+        if ctx.is_repair() && !ctx.is_overwrite() {
+            let words =
+                continue_command("rollback", &self.unrecorded_inputs(self.state().as_deref()));
+            let why = "if no token is left: this keeps all data, and `repair --token-out FILE` then makes one";
+            let at = failure.next.len().saturating_sub(1);
+            failure
+                .next
+                .insert(at, self.complete_command(&format!("{words}    # {why}")));
+        }
+    }
+
     /// Adds `repair` to the next commands of a run that has failed on a broken cluster.
     pub(super) async fn offer_repair(&self, ctx: &Context, failure: &mut Failure) {
         let Some(state) = self.state() else { return };

@@ -171,7 +171,7 @@ async fn check_not_migrated(
             return Ok(());
         }
         let why = format!(
-            "baoctl restores a snapshot only into members without data, and the cluster of the \
+            "without --overwrite, baoctl restores a snapshot only into members without data, and the cluster of the \
              last run still exists: {}",
             data.join("; ")
         );
@@ -182,8 +182,12 @@ async fn check_not_migrated(
             let why = format!("{why}. But {verdict}");
             return Err(target.error(Exit::Preflight, why, &[&repair, "check"]));
         }
-        let why = why + ". To get single secrets back from the file: `baoctl docs read-a-snapshot`";
-        return Err(target.error(Exit::Preflight, why, &["status"]));
+        let file = quote(&snapshot.path.to_string_lossy());
+        let overwrite = format!("restore {file} --overwrite    # lists what would go, and asks");
+        let error = target.error(Exit::Preflight, why, &[&overwrite, "status"]);
+        return Err(error.hint(format!(
+            "baoctl snapshot get {file} PATH --keys-file FILE    # reads one secret"
+        )));
     }
     let release = target.platform.release().await;
     if !release.is_ok_and(|release| release.storage == StorageKind::Raft) {

@@ -77,7 +77,7 @@ fn next_commands(
     let until = session.options.range.until.clone();
     let until = until.filter(|_| !in_outage && !is_rolling_back);
     let resume = format!("{again}{}", join_flags([("until", until.clone())]));
-    let start = || command(&start_command(&session.runbook, &inputs));
+    let start = |remedy| start_again(session, state, &remedy);
     let resume_with = |flags: &str| vec![format!("{resume} {flags}")];
     let lose_writes = || LOSE_WRITES.map(on_run).to_vec();
     let keep_writes = || Vec::from_iter(engine.suggest_keeping().map(on_run));
@@ -111,7 +111,7 @@ fn next_commands(
             let words = continue_command(&format!("rollback {run}"), &inputs);
             vec![session.target.flags.command(&words)]
         }
-        (Error::Action { kind, .. }, _) if Property::Diagnosis.is_of(kind) => vec![start()],
+        (Error::Action { kind, .. }, it) if Property::Diagnosis.is_of(kind) => start(it),
         _ if !failed_checks(error).is_empty() => cure_commands(session, state, &error.remedy()),
         (_, Remedy::OtherKeys) => vec![other_keys],
         (_, Remedy::SealKey) => keep_writes(),
@@ -168,6 +168,13 @@ fn next_commands(
     if state.is_some() && !next.contains(&status) {
         next.push(status);
     }
+    next
+}
+
+/// Returns the command of a new run, after one that has failed in its diagnosis.
+fn start_again(session: &RunSession, state: Option<&State>, remedy: &Remedy) -> Vec<String> {
+    let mut next = cure_commands(session, state, remedy);
+    next.truncate(1);
     next
 }
 

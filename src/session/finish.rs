@@ -29,7 +29,7 @@ impl RunSession {
     /// Every failure is an event, so that each terminal, JSON and the log have it.
     pub async fn run(self, host: &Host) -> Exit {
         match self.connect(host) {
-            Ok(()) => self.run_connected(host).await,
+            Ok(()) => Box::pin(self.run_connected(host)).await,
             Err(error) => show_error(host, error),
         }
     }
@@ -268,6 +268,9 @@ impl RunSession {
             )
         {
             Box::pin(self.offer_repair(&engine.ctx, &mut failure)).await;
+        }
+        if error.remedy() == Remedy::OtherToken {
+            self.offer_token(&engine.ctx, &mut failure);
         }
         engine.observer.observe(&Event::Failed(failure.clone()));
         if !self.command.is_dry_run() {

@@ -22,6 +22,7 @@ mod rehearsal;
 mod released;
 mod run;
 mod runbook;
+mod schedule;
 mod serving;
 mod signals;
 mod start;

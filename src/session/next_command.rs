@@ -7,7 +7,7 @@ use super::inputs::{
     KEYS_ONCE, LOSE_DATA, REPOSITORY, SINGLE_BACKUP, SOPS_FILE, TAKE_SERVICES, VAULT,
 };
 use super::{DRIVER, Inputs, RunCommand, RunSession, join_flags};
-use crate::context::{FROM_BACKUP, GONE, IMAGE, LOSE_ENTRIES, LOSE_WRITES, TOKEN_OUT};
+use crate::context::{FROM_BACKUP, GONE, IMAGE, LOSE_ENTRIES, LOSE_WRITES, OVERWRITE, TOKEN_OUT};
 use crate::journal::State;
 use crate::model::quote;
 use crate::operation::{self, RunKind};
@@ -18,7 +18,8 @@ use crate::runbook::Loaded;
 const OTHER_KEYS: &str = "--keys-file FILE";
 const FORCE_CONFLICTS: &str = "force-conflicts";
 /// Inputs whose flag has no value.
-const SWITCHES: [&str; 7] = [
+const SWITCHES: [&str; 8] = [
+    OVERWRITE,
     LOSE_WRITES,
     LOSE_ENTRIES,
     CONSISTENT_READS,
@@ -39,7 +40,8 @@ const COMMON: [&str; 8] = [
     "helper-image",
 ];
 /// Further inputs of the commands that start, try and resume a run.
-const START: [&str; 15] = [
+const START: [&str; 16] = [
+    OVERWRITE,
     TOKEN_OUT,
     GONE,
     FROM_BACKUP,
@@ -104,6 +106,7 @@ fn runbook_flags(runbook: &Loaded, default: &str, inputs: &Inputs) -> String {
     };
     let has_other_voters = own.is_ok_and(|own| own.runbook.replicas != voters)
         && super::find_request(inputs).is_none()
+        && !inputs.contains_key(OVERWRITE)
         && default != RunKind::Repair.default_runbook();
     join_flags([
         ("runbook", Some(named).filter(|it| it != default)),

@@ -36,9 +36,9 @@ impl RunKind {
     /// Returns the kind of a runbook, or for a newer one the nearest.
     pub fn of(runbook: &Runbook) -> Self {
         match Internal::of(runbook) {
-            Internal::Migrate => Self::Migrate,
+            Internal::Migrate | Internal::Schedule => Self::Migrate,
             Internal::Vault => Self::Vault,
-            Internal::Restore => Self::Restore,
+            Internal::Restore | Internal::Overwrite => Self::Restore,
             Internal::Reseed => Self::Reseed,
             Internal::Scale | Internal::Repair => Self::Scale,
             Internal::Join => Self::Join,

@@ -53,13 +53,8 @@ pub fn save_store(store: &Path, out: &Path) -> Result<Option<SavedStore>> {
 }
 
 fn save_entries(store: &Store, out: &Path) -> Result<Option<SavedStore>> {
-    save_edited(
-        store,
-        &EntryEdits::new(),
-        read_position(store)?.0.index,
-        &[],
-        out,
-    )
+    let (applied, peers) = read_position(store)?;
+    save_edited(store, &EntryEdits::new(), applied.index, &peers, out)
 }
 
 /// Saves a store in which entries are added, replaced or removed, as a snapshot with this index and these peers.
@@ -404,7 +399,13 @@ mod tests {
         save_store(&old, &saved).unwrap();
         let recover = || {
             let (id, address) = ("a".to_owned(), "a:1".to_owned());
-            write_recovered_store(&saved, &[], None, (StoreVoter { id, address }, 9), &new)
+            write_recovered_store(
+                &saved,
+                EntryEdits::new(),
+                None,
+                (StoreVoter { id, address }, 9),
+                &new,
+            )
         };
         recover().unwrap();
         let mut bytes = std::fs::read(&saved).unwrap();

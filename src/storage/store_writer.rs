@@ -61,17 +61,16 @@ pub(crate) fn write_edited_store(
 /// Writes the store that a lost cluster continues from, and compares it with the snapshot.
 ///
 /// It gets a new Raft TLS keyring: by `barrier`, or else from its server. That keeps out members of the
-/// lost cluster, which could elect a leader and overwrite it. The `damaged` entries are left out.
+/// lost cluster, which could elect a leader and overwrite it.
 pub(crate) fn write_recovered_store(
     snapshot: &Path,
-    damaged: &[String],
+    mut edits: EntryEdits,
     barrier: Option<&Barrier>,
     (voter, index): (StoreVoter, u64),
     out: &Path,
 ) -> Result<()> {
-    let mut edits: EntryEdits = damaged.iter().map(|key| (key.clone(), None)).collect();
     let keyring = barrier.and_then(|it| it.encrypt_entry(RAFT_TLS, make_keyring()?).ok());
-    edits.insert(RAFT_TLS.to_owned(), keyring.clone());
+    edits.insert(RAFT_TLS.to_owned(), keyring);
     write_store_at(
         SnapshotReader::open_again(snapshot)?,
         &edits,
@@ -79,9 +78,12 @@ pub(crate) fn write_recovered_store(
         out,
     )?;
     let store = Store::open(out)?;
-    let mut is_same = store.get(DATA, RAFT_TLS.as_bytes())? == keyring;
-    let without_keyring = EntryEdits::from([(RAFT_TLS.to_owned(), None)]);
-    let mut written = EditedEntries::new(&store, &without_keyring, "")?;
+    let mut is_same = true;
+    for (key, value) in &edits {
+        is_same &= store.get(DATA, key.as_bytes())? == *value;
+    }
+    let unedited: EntryEdits = edits.keys().map(|key| (key.clone(), None)).collect();
+    let mut written = EditedEntries::new(&store, &unedited, "")?;
     SnapshotReader::open_again(snapshot)?.for_each(|key, value| {
         if !edits.contains_key(key) {
             let mut is_equal = false;

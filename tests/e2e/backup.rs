@@ -18,12 +18,12 @@ fn run(release: &Release, words: &[&str]) -> Value {
 
 /// Gives the operator the documented rights for a schedule.
 pub fn grant_rights(release: &Release) {
-    let resources = "--resource=cronjobs,serviceaccounts,persistentvolumeclaims";
+    let resources = "--resource=cronjobs,serviceaccounts,persistentvolumeclaims,networkpolicies";
     release.kubectl(&[
         "create",
         "role",
         "backup",
-        "--verb=get,create,patch",
+        "--verb=get,create,patch,delete",
         resources,
     ]);
     let account = format!("--serviceaccount={}:baoctl", release.namespace);
@@ -96,7 +96,13 @@ pub fn full_schedule_with_tls_survives_kills_and_a_new_leader_and_goes_to_git() 
             .to_string()
             .contains("baoctl backup --schedule")
     );
+    let closed = json!({
+        "apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {"name": "members"},
+        "spec": {"podSelector": {}, "ingress": [{"from": [{"podSelector": {"matchLabels": {"component": "server"}}}]}]},
+    });
+    cluster().apply(&release.namespace, &closed.to_string());
     schedule(&release);
+    release.kubectl(&["get", "networkpolicy", "openbao-raft-backup-ingress"]);
 
     let root = tempfile::tempdir().unwrap();
     let shell = |script: &str| {
@@ -118,10 +124,19 @@ pub fn full_schedule_with_tls_survives_kills_and_a_new_leader_and_goes_to_git() 
     }
     let branch = run(&release, &words)["branch"].take();
     shell(&format!(
-        "git merge -q {branch} && kubectl diff --server-side -f openbao-raft-backup.yaml"
+        "git merge -q {branch} && kubectl diff --server-side -l baoctl/backup -f openbao-raft-backup.yaml"
     ));
     assert!(shell("kubectl kustomize").contains("kind: CronJob"));
     assert!(run(&release, &words)["branch"].is_null());
+
+    shell("kubectl apply --server-side -f openbao-raft-backup.yaml");
+    release.kubectl(&[
+        "wait",
+        "--for=condition=complete",
+        "--timeout=2m",
+        "job",
+        "--all",
+    ]);
 
     let (first, before) = (release.member(0), fetch(&release));
     release.api(&first).put("sys/step-down", &json!({}));
@@ -134,5 +149,17 @@ pub fn full_schedule_with_tls_survives_kills_and_a_new_leader_and_goes_to_git() 
     let (directory, name) = before.rsplit_once('/').unwrap();
     let removed = release.run(&["backup", directory, &format!("--fetch={name}")]);
     assert!(removed.expect(1).text.contains("the PVC has: scheduled-"));
+    let removed = run(&release, &["backup", "--schedule=off", "--yes", "--json"]);
+    assert!(
+        removed["result"].to_string().contains("the login stays"),
+        "{removed}"
+    );
+    let left = release.kubectl(&[
+        "get",
+        "cronjob,pvc,sa,networkpolicy",
+        "-lbaoctl/backup",
+        "-oname",
+    ]);
+    assert_eq!(left.trim(), "persistentvolumeclaim/openbao-raft-backup");
     Figures::default()
 }

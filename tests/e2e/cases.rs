@@ -94,6 +94,8 @@ pub const SHARED: &[Case] = cases![
     rescue::full_upgrade_to_2_7_that_stopped_the_server_is_rescued,
     reseed::reseed_and_rollback,
     restore_snapshot::full_snapshot_restores_a_lost_cluster,
+    disaster::full_new_shares_and_the_scheduled_file_bring_all_voters_back,
+    disaster::full_transit_and_the_scheduled_file_bring_all_voters_back,
     rollback::full_image_without_shell_moves_and_is_cleaned_up,
     rollback::full_migrate_raft_fast_from_pebbledb_with_exec_probe_is_rolled_back_from_one_voter,
     rollback::full_operator_migrate_from_pebbledb,

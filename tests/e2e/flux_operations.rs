@@ -11,7 +11,7 @@ use crate::figures::Figures;
 use crate::flux::Platform;
 use crate::release::{Kind, PLAIN};
 
-const SEAL: &str = r#"seal "transit" {
+pub const SEAL: &str = r#"seal "transit" {
   address = "http://transit:8200"
   mount_path = "transit/"
   key_name = "bao"

@@ -19,6 +19,7 @@ mod cluster;
 mod commands;
 mod databases;
 mod direct;
+mod disaster;
 mod drivers;
 mod faults;
 mod figures;

@@ -35,6 +35,7 @@ pub fn full_each_member_is_scraped_and_alerts_follow_its_state() -> Figures {
     let rule = get(release, "prometheusrule/openbao");
     assert_eq!(rule["metadata"]["labels"]["release"], "metrics");
     await_alerts(release, 1, &[]);
+    expect_late_backups(release);
     run(&["scale", "--voters=3"]);
     assert_eq!(get(release, "prometheusrule/openbao")["spec"], rule["spec"]);
     await_alerts(release, 3, &[]);
@@ -192,4 +193,42 @@ fn await_alerts(release: &Release, members: usize, alerts: &[(&str, &str)]) {
         command.args(["test", "rules", "test.json"]);
         command.current_dir(directory).status().unwrap().success()
     });
+}
+
+/// Expects an alert for each CronJob whose last start has had no success. The series are those of kube-state-metrics.
+fn expect_late_backups(release: &Release) {
+    let times = [
+        ("ok", "schedule", 5),
+        ("ok", "successful", 6),
+        ("late", "schedule", 5),
+        ("late", "successful", 4),
+        ("never", "schedule", 5),
+    ];
+    let series = times.map(|(job, kind, time)| {
+        let labels = format!(r#"namespace="{}",cronjob="{job}-raft-backup""#, release.namespace);
+        json!({"series": format!("kube_cronjob_status_last_{kind}_time{{{labels}}}"), "values": format!("{time}x130")})
+    });
+    let samples = ["late", "never"]
+        .map(|it| json!({"labels": format!(r#"{{cronjob="{it}-raft-backup"}}"#), "value": 1}));
+    let firing = json!({
+        "expr": r#"count by (cronjob) (ALERTS{alertname="OpenBaoBackupLate", alertstate="firing"})"#,
+        "eval_time": "125m", "exp_samples": samples,
+    });
+    let test = json!({"interval": "1m", "input_series": series, "promql_expr_test": [firing]});
+    let file = release.directory.path().join("late.json");
+    std::fs::write(
+        &file,
+        json!({"rule_files": ["rules.json"], "tests": [test]}).to_string(),
+    )
+    .unwrap();
+    let mut command =
+        Command::new(std::env::var_os("BAOCTL_PROMTOOL").unwrap_or("promtool".into()));
+    assert!(
+        command
+            .args(["test", "rules"])
+            .arg(file)
+            .status()
+            .unwrap()
+            .success()
+    );
 }

@@ -70,7 +70,7 @@ pub fn restore_after_loss(release: &Release) {
 }
 
 /// Deletes the pods and their volumes.
-fn lose(release: &Release) {
+pub fn lose(release: &Release) {
     let set = release.kind.fullname;
     release.kubectl(&["scale", "statefulset", set, "--replicas=0"]);
     release.kubectl(&["delete", "pvc", "--selector=!baoctl/backup"]);
@@ -78,7 +78,7 @@ fn lose(release: &Release) {
 }
 
 /// Expects that these members run and are not initialised.
-fn empty(release: &Release, storage: &str, members: &[String]) {
+pub fn empty(release: &Release, storage: &str, members: &[String]) {
     wait_for("empty members", || {
         members.iter().all(|member| {
             release.health_status(member) == Some(501)

@@ -130,6 +130,12 @@ pub fn file_storage_becomes_three_voters_on_2_7_whose_snapshot_restores() -> Fig
     run(&release, &UPGRADE);
     let client = Some(client.end());
     expect_each(&release, "version", &json!("2.7.2"));
+    let image = release.kubectl(&[
+        "get",
+        "cronjob/openbao-raft-backup",
+        "-ojsonpath={.spec..image}",
+    ]);
+    assert!(image.ends_with(":2.7.2"), "{image}");
     expect_healthy(
         &release,
         &[

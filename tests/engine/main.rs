@@ -25,6 +25,7 @@ mod migrate_vault;
 mod operator;
 mod other_cluster;
 mod outside_changes;
+mod overwrite;
 mod platform;
 #[path = "../processes/mod.rs"]
 mod processes;
@@ -37,6 +38,7 @@ mod rollback_consent;
 mod rotate_keys;
 mod scale;
 mod scenario;
+mod schedule;
 mod scripted;
 mod serving_case;
 mod upgrade;

@@ -9,7 +9,7 @@ use baoctl::event::Confirmation;
 use crate::scripted::{Fault, Faults, Lab, MEMBERS, ProcessEnd, in_virtual_time, run_schedules};
 
 /// The last entry that the most advanced member has applied.
-const LAST: &str = "logical/last-write";
+pub const LAST: &str = "logical/last-write";
 const EXAMINING: &str = "finished: examine-members";
 
 #[derive(Clone, Copy, PartialEq)]
@@ -41,7 +41,7 @@ fn damaged(damage: Damage) -> Lab {
     lab
 }
 
-async fn finish(lab: &Lab) -> Result<(), String> {
+pub async fn finish(lab: &Lab) -> Result<(), String> {
     match lab.process(&Arc::new(Faults::none())).await {
         ProcessEnd::Returned(Ok(RunOutcome::Finished | RunOutcome::RolledBack)) => Ok(()),
         ended => Err(ended.message()),
@@ -49,7 +49,7 @@ async fn finish(lab: &Lab) -> Result<(), String> {
 }
 
 /// Asserts that three voters of one cluster have these entries.
-fn check_repaired(lab: &Lab, keys: &[&str]) {
+pub fn check_repaired(lab: &Lab, keys: &[&str]) {
     let world = lab.world();
     assert_eq!(world.violations, [""; 0]);
     assert!(world.is_served() && world.job.suspended.is_none());

@@ -80,13 +80,20 @@ def restart_standbys(world: World, leader: str) -> None:
         open_members(world, [member])
 
 
-def lose_cluster(world: World, step: Step) -> Backup:
-    """Destroys all members, and prepares the release for the snapshot that the step names."""
+def choose_backup(world: World, step: Step) -> Backup:
+    """Returns a file of `baoctl backup`, or a member's snapshot from after an earlier step."""
+    if step.get("backup") and world.saved:
+        return world.saved[int(step.get("backup")) % len(world.saved)]
     earlier = [it for it in world.backups if it <= int(step.get("after-step", "999"))]
     if not world.backups:
         raise Inconclusive("there is no snapshot to restore")
     backups = world.backups[max(earlier, default=min(world.backups))]
-    backup = backups[int(step.get("member", "0")) % len(backups)]
+    return backups[int(step.get("member", "0")) % len(backups)]
+
+
+def lose_cluster(world: World, step: Step) -> Backup:
+    """Destroys all members, and prepares the release for the snapshot that the step names."""
+    backup = choose_backup(world, step)
     with world.traffic.lock:
         for member in world.servers.ports:
             world.servers.stop(member, signal.SIGKILL)

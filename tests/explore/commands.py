@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
-from by_hand import break_members, lose_cluster
+from by_hand import break_members, choose_backup, lose_cluster
 from follow import REFUSED, Attempt
 from offline import Closed, read_snapshot
 from script import Step
@@ -14,7 +14,7 @@ from seals import Shares
 from servers import NEW_VERSION
 from traffic import read_contents
 from verdicts import Violation
-from world import Cluster, Loss, Run, World
+from world import Backup, Cluster, Loss, Run, World
 
 
 def operate(
@@ -82,7 +82,7 @@ def accept_rollback(world: World, attempt: Attempt) -> None:
             later.is_rolled_back = True
         world.cluster = replace(now, storage="file", voters=1)
         return
-    is_lossy = run.command in ("migrate-raft", "upgrade") and (exports or loses_writes)
+    is_lossy = run.command in ("migrate-raft", "upgrade", "restore") and (exports or loses_writes)
     if not is_lossy or "with all data" in attempt.outputs[-1].text:
         world.cluster = replace(run.before, shares=now.shares)
         return
@@ -135,6 +135,36 @@ def rotate_keys(world: World, step: Step) -> None:
 
     flags = ["--shares", step.get("shares", "3"), "--threshold", threshold, "--out", str(out)]
     operate(world, step, flags, read_result, out)
+
+
+def back_up(world: World, _: Step) -> None:
+    """Types `backup`. What it calls verified must open, and have each acknowledged change."""
+    keys = world.holdings.make_flags(world.cluster.shares)
+    with world.traffic.lock:
+        output = world.terminal.run(["backup", "saved", "--work-dir", "prod", "--json", *keys])
+        world.terminal.last, world.terminal.commands = output.text, world.terminal.commands + 1
+        world.transcript.add_note(f"$ baoctl backup saved\n  exit {output.code}")
+        saved = json.loads(output.text.splitlines()[-1])["backup"] if output.code == 0 else {}
+        if not saved.get("verified"):
+            raise Violation("backup", f"a sound cluster gets no verified one: {output.text[-500:]}")
+        file = world.directory / saved["file"]
+        try:
+            contents = read_contents(read_snapshot(file.read_bytes()).open(world.cluster.unwrap))
+        except Closed as error:
+            raise Violation("backup", f"{file} is verified, and does not open: {error}") from None
+        if lost := world.traffic.ledger.find_lost([contents]):
+            raise Violation("backup", f"{file} is verified, but {lost[0]}")
+    world.saved.append(Backup(file, world.cluster, contents))
+
+
+def overwrite(world: World, step: Step) -> None:
+    """Restores over the cluster that serves, with today's keys. They must stay the valid ones."""
+    backup = choose_backup(world, step)
+    with world.traffic.lock:
+        if operate(world, step, [str(backup.file), "--overwrite"], lambda: world.cluster):
+            world.traffic.ledger.rewind(backup.contents)
+        # No client has written, so a rollback may lose nothing.
+        world.loss = None
 
 
 def restore(world: World, step: Step) -> None:
@@ -209,7 +239,8 @@ STEPS: dict[str, Callable[[World, Step], None]] = {
     "upgrade": upgrade,
     "migrate-seal": migrate_seal,
     "rotate-keys": rotate_keys,
-    "restore": restore,
+    "restore": lambda world, step: (overwrite if step.get("over") else restore)(world, step),
+    "backup": back_up,
     "repair": repair,
     "rollback": rollback,
     "cleanup": cleanup,

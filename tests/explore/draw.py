@@ -16,6 +16,7 @@ MOMENTS = {
         " replace-source unseal return-unseal-key await-voters compare-entries"
     ),
     "restore": "prepare-snapshot switch-to-raft unseal return-unseal-key await-voters",
+    "overwrite": "plan-overwrite give-up-data save-stores recover-quorum rejoin-members",
     "scale": "back-up add-members join await-voters compare-entries",
     "upgrade": "try-change set-version roll-members save-return-point save-return-point",
     "migrate-seal": "try-change add-seal roll-members roll-members settle-seal",
@@ -25,6 +26,7 @@ MOMENTS = {
 }
 UNDO_MOMENTS = {
     "migrate-raft": "keep-writes keep-writes switch-to-raft write-migration-lock seal-source",
+    "restore": "recover-quorum save-stores",
     "scale": "add-members",
     "upgrade": "set-version",
     "migrate-seal": "update-unseal-secret add-seal",
@@ -71,7 +73,8 @@ def weigh_steps(world: World, last_change: str) -> dict[str, float]:
         "scale": 2 if cluster.voters == 1 else 0,
         "step-down": 2 if cluster.voters > 1 else 0,
         "repair": 5 if cluster.voters > 1 else 0,
-        "restore": 2 if world.backups else 0,
+        "restore": 5 if world.backups else 0,
+        "backup": 3,
     }
 
 
@@ -89,7 +92,8 @@ def draw_options(random: Random, world: World, name: str, number: int) -> dict[s
             return draw_shape(random)
         case "restore":
             step, member = random.randrange(1, number), random.randrange(3)
-            route = random.choice([{}, {"runbook": "restore-direct"}])
+            route = random.choice([{}, {"runbook": "restore-direct"}, *[{"over": "yes"}] * 2])
+            route = route | random.choice([{}, {"backup": str(random.randrange(9))}])
             return {"after-step": str(step), "member": str(member), "voters": voters} | route
         case "repair":
             how, lost = random.choice(["damage", "remove"]), random.choice(["1", "2"])
@@ -130,7 +134,8 @@ def draw_step(seed: int, world: World, earlier: list[Step]) -> Step:
     weights = weigh_steps(world, changes[-1] if changes else "")
     [name] = random.choices(list(weights), list(weights.values()))
     options = draw_options(random, world, name, number)
-    return Step(name, options | draw_fault(random, world, name, options.get("writes") == "keep"))
+    kind = "overwrite" if "over" in options else name
+    return Step(name, options | draw_fault(random, world, kind, options.get("writes") == "keep"))
 
 
 def draw_accident(seed: int, world: World, earlier: list[Step]) -> Step:

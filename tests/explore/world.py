@@ -85,6 +85,7 @@ class World:
         self.obstacles: list[Obstacle] = []
         # By the number of the step after which they were saved.
         self.backups: dict[int, list[Backup]] = {}
+        self.saved: list[Backup] = []
         (directory / "explorer").mkdir()
 
     def start(self, source: Step, seed: int) -> None:

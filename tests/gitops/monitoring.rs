@@ -7,10 +7,11 @@ use crate::Repository;
 const FILE: &str = "openbao/values.yaml";
 const MONITORED: &str = include_str!("../cluster/values/monitored.yaml");
 const OPEN: &str = "unauthenticated_metrics_access = true";
-const ALERTS: [&str; 3] = [
+const ALERTS: [&str; 4] = [
     "OpenBaoMemberSealed",
     "OpenBaoNoLeader",
     "OpenBaoNoFailureTolerance",
+    "OpenBaoBackupLate",
 ];
 
 /// Returns the values after the change, which leaves nothing more to do.

@@ -1,6 +1,6 @@
-//! The timer of `baoctl backup --schedule`, as parts of the stories in `rolling`.
+//! The timer of `baoctl backup --schedule`.
 
-use crate::machine::{Container, assert_ends};
+use crate::machine::{Container, assert_ends, run};
 
 const DIRECTORY: &str = r#""/srv/it's 100%h \$x""#;
 const SECRET_ID: &str = "/var/lib/baoctl-backup-openbao/secret-id";
@@ -49,7 +49,10 @@ pub fn schedule(host: &Container) {
         host,
         "check",
         0,
-        &[".snap is damaged", "systemctl start baoctl-backup-openbao"],
+        &[
+            ".snap is damaged",
+            "systemctl restart baoctl-backup-openbao",
+        ],
     );
 }
 
@@ -63,4 +66,83 @@ pub fn await_next(host: &Container) {
          timeout 90 sh -c \"while test -e $old; do sleep 0.2; done\"
          test -e mine.snap; baoctl snapshot verify scheduled-*"
     ));
+}
+
+#[test]
+fn full_timer_is_resumed_repeated_judged_by_its_times_paused_by_a_rollback_and_removed() {
+    let host = &Container::host("timer");
+    let consent = "--yes --confirm-outage=openbao";
+    let show = |name: &str, unit: &str| {
+        host.shell(&format!(
+            "systemctl show -P {name} baoctl-backup-openbao.{unit}"
+        ))
+    };
+    run(&host.command(&crate::unit::MIGRATE));
+    host.shell("mv /usr/bin/tar /root/tar");
+    baoctl(
+        host,
+        "backup --schedule weekly --yes",
+        1,
+        &["baoctl resume"],
+    );
+    host.shell("mv /root/tar /usr/bin/tar; journalctl | grep -q 'the job needs tar'");
+    assert_eq!(show("SubState", "service"), "auto-restart\n");
+    assert!(show("After", "service").contains("openbao.service"));
+    baoctl(host, "history", 0, &["`backup --schedule` is unfinished"]);
+    baoctl(host, "resume", 0, &["the schedule has saved a snapshot"]);
+
+    let age = |time: &str| {
+        host.shell(&format!(
+            "touch -d \"{time}\" /var/lib/baoctl-backup-openbao/succeeded"
+        ))
+    };
+    age("8 days ago");
+    baoctl(host, "check", 0, &["and is late"]);
+    baoctl(
+        host,
+        "backup --schedule 2199-01-01 --keep 4000000000 --yes",
+        0,
+        &["enlarge the volume"],
+    );
+    age("8 days ago");
+    baoctl(host, "check", 0, &["opens with these shares"]);
+
+    // A lower number makes room before the job saves, here in vain.
+    host.shell(
+        "cd /var/lib/baoctl-backup-openbao; sed 's/^export KEEP=.*/KEEP=1/' save.sh >/root/save.sh
+         timeout 5 sh /root/save.sh; test $(ls /var/backups/openbao | wc -l) = 1",
+    );
+    baoctl(
+        host,
+        &format!("rollback --lose-writes {consent}"),
+        0,
+        &["paused until the server is on Raft"],
+    );
+    assert_eq!(show("ActiveState", "timer"), "inactive\n");
+    baoctl(
+        host,
+        &format!("migrate-raft {consent}"),
+        0,
+        &["timer has saved a snapshot"],
+    );
+    assert_eq!(show("ActiveState", "timer"), "active\n");
+
+    baoctl(host, "backup --schedule off", 3, &["no more snapshots"]);
+    for _ in 0..2 {
+        baoctl(
+            host,
+            "backup --schedule off --yes",
+            0,
+            &["its snapshots stay"],
+        );
+    }
+    assert_eq!(show("LoadState", "timer"), "not-found\n");
+    let left = host.shell(&format!(
+        "{}; bao auth list; bao policy list; ls /var/lib /var/backups/openbao",
+        crate::unit::LOG_IN
+    ));
+    assert!(
+        !left.contains("baoctl-backup") && left.contains("scheduled-"),
+        "{left}"
+    );
 }

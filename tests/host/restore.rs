@@ -7,7 +7,7 @@ use serde_json::Value;
 use crate::backup::baoctl;
 use crate::cluster::Machines;
 use crate::machine::{Container, assert_ends, run};
-use crate::unit::{CONFIGURATION, MIGRATE, assert_serves};
+use crate::unit::{CONFIGURATION, LOG_IN, MIGRATE, assert_serves};
 
 const CONSENT: &str = "--yes --confirm-outage=openbao";
 const KEEP_CONFIGURATION: &str = "cp -a /etc/openbao/openbao.hcl /root/installed.hcl";
@@ -25,7 +25,7 @@ fn new_unit_gets_the_scheduled_snapshot_of_a_lost_one() {
     run(&host.command(&MIGRATE));
     baoctl(host, "backup --schedule --yes", 0, &[]);
     let restore = format!("restore /var/backups/openbao/*.snap {CONSENT}");
-    baoctl(host, &restore, 5, &["still exists"]);
+    baoctl(host, &restore, 5, &["still exists", "--overwrite"]);
     host.shell(&format!("{LOSE_DISK}; {START}"));
     baoctl(
         host,
@@ -102,4 +102,86 @@ fn full_three_machines_are_restored_through_a_rollback_and_kills() {
     all.assert_one_cluster();
     all.baoctl(&["check"]);
     first.shell("test ! -e /var/lib/baoctl/snapshot-to-restore");
+}
+
+/// Lets the reads of the tests use the token that a run has left in this file of one machine.
+fn use_made_token(all: &Machines, file: &str) {
+    let token: String = all
+        .machines
+        .iter()
+        .map(|it| it.shell(&format!("cat {file} || true")))
+        .collect();
+    for machine in &all.machines {
+        machine.shell(&format!(
+            r#"echo '{{"root_token":"{token}"}}' >/root/keys.json"#
+        ));
+    }
+}
+
+#[test]
+fn full_three_machines_return_from_the_newest_scheduled_file_and_new_shares_and_are_overwritten() {
+    let all = &Machines::start();
+    let (first, keys) = (&all.machines[0], all.own.path().join("keys.json"));
+    let bao = |words: &str| first.shell(&format!("{LOG_IN}; {words}"));
+    for machine in &all.machines {
+        machine.shell(KEEP_CONFIGURATION);
+    }
+    all.baoctl(&["migrate-raft"]);
+    all.machines.iter().for_each(crate::rolling::remove_hook);
+    all.baoctl(&["backup", "--schedule"]);
+    bao("bao kv put -mount=secret written v=1");
+    let said = all.baoctl(&[
+        "rotate-keys",
+        "--shares=3",
+        "--threshold=2",
+        "--out=/root/new.json",
+    ]);
+    assert!(said.contains("timer has saved a snapshot"), "{said}");
+    fs::write(&keys, first.shell("cat /root/new.json")).unwrap();
+    bao("bao token revoke -self; systemctl restart baoctl-backup-openbao");
+    let file = &all.own.path().join("newest.snap").display().to_string();
+    let newest = first.shell("ls /var/backups/openbao/*.snap | tail -n 1");
+    run(&[
+        "podman",
+        "cp",
+        &format!("{}:{}", first.0, newest.trim()),
+        file,
+    ]);
+    for machine in &all.machines {
+        machine.shell(&format!("{LOSE_DISK}; {INSTALL_AGAIN}; rm -r /var/backups/openbao /etc/systemd/system/baoctl-*; {START}"));
+    }
+
+    assert_ends(&all.command(&["check"]), 5, &["baoctl restore FILE"]);
+    assert_ends(
+        &all.command(&["restore", file]),
+        5,
+        &["--token-out /root/openbao-token"],
+    );
+    all.baoctl(&["restore", file, "--token-out=/root/openbao-token"]);
+    use_made_token(all, "/root/openbao-token");
+    all.assert_one_cluster();
+    bao("bao kv get -mount=secret written && bao kv put -mount=secret later v=1");
+
+    assert_ends(&all.command(&["restore", file]), 5, &["--overwrite"]);
+    let events = all.run_until(
+        &["restore", file, "--overwrite", "--token-out=/root/second"],
+        Some("restore"),
+        "0",
+    );
+    assert_eq!(events.last().unwrap()["step"], "restore", "{events:#?}");
+    all.baoctl(&["resume"]);
+    use_made_token(all, "/root/second");
+    all.assert_one_cluster();
+    bao("! bao kv get -mount=secret later");
+    assert_ends(&all.command(&["rollback"]), 5, &["--lose-writes"]);
+    all.baoctl(&["rollback", "--lose-writes"]);
+    use_made_token(all, "/root/openbao-token");
+    bao(
+        "until bao kv put -mount=secret elected v=1; do sleep 1; done; bao kv get -mount=secret later",
+    );
+
+    all.baoctl(&["repair", "--token-out=/root/third"]);
+    use_made_token(all, "/root/third");
+    all.assert_one_cluster();
+    bao("bao kv get -mount=secret elected");
 }

@@ -11,7 +11,18 @@ fn built_in_runbooks_match_their_snapshots() {
         "restore-host",
         include_str!("../../runbooks/restore-host.yaml"),
     );
-    for (name, text) in EMBEDDED.into_iter().chain([repair, restore]) {
+    let over = (
+        "restore-over",
+        include_str!("../../runbooks/restore-over.yaml"),
+    );
+    let schedule = (
+        "schedule-backups",
+        include_str!("../../runbooks/schedule-backups.yaml"),
+    );
+    for (name, text) in EMBEDDED
+        .into_iter()
+        .chain([repair, restore, over, schedule])
+    {
         let loaded = Loaded::resolve(name).unwrap_or_else(|error| panic!("{error}"));
         assert_eq!(loaded.runbook.name, name);
         assert_eq!(loaded.text, text);
@@ -49,7 +60,7 @@ fn migrate_raft_has_the_documented_steps() {
 #[test]
 fn unknown_runbook_is_refused_with_a_suggestion() {
     let error = Loaded::resolve("migrate-raf").unwrap_err();
-    insta::assert_snapshot!(error, @"unknown runbook `migrate-raf`, did you mean `migrate-raft`? (built in: migrate-raft, migrate-raft-fast, operator-migrate, restore-snapshot, reseed, migrate-vault, migrate-host, scale, join-host, migrate-raft-direct, restore-direct, migrate-seal, rotate-keys, upgrade, repair, restore-host; a file needs a path such as `./migrate-raf.yaml`)");
+    insta::assert_snapshot!(error, @"unknown runbook `migrate-raf`, did you mean `migrate-raft`? (built in: migrate-raft, migrate-raft-fast, operator-migrate, restore-snapshot, reseed, migrate-vault, migrate-host, scale, join-host, migrate-raft-direct, restore-direct, migrate-seal, rotate-keys, upgrade, repair, restore-host, restore-over, schedule-backups; a file needs a path such as `./migrate-raf.yaml`)");
     assert!(matches!(
         Loaded::resolve("./missing.yaml"),
         Err(Error::Read { .. })

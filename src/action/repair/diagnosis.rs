@@ -1,10 +1,12 @@
 //! Finds out which members are broken, after the cures that replace no store.
 
 use super::followers::{check_peers, examine_followers};
+use super::is_recovery;
 use super::leader::{await_leader, find_leader};
 use super::small_cures::{lock_old_data, open_members, restart, restart_stuck, return_to_raft};
 use super::stores::{describe_stores, list_backups, read_snapshot, read_stores};
 use crate::action::prelude::*;
+use crate::action::support::made_token::try_snapshot;
 use crate::action::support::opening::read_file;
 use crate::action::support::run_files::MEMBER_STORES;
 use crate::action::support::trial::{TrialData, test_seal};
@@ -248,12 +250,44 @@ async fn examine_with_leader(
         .broken
         .insert(ctx.platform.node_id(leader.name())?, why.clone());
     if !replace_leader(ctx, leader, &why, found, armed).await? {
-        (found.has_leader, found.rewrites_leader) = (false, true);
-        let (token, file) = (Keys::of_source(ctx).await?.token, MEMBER_STORES[0]);
-        ctx.save_cluster(leader, &token, &ctx.file(file)).await?;
-        found.stores = vec![read_snapshot(ctx, leader.name(), file).await?];
+        examine_served_data(ctx, leader.name(), found).await?;
     }
     Ok(())
+}
+
+/// Saves the data of a cluster that serves, and that yet gets new stores.
+async fn examine_served_data(ctx: &Context, member: &str, found: &mut Diagnosis) -> Result<()> {
+    (found.has_leader, found.rewrites_leader) = (false, true);
+    ctx.save_served_data(member, &ctx.file(MEMBER_STORES[0]))
+        .await?;
+    found.stores = vec![read_snapshot(ctx, member, MEMBER_STORES[0]).await?];
+    Ok(())
+}
+
+/// Makes a token for the store that the cluster continues from, if the operator has none or wants one.
+async fn make_token(ctx: &Context, found: &Diagnosis, armed: &Armed) -> Result<Option<MadeToken>> {
+    let is_own = is_recovery(ctx, found) && !ctx.is_overwrite();
+    let Some(store) = found.find_newest().filter(|it| is_own && it.flaw.is_none()) else {
+        return Ok(None);
+    };
+    let is_wanted = ctx.arguments.token_out.is_some();
+    if !is_wanted
+        && (Keys::of_source(ctx).await?.has_token() || Keys::find_any(ctx).await?.shares.is_empty())
+    {
+        return Ok(None);
+    }
+    match Box::pin(try_snapshot(ctx, ctx.file(&store.file), true, armed)).await {
+        // Clients need no token of the run.
+        Err(error) if !is_wanted && !error.is_transient() => {
+            let next = "the run will stop as soon as one member serves";
+            ctx.note(
+                Level::Warn,
+                format!("cannot make a token, so {next}: {error}"),
+            );
+            Ok(None)
+        }
+        made => made,
+    }
 }
 
 async fn examine_stores(ctx: &Context, found: &mut Diagnosis, armed: &Armed) -> Result<()> {
@@ -291,6 +325,7 @@ pub(super) async fn examine_members(ctx: &Context, armed: &Armed) -> Result<Outc
     };
     // Former members that start would elect a leader of their own.
     if ctx.cluster_address.is_some()
+        && !ctx.rewrites_cluster()
         && let Some(leader) = find_leader(ctx).await?
     {
         check_peers(ctx, leader.as_ref(), &found).await?;
@@ -321,7 +356,22 @@ pub(super) async fn examine_members(ctx: &Context, armed: &Armed) -> Result<Outc
             check_volume(ctx, member, leader.is_none() && *member == members[0]).await?;
         }
     }
-    let summary = if let Some(leader) = leader {
+    let serving = situation
+        .leader
+        .as_ref()
+        .or(members.first().filter(|_| situation.is_served));
+    let summary = if ctx.rewrites_cluster() && ctx.cluster_address.is_some() {
+        found.rewrites_leader = true;
+        "this server gets its data from another machine".to_owned()
+    } else if let Some(member) = serving.filter(|_| ctx.rewrites_cluster()) {
+        examine_served_data(ctx, member, &mut found).await?;
+        format!("there is a leader; {}", describe_stores(&found.stores))
+    } else if let Some(leader) = leader {
+        if !Keys::of_source(ctx).await?.has_token() {
+            let flag = "--token-out root-token    # or set BAO_TOKEN".to_owned();
+            let why = "a member leads again, but the test of the others needs a token";
+            return Err(Error::with_remedy(Remedy::RepairWith(vec![flag]), why));
+        }
         check_can_join(ctx, leader.as_ref(), &found).await?;
         examine_with_leader(ctx, leader.as_ref(), of_leader, &mut found, armed).await?;
         format!(
@@ -336,7 +386,11 @@ pub(super) async fn examine_members(ctx: &Context, armed: &Armed) -> Result<Outc
         ctx.note(Level::Warn, format!("{name} is broken: {fault}"));
     }
     found.held = list_held(ctx).await?;
-    Ok(Evidence::new(summary).with(&found).into())
+    let token = make_token(ctx, &found, armed).await?;
+    Ok(Evidence::new(summary)
+        .with(&found)
+        .with_optional(token)
+        .into())
 }
 
 #[cfg(test)]

@@ -6,18 +6,13 @@ use super::stores::{copy_file, fetch_files, save_store};
 use crate::action::prelude::*;
 use crate::storage::has_log_entries;
 
-fn name_file(ctx: &Context, what: &str) -> PathBuf {
-    let name = format!("given-up-{}-{what}.snap", ctx.run);
-    ctx.platform.run_dir().join(name)
-}
-
 /// Copies the log of a member whose store is lost, unless it has no entry.
 async fn keep_log(ctx: &Context, member: &str) -> Result<Option<PathBuf>> {
     let files = fetch_files(ctx, member, &ctx.file(CLUSTER_SNAPSHOT)).await?;
     let Some(files) = files.filter(|it| has_log_entries(&it.log)) else {
         return Ok(None);
     };
-    let copy = name_file(ctx, member).with_extension("raft-log");
+    let copy = ctx.name_given_up(member).with_extension("raft-log");
     copy_file(&files.log, &copy)?;
     Ok(Some(copy))
 }
@@ -46,7 +41,7 @@ pub(super) async fn keep_given_up(
         if !found.given_up.contains(name) {
             continue;
         }
-        let file = name_file(ctx, member);
+        let file = ctx.name_given_up(member);
         if ctx.platform.instance(member).await?.is_some()
             && ctx.reports(member, |it| !it.sealed).await?
         {
@@ -85,8 +80,8 @@ pub(super) async fn keep_given_up(
     for (from, what) in copies {
         // A backup may have been moved to a safer place.
         if let Some(from) = from.filter(|it| it.is_file()) {
-            copy_file(&from, &name_file(ctx, what))?;
-            files.push(name_file(ctx, what));
+            copy_file(&from, &ctx.name_given_up(what))?;
+            files.push(ctx.name_given_up(what));
         }
     }
     if chosen.is_some_and(|it| it.details.unreplayed_index.is_some()) {

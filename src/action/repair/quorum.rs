@@ -5,7 +5,7 @@
 use super::given_up::keep_given_up;
 use super::leader::find_leader;
 use super::stores::{describe_stores, read_stores};
-use super::{broken_label, is_recovery};
+use super::{broken_label, is_recovery, overwrite};
 use crate::action::prelude::*;
 use crate::action::support::cluster::rollback_label;
 use crate::action::support::opening::read_file;
@@ -45,6 +45,9 @@ pub(super) async fn save_stores(ctx: &Context, armed: &Armed) -> Result<Outcome>
         Remedy::RepairAgain,
         "the most advanced store is gone"
     );
+    if ctx.is_overwrite() && is_recovery(ctx, &found) {
+        return overwrite::choose_snapshot(ctx, &found).await;
+    }
     let chosen = is_recovery(ctx, &found).then(|| found.choose_store(&ctx.arguments).cloned());
     let chosen = chosen.transpose()?;
     let given_up = keep_given_up(ctx, &found, chosen.as_ref()).await?;
@@ -108,11 +111,12 @@ pub(super) async fn place_store(ctx: &Context, armed: &Armed) -> Result<Outcome>
     let (exists, path) = (snapshot.is_file(), snapshot.display());
     ensure!(exists, Remedy::RepairAgain, "this machine lacks {path}");
     let (voter, out) = (platform.identify_voter(&first).await?, store.clone());
-    let (keys, damaged) = (Keys::of_source(ctx).await?, chosen.details.damaged);
+    let (keys, mut edits) = (Keys::of_source(ctx).await?, ctx.add_made_token()?);
+    edits.extend(chosen.details.damaged.into_iter().map(|key| (key, None)));
     blocking(move || -> Result<()> {
         // With auto-unseal, only a server opens it.
         let barrier = open_keyring_of(&snapshot, &keys)?.ok();
-        write_recovered_store(&snapshot, &damaged, barrier.as_ref(), (voter, index), &out)?;
+        write_recovered_store(&snapshot, edits, barrier.as_ref(), (voter, index), &out)?;
         Ok(())
     })
     .await?;

@@ -14,13 +14,18 @@ use crate::action::Action;
 use crate::action::kinds::{Property, find_row};
 use crate::model::{Impact, StorageKind};
 
-/// The actions that were released as a `Part`.
-const OF_REPAIR: [&str; 5] = [
+/// The actions that this list shows as a `Part`.
+const NEWER: [&str; 10] = [
     "examine-members",
     "plan-repair",
     "save-stores",
     "recover-quorum",
     "rejoin-members",
+    "plan-overwrite",
+    "give-up-data",
+    "write-schedule",
+    "try-schedule",
+    "commit-schedule",
 ];
 
 macro_rules! released {
@@ -148,10 +153,10 @@ impl ActionSpec {
     pub const fn kind(&self) -> &'static str {
         let mut at = 0;
         while let Self::Part { part } = self
-            && at < OF_REPAIR.len()
+            && at < NEWER.len()
         {
-            if part.as_str().eq_ignore_ascii_case(OF_REPAIR[at]) {
-                return OF_REPAIR[at];
+            if part.as_str().eq_ignore_ascii_case(NEWER[at]) {
+                return NEWER[at];
             }
             at += 1;
         }
@@ -214,8 +219,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn actions_of_a_repair_are_parts_only_in_the_released_list() {
-        for name in OF_REPAIR {
+    fn newer_actions_are_parts_only_in_the_released_list() {
+        for name in NEWER {
             let released = ActionSpec::Part { part: name.into() };
             let own = Internal::from(released.clone());
             assert_eq!(

@@ -471,6 +471,11 @@ pub(in crate::action) fn rollback_label(ctx: &Context) -> String {
     format!("rolled-back-{}", ctx.run)
 }
 
+/// Returns the label of the Raft files that the members had before a repair, or a restore over them.
+pub(in crate::action) fn broken_label(ctx: &Context) -> String {
+    format!("before-repair-{}", ctx.run)
+}
+
 /// Stops all members and moves Raft files aside.
 ///
 /// With a source, it moves only those of the first member; [`clear_followers`] moves the others

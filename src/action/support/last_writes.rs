@@ -28,7 +28,7 @@ const OF_SERVERS: [&str; 6] = [
 
 /// Returns the file for the cluster as it stopped: `FILE.last`.
 ///
-/// It does not replace the export, because a restore needs checksums that a server has sealed.
+/// It does not replace the export, whose checksums a server has sealed.
 pub(crate) fn last_export(export: &Path) -> PathBuf {
     export.with_added_extension("last")
 }

@@ -9,12 +9,12 @@ use super::keys::current_keys;
 use super::new_cluster::is_serving;
 use super::parity::replication::StoreDigests;
 use super::parity::{classify_entries, parity_counts, source_configuration};
-use super::return_point;
-use super::run_files::SealedCopyFiles;
+use super::run_files::{GIVEN_SNAPSHOT, SealedCopyFiles};
 use super::sealed_copy::{can_old_keys_open, ensure_sealed_copy};
 use super::source::is_data_as_copied;
 use super::source_cluster::check_stores_exist;
 use super::trial::{TrialData, raft_tls_of, test_seal};
+use super::{overwritten, return_point};
 use crate::action::prelude::*;
 use crate::files::remove_file;
 use crate::model::ParityCounts;
@@ -49,6 +49,12 @@ async fn find_leader(ctx: &Context) -> Result<String> {
 pub async fn count_lost_writes(ctx: &Context) -> Result<Option<ParityCounts>> {
     if ctx.has_stored_keys() {
         return Ok(None);
+    }
+    if ctx.is_overwrite() {
+        overwritten::save_restored(ctx, &ctx.file(CLUSTER_SNAPSHOT)).await?;
+        return Ok(Some(
+            return_point::count_changes(ctx, ctx.file(GIVEN_SNAPSHOT)).await?,
+        ));
     }
     let leader = find_leader(ctx).await?;
     if ctx.request.is_some() {
@@ -94,6 +100,9 @@ pub(super) async fn test_seal_of_source(ctx: &Context, armed: &Armed) -> Result<
 
 /// Saves and verifies a Raft snapshot of the new cluster; returns its number of entries.
 pub async fn export_new_cluster(ctx: &Context, to: &Path) -> Result<u64> {
+    if ctx.is_overwrite() {
+        return overwritten::save_restored(ctx, to).await;
+    }
     let leader = find_leader(ctx).await?;
     let token = current_keys(ctx).await?.token;
     Ok(save_verified_snapshot(ctx, &leader, &token, to).await?.0)
@@ -101,7 +110,10 @@ pub async fn export_new_cluster(ctx: &Context, to: &Path) -> Result<u64> {
 
 /// Refuses a rollback while members on other machines would serve the new cluster's data.
 pub async fn check_no_other_members(ctx: &Context) -> Result<()> {
-    if ctx.request.is_some() || matches!(ctx.platform.cluster_address(), Ok(None)) {
+    if ctx.request.is_some()
+        || overwritten::covers_other_machines(ctx)
+        || matches!(ctx.platform.cluster_address(), Ok(None))
+    {
         return Ok(());
     }
     let (first, token) = (ctx.first()?, current_keys(ctx).await?.token);
@@ -177,6 +189,9 @@ pub async fn check_source_is_intact(ctx: &Context) -> Result<()> {
         DataOrigin::StoppedServer => (false, false),
         DataOrigin::Server | DataOrigin::OtherRelease => (true, false),
         DataOrigin::RaftRelease => (true, true),
+        DataOrigin::Cluster if ctx.is_overwrite() => {
+            return overwritten::check_can_return(ctx).await;
+        }
         DataOrigin::Cluster => {
             return_point::check_shares_open(ctx).await?;
             return return_point::check_volumes_answer(ctx).await;

@@ -2,6 +2,7 @@
 
 pub(super) mod abandoned_data;
 pub(super) mod auto_unseal;
+pub(super) mod backup_test;
 pub(super) mod change_trial;
 pub(super) mod closed_services;
 pub(super) mod cluster;
@@ -21,6 +22,7 @@ pub(super) mod majority;
 pub(crate) mod mounts;
 pub(crate) mod new_cluster;
 pub(super) mod opening;
+mod overwritten;
 pub(super) mod parity;
 pub(super) mod peers;
 pub(crate) mod previous_release;

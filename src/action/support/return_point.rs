@@ -1,6 +1,6 @@
 //! The snapshot from right before a new version leads, which the rollback of an upgrade restores.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use super::cluster::rollback_label;
 use super::opening::{is_closed_to, read_file};
@@ -113,6 +113,12 @@ pub async fn count_lost_writes(ctx: &Context, leader: &str) -> Result<ParityCoun
     ctx.node(leader)?
         .save_snapshot(&token, &now, ctx.meter.as_ref())
         .await?;
+    count_changes(ctx, before).await
+}
+
+/// Counts the differences of [`CLUSTER_SNAPSHOT`] from an earlier snapshot, and removes that file.
+pub async fn count_changes(ctx: &Context, before: PathBuf) -> Result<ParityCounts> {
+    let now = ctx.file(CLUSTER_SNAPSHOT);
     blocking(move || -> Result<ParityCounts> {
         let [left, right] = [&before, &now].map(|it| SnapshotReader::open(it).map(SnapshotDigests));
         remove_file(&now)?;

@@ -165,6 +165,20 @@ impl HttpNode {
         answer.parse().map(Some)
     }
 
+    /// `DELETE <path>`.
+    pub(crate) async fn delete_path(
+        &self,
+        token: &SecretString,
+        path: &str,
+        _: &Armed,
+    ) -> Result<()> {
+        self.request(Method::DELETE, path)
+            .token(token)?
+            .send()
+            .await
+            .map(drop)
+    }
+
     /// `GET <path>` with a query, for example `version=2`: returns the whole response, `None` for
     /// 404.
     pub async fn read_with(

@@ -34,11 +34,6 @@ impl HealthCheck<'_> {
         Ok(Err(found.list))
     }
 
-    /// Judges a saved snapshot of a member.
-    pub(crate) fn judge_backup(&self, member: &str, file: &SnapshotFile, keys: &Keys) -> Finding {
-        judge_snapshot(member, file, keys, &self.suggest("check"))
-    }
-
     /// Returns the operator's keys. They may have no shares, and no token.
     pub(super) async fn read_keys(&self) -> Result<Keys> {
         let ctx = self.ctx;
@@ -138,7 +133,12 @@ impl HealthCheck<'_> {
 }
 
 /// Judges a snapshot whose checksums match. `diagnosis` leads to the member's log.
-fn judge_snapshot(member: &str, file: &SnapshotFile, keys: &Keys, diagnosis: &str) -> Finding {
+pub(crate) fn judge_snapshot(
+    member: &str,
+    file: &SnapshotFile,
+    keys: &Keys,
+    diagnosis: &str,
+) -> Finding {
     let (id, seal) = (KEYS_SNAPSHOT, file.seal());
     let kind = if file.is_of_store {
         "store"

@@ -1,19 +1,24 @@
-//! `baoctl backup --schedule`. It keeps no journal: each write states what should be, so it can be
-//! repeated.
+//! `baoctl backup --schedule`. It plans and asks before the journal begins, so a refusal leaves nothing.
 
 use std::io::IsTerminal;
+use std::sync::Arc;
 
 use serde_json::json;
 
-use super::{Args, BackupSource, DRY_RUN, create_staging, describe_error};
-use crate::check::internal::wanted_release;
+use super::{Args, DRY_RUN, describe_error};
+use crate::action::{plan_commit, plan_schedule};
+use crate::attach::Host;
 use crate::cli::args::absolute;
-use crate::event::{Answer, Confirmation, Level, Question};
-use crate::gitops::{self, Change};
-use crate::journal::Armed;
-use crate::model::{CheckStatus, Impact};
-use crate::platform::schedule::{LOGIN, Schedule, Scheduler};
-use crate::session::{Exit, OpenTarget, OrExit, Result, blocks_new_run};
+use crate::context::{RunArguments, ScheduleBranch, ScheduleTask, TriedSchedule, fact};
+use crate::event::{Answer, ApprovedBy, Confirmation, Event, Level, Observer, Question};
+use crate::journal::State;
+use crate::model::Impact;
+use crate::operation::RunKind;
+use crate::platform::Schedule;
+use crate::session::{
+    Exit, OpenTarget, OrExit, Result, RunOptions, RunSession, TargetFlags, blocks_new_run,
+    keep_target_inputs,
+};
 use crate::ui::Output;
 
 const GUIDE: &str = "baoctl docs backups";
@@ -44,112 +49,133 @@ fn check_flags(args: &Args, when: &str, target: &OpenTarget, has_repo: bool) -> 
     Exit::Usage.refuse(why, GUIDE)
 }
 
-async fn confirm(output: &Output, changes: &[String]) -> Result<()> {
+async fn confirm(output: &Output, changes: &[String], verb: &str) -> Result<ApprovedBy> {
     let question = Question {
         step: "backup".to_owned(),
         impact: Impact::Change,
-        text: "Set up the schedule?".to_owned(),
+        text: format!("{verb} the schedule?"),
         consequences: changes.to_vec(),
         confirmation: Confirmation::YesNo,
     };
     if !std::io::stdin().is_terminal() {
         output.prompt().show(&question);
-    } else if let Answer::Approved(_) = output.prompt().ask(&question).await {
-        return Ok(());
+    } else if let Answer::Approved(by) = output.prompt().ask(&question).await {
+        return Ok(by);
     }
     let why = "the schedule needs your consent; nothing was changed";
     Exit::Declined.refuse(why, "the same command with --yes")
 }
 
+/// Shows only notes and checks: this command has no plan of steps on its screen.
+struct NotesAndChecks(Arc<dyn Observer>);
+
+impl Observer for NotesAndChecks {
+    fn observe(&self, event: &Event) {
+        if matches!(event, Event::Note { .. } | Event::Check(_)) {
+            self.0.observe(event);
+        }
+    }
+}
+
+/// Returns the sentence that ends a run.
+fn describe_end(state: &State, target: &TargetFlags) -> String {
+    let removed = "the schedule is removed, and its snapshots stay";
+    let text = match (
+        fact::<TriedSchedule>(state),
+        fact::<ScheduleTask>(state).and_then(|it| it.0),
+    ) {
+        (Some(tried), _) => tried.summary,
+        (None, Some(task)) => format!("{removed}; {task}"),
+        (None, None) => removed.to_owned(),
+    };
+    text.replace("baoctl backup --fetch", &target.command("backup --fetch"))
+}
+
+/// Sets up the schedule of the cluster with this id, or removes it.
 pub(super) async fn run(
     args: &Args,
     when: &str,
-    target: &OpenTarget,
-    source: &BackupSource<'_>,
+    mut session: RunSession,
+    id: &str,
     output: &Output,
 ) -> Result<Exit> {
-    let (ctx, kubernetes) = (source.health.ctx, source.health.kubernetes);
-    check_flags(args, when, target, ctx.repository.is_some())?;
+    check_flags(
+        args,
+        when,
+        &session.target,
+        session.options.repository.is_some(),
+    )?;
     let store = args.s3.clone().zip(args.s3_host.clone());
-    let schedule = &Schedule {
+    let schedule = Schedule {
         when: when.to_owned(),
         keep: args.keep,
-        prefix: format!("scheduled-{}", source.id),
+        prefix: Schedule::name_prefix(id),
         directory: absolute("DIR", args.directory.as_deref())?,
         s3: store.zip(args.s3_secret.clone()),
-        member: source.member.clone(),
-        token: source.keys.token.clone(),
     };
-    let platform: &dyn Scheduler = match kubernetes {
-        Some(platform) => platform,
-        None => &args.target.find_host()?,
-    };
-    let mut changes = vec![format!(
-        "write the auth method and policy {LOGIN}, which may only read snapshots"
-    )];
-    let planned = platform.plan_schedule(schedule).await;
-    changes.extend(planned.map_err(describe_error)?);
-    let (keep, unit) = (args.keep, args.s3.as_ref().map_or("snapshots", |_| "days"));
-    changes.push(format!("run it now and then `{when}`; keep {keep} {unit}"));
-    let mut git = None;
-    if let Some((repository, platform)) = ctx.repository.as_ref().zip(kubernetes) {
-        let (root, objects) = (&repository.path, platform.build_schedule(schedule).await?);
-        let prepared = Change::of_schedule(root, &wanted_release(ctx, None), &objects);
-        let (change, branch) = prepared.or_exit(Exit::Usage, &[GUIDE])?;
-        if !change.diff.is_empty() {
-            changes.push(format!("{} on branch {}", change.titles[0], branch.name));
-            git = Some((root, change, branch));
-        }
+    if schedule
+        .directory
+        .as_ref()
+        .is_some_and(|it| it.to_str().is_none())
+    {
+        return Exit::Usage.refuse(
+            "the name of DIR is not UTF-8",
+            "the same command with another directory",
+        );
     }
-    if args.dry_run || args.yes {
+    let verb = if schedule.is_off() {
+        "Remove"
+    } else {
+        "Set up"
+    };
+    keep_target_inputs(&mut session.target.inputs);
+    RunArguments {
+        schedule: Some(schedule),
+        ..RunArguments::default()
+    }
+    .write(&mut session.target.inputs);
+    session.runbook = RunKind::Schedule.load(None)?;
+    let ctx = &session.create_context(output.observer());
+    let mut changes = plan_schedule(ctx).await.map_err(describe_error)?;
+    let git = plan_commit(ctx).await.or_exit(Exit::Usage, &[GUIDE])?;
+    changes.extend(
+        git.map(|(change, branch)| format!("{} on branch {}", change.titles[0], branch.name)),
+    );
+    let by = if args.dry_run || args.yes {
         for change in &changes {
             ctx.note(Level::Info, change);
         }
+        ApprovedBy::Flag("--yes")
     } else {
-        confirm(output, &changes).await?;
-    }
+        confirm(output, &changes, verb).await?
+    };
     let mut result = json!({"changes": changes, "verified": false});
     if args.dry_run {
         return Ok(args.finish(DRY_RUN, result));
     }
+    let (flags, observer) = (
+        session.target.flags.clone(),
+        Arc::new(NotesAndChecks(output.observer())),
+    );
+    let state = Box::pin(session.start_schedule(by, observer)).await?;
+    result["verified"] = json!(fact::<TriedSchedule>(&state).is_some_and(|it| it.is_verified));
+    if let Some(ScheduleBranch(Some(branch))) = fact(&state) {
+        result["branch"] = json!(branch);
+    }
+    Ok(args.finish(&describe_end(&state, &flags), result))
+}
 
-    let armed = &Armed::for_backup();
-    ctx.note(Level::Info, "waiting for the first snapshot");
-    let started = platform.start_schedule(schedule, armed).await;
-    started.map_err(describe_error)?;
-    if platform.has_left_to_leader(schedule) {
-        let text = "the schedule runs, but has saved nothing: this server gives snapshots only while it \
-                    leads. Set it up on each machine";
-        return Ok(args.finish(text, result));
-    }
-    let next = if let Some(uri) = &args.s3 {
-        format!("Not verified: download it from {uri}, and run `baoctl snapshot verify FILE`")
-    } else {
-        let (_lock, staging) = create_staging(ctx.platform.run_dir())?;
-        let file = platform.find_newest(schedule, staging.path(), armed).await;
-        let file = file.map_err(describe_error)?;
-        let status = source.verify(file.clone()).await?;
-        if status == CheckStatus::Fail {
-            let why = "the schedule runs, but its first snapshot does not open";
-            return Err(target.error(Exit::Failed, why, &["check"]));
-        }
-        result["verified"] = json!(status == CheckStatus::Pass);
-        let fetch = target.command("backup --fetch");
-        match kubernetes {
-            Some(_) => format!("To copy the newest from the PVC, also without servers: `{fetch}`"),
-            None => format!("It is {}: keep copies on another machine", file.display()),
-        }
-    };
-    if let Some((root, change, branch)) = git {
-        if !gitops::has_branch(root, &branch.name)? {
-            gitops::commit(root, &change, &branch).map_err(describe_error)?;
-        }
-        let merge = format!("push and merge branch {}", branch.name);
-        for task in change.hazards.iter().chain([&merge]) {
-            ctx.note(Level::Warn, format!("to do: {task}"));
-        }
-        result["branch"] = json!(branch.name);
-    }
-    let text = format!("the schedule has saved a snapshot. {next}");
-    Ok(args.finish(&text, result))
+/// Continues the run that has failed or was killed.
+pub(in crate::cli) async fn resume_schedule(
+    target: OpenTarget,
+    options: RunOptions,
+    host: &Host,
+) -> Result<Exit> {
+    let (flags, observer) = (
+        target.flags.clone(),
+        Arc::new(NotesAndChecks(Arc::new(host.clone()))),
+    );
+    let state = Box::pin(RunSession::resume_schedule(target, options, observer)).await?;
+    host.note(Level::Info, describe_end(&state, &flags));
+    Ok(Exit::Done)
 }

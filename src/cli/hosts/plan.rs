@@ -6,6 +6,7 @@
 mod absence;
 mod leader;
 mod migrate;
+mod overwrite;
 mod repair;
 mod restore;
 mod rolling;
@@ -15,6 +16,7 @@ mod tests;
 pub(super) use self::migrate::may_offer_reads;
 use super::request::{HostsRequest, Verb};
 use super::status::{Next, Run, Status};
+use crate::context::TOKEN_OUT;
 use crate::model::{KeysUse, Syntax};
 use crate::session::{CommandError, Exit};
 
@@ -67,6 +69,8 @@ pub(super) struct Call {
     pub machine: usize,
     pub kind: CallKind,
     pub words: Vec<String>,
+    /// The machine and the file with a token that takes the place of the operator's.
+    pub token_file: Option<(usize, String)>,
 }
 
 impl Call {
@@ -103,6 +107,7 @@ pub(super) fn plan_next(request: &HostsRequest<'_>, seen: &[Observed]) -> Decisi
         seen,
         present: (0..request.machines.len()).filter(answers).collect(),
         is_about_migration: request.verb == Verb::Check,
+        token_file: None,
         calls: 0,
         sent: Vec::new(),
         notes: Vec::new(),
@@ -118,6 +123,8 @@ struct Planner<'a> {
     present: Vec<usize>,
     /// True if it checks, starts or resumes the migration.
     is_about_migration: bool,
+    /// See [`Call::token_file`].
+    token_file: Option<(usize, String)>,
     /// The number of calls that the pass has come by, and all their words.
     calls: usize,
     sent: Vec<String>,
@@ -304,11 +311,22 @@ impl<'a> Planner<'a> {
                 machine,
                 kind,
                 words,
+                token_file: self.token_file.clone(),
             }));
         };
         self.calls += 1;
         self.sent.extend(words);
         Ok(after.exit)
+    }
+
+    /// Gives later calls the token that the run of this machine has made, if it has.
+    fn use_token_of(&mut self, at: usize) -> Flow {
+        let status = self.status(at)?;
+        let file = status
+            .run_in_force()
+            .and_then(|it| it.arguments.get(TOKEN_OUT));
+        self.token_file = file.map(|it| (at, it.clone()));
+        Ok(())
     }
 
     /// Makes a call that must succeed.

@@ -107,6 +107,11 @@ impl Status {
         self.server()?.cluster_id.as_ref()
     }
 
+    /// Returns the `node_id` of its server.
+    pub fn find_name(&self) -> Option<String> {
+        Some(self.survey.as_ref()?.members.first()?.name.clone())
+    }
+
     /// True if its server is initialised, or has a Raft store.
     pub fn has_data(&self) -> bool {
         let mut members = self.survey.iter().flat_map(|it| &it.members);

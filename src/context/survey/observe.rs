@@ -135,7 +135,6 @@ impl Survey {
             peers: spokesman.raft_configuration(token).await.ok()?.servers,
             ..LeaderView::default()
         };
-        let own = spokesman.leader().await.ok()?.raft_applied_index;
         let find_member = |view: &LeaderView, id: &str| {
             let has_id = |it: &&MemberSurvey| it.find_peer(view).is_some_and(|it| it.node_id == id);
             self.members.iter().find(has_id)
@@ -143,6 +142,7 @@ impl Survey {
         let mut wanted = None;
         loop {
             let mut states = spokesman.autopilot_state(token).await.ok()?;
+            let own = spokesman.leader().await.ok()?.raft_applied_index;
             // Followers report the index that they have applied, which the leader's own may exceed.
             let followers = states.values().filter(|it| it.status != "leader");
             let wanted =
@@ -152,8 +152,10 @@ impl Survey {
             for state in states.values_mut() {
                 let member = find_member(&view, &state.id);
                 let follows = member.and_then(|it| it.follows);
-                let has_index =
-                    state.status == "leader" || !self.is_partial || state.last_index >= wanted;
+                // A report to the leader is seconds old, so the server on this machine speaks for itself.
+                let is_here = member.is_some_and(|it| it.member == spokesman.name());
+                let index = if is_here { own } else { state.last_index };
+                let has_index = state.status == "leader" || !self.is_partial || index >= wanted;
                 state.healthy &= follows.unwrap_or(has_index);
                 let is_away = member.is_some_and(|it| it.cluster_id() != view.cluster_id.as_ref());
                 is_settled &= state.healthy || is_away || follows == Some(false);

@@ -30,6 +30,7 @@ pub mod jobs;
 pub mod members;
 pub mod monitoring;
 pub mod network;
+pub mod new_seal;
 pub mod obstacles;
 pub mod outdated;
 pub mod raft;

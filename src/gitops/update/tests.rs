@@ -387,3 +387,63 @@ fn consistent_reads_reach_git_once_with_the_move_or_after_it() {
         },
     );
 }
+
+#[test]
+fn new_seal_names_what_keeps_a_new_cluster_from_starting() {
+    with_tools(
+        "new_seal_names_what_keeps_a_new_cluster_from_starting",
+        || {
+            let repository = Repository::on_raft("platform", "openbao");
+            let read = |it| {
+                prepare_update(repository.root(), &repository.release, &it)
+                    .unwrap()
+                    .notes
+                    .join("\n")
+            };
+            let notes = read(transit());
+            for words in ["vault-config/job.yaml initialises", "need Secret transit"] {
+                assert!(
+                    notes.contains(words) && !read(upgrade()).contains(words),
+                    "{notes}"
+                );
+            }
+        },
+    );
+}
+
+#[test]
+fn schedule_gets_network_rules_and_a_first_pod_for_its_volume_and_can_be_removed() {
+    with_tools(
+        "schedule_gets_network_rules_and_a_first_pod_for_its_volume_and_can_be_removed",
+        || {
+            let repository = Repository::on_raft("platform", "openbao");
+            let metadata =
+                serde_json::json!({"name": "backup", "labels": {"baoctl/backup": "openbao"}});
+            let pod =
+                serde_json::json!({"metadata": metadata, "spec": {"containers": [{"name": "it"}]}});
+            let objects = [
+                serde_json::json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata}),
+                serde_json::json!({"apiVersion": "batch/v1", "kind": "CronJob", "metadata": metadata, "spec": {"jobTemplate": {"spec": {"template": pod}}}}),
+            ];
+            let prepare =
+                |it| Change::of_schedule(repository.root(), &repository.release, it).unwrap();
+            for (objects, sign) in [(&objects[..], '+'), (&[], '-')] {
+                let (change, branch) = prepare(objects);
+                for line in [
+                    "  name: backup-ingress",
+                    "  name: backup-egress",
+                    "kind: Job",
+                ] {
+                    assert!(
+                        change.diff.contains(&format!("\n{sign}{line}\n")),
+                        "{}",
+                        change.diff
+                    );
+                }
+                repository.merge(&change, &branch);
+                repository.shell("kustomize build bases/infrastructure/openbao >/dev/null");
+                assert_eq!(prepare(objects).0.diff, "");
+            }
+        },
+    );
+}

@@ -14,7 +14,13 @@ pub(crate) const UNTIL_ACTION: &str = "action:";
 const SHARED: [&str; 4] = ["--yes", "--confirm-outage", "--keys-file", "--dry-run"];
 
 /// Flags of `repair` that give up data, and mean the same on each machine.
-const CONSENTS: [&str; 4] = ["--gone", "--from-backup", "--lose-writes", "--lose-entries"];
+const CONSENTS: [&str; 5] = [
+    "--token-out",
+    "--gone",
+    "--from-backup",
+    "--lose-writes",
+    "--lose-entries",
+];
 
 /// The operator's command.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -92,6 +98,19 @@ impl RemoteCaller {
             // The machine has a copy of the operator's file.
             ("restore", "restore") if start.len() > 1 && self.typed.len() > 1 => {
                 start[1].clone_from(&self.typed[1]);
+                // It takes the other machines for gone, because it cannot stop them itself.
+                if let Some(at) = flags
+                    .iter()
+                    .position(|it| it[0] == "--gone" && self.machines.len() > 1)
+                {
+                    flags.remove(at);
+                    start.extend(
+                        self.typed
+                            .iter()
+                            .filter(|it| name_flag(it) == "--gone")
+                            .cloned(),
+                    );
+                }
             }
             ("join", "migrate-raft") => {
                 start.clone_from(&self.typed);
@@ -107,7 +126,9 @@ impl RemoteCaller {
                 flags.retain(|it| is_shared(it) || CONSENTS.contains(&&*it[0]));
             }
             // Other machines may have no run to resume yet.
-            ("resume", "upgrade" | "migrate-seal" | "repair") if flags.iter().all(is_shared) => {
+            ("resume", "upgrade" | "migrate-seal" | "repair" | "backup")
+                if flags.iter().all(is_shared) =>
+            {
                 start.clone_from(&self.typed);
             }
             // Each machine has ids of its own.

@@ -195,6 +195,10 @@ impl Machine for HostPlatform {
 
 #[async_trait]
 impl Platform for HostPlatform {
+    fn scheduler(&self) -> Option<&dyn crate::platform::Scheduler> {
+        Some(self)
+    }
+
     fn repairs(&self) -> Option<&dyn crate::platform::Repairs> {
         Some(self)
     }

@@ -5,6 +5,9 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use async_trait::async_trait;
+use itertools::Itertools;
+use jiff::{SignedDuration, Timestamp};
+use secrecy::SecretString;
 use serde_json::json;
 
 use super::program::{run, run_async};
@@ -15,10 +18,14 @@ use crate::journal::Armed;
 use crate::model::{CheckStatus, Finding, quote};
 use crate::platform::kubernetes::{matching_name, sample_names};
 use crate::platform::local::Machine;
-use crate::platform::schedule::{LOGIN, SCRIPT, Schedule, Scheduler, judge_age};
+use crate::platform::schedule::{
+    LOGIN, LoginWriter, SCRIPT, Schedule, ScheduledJob, Scheduler, judge_job,
+};
 use crate::platform::{Result, ensure, refused};
 
 const UNVERIFIED: &str = "BAO_SKIP_VERIFY";
+/// The file that marks a timer which is off only while the server is not on Raft.
+const PAUSED: &str = "paused";
 
 /// Returns the name of a server's timer and service, and of their directory in `/var/lib`.
 fn name_unit(server: &str) -> String {
@@ -28,6 +35,27 @@ fn name_unit(server: &str) -> String {
 /// Returns the file that exists if the last job has left the snapshot to the leader's machine.
 fn path_of_mark(server: &str) -> PathBuf {
     format!("/var/lib/{}/left-to-leader", name_unit(server)).into()
+}
+
+/// Returns the timer or the service of a schedule.
+fn path_of_unit(unit: &str, kind: &str) -> PathBuf {
+    format!("/etc/systemd/system/{unit}.{kind}").into()
+}
+
+/// Returns the first time after this one at which the timer elapses.
+fn find_next_elapse(unit: &str, after: Timestamp) -> Option<Timestamp> {
+    let timer = fs::read_to_string(path_of_unit(unit, "timer")).ok()?;
+    let when = timer
+        .lines()
+        .find_map(|it| it.strip_prefix("OnCalendar="))?;
+    let base = format!("--base-time=@{}", after.as_second());
+    let answer = run("systemd-analyze", &["calendar", &base, "--", when]).ok()?;
+    let line = answer
+        .lines()
+        .rev()
+        .find_map(|it| it.strip_suffix(" UTC"))?;
+    let (clock, day) = line.rsplit(' ').next_tuple()?;
+    format!("{day}T{clock}Z").parse().ok()
 }
 
 /// Checks that the timer runs, and its last success. `schedule` is the command that sets it up.
@@ -42,12 +70,15 @@ pub(crate) fn check_timer(server: &str, schedule: &str) -> (Finding, Option<Path
         return (Finding::warn("raft-backup", why, hint), None);
     }
     let time = fs::metadata(format!("/var/lib/{unit}/succeeded")).and_then(|it| it.modified());
-    let age = time.ok().map(|it| it.elapsed().unwrap_or_default());
-    let mut finding = judge_age(&timer, age, format!("`journalctl -u {unit}`"));
+    let time = time.ok().and_then(|it| Timestamp::try_from(it).ok());
+    // Before version 244, systemd does not say.
+    let due =
+        time.map(|it| find_next_elapse(&unit, it).unwrap_or(it + SignedDuration::from_hours(24)));
+    let mut finding = judge_job(&timer, time, due, format!("`journalctl -u {unit}`"));
     if path_of_mark(server).exists() {
         finding.message += ", and left the snapshot to the timer on the leader's machine";
     } else if finding.status == CheckStatus::Pass {
-        finding.hint = format!("save a new one: `systemctl start {unit}`");
+        finding.hint = format!("save a new one: `systemctl restart {unit}`");
         let newest = find_newest_snapshot(server);
         if newest.is_none() {
             let why = finding.message + ", but its directory has no snapshot now";
@@ -59,20 +90,71 @@ pub(crate) fn check_timer(server: &str, schedule: &str) -> (Finding, Option<Path
     (finding, None)
 }
 
+/// Returns a variable of the timer's script.
+fn read_variable(server: &str, name: &str) -> Option<String> {
+    let script = fs::read_to_string(format!("/var/lib/{}/save.sh", name_unit(server))).ok()?;
+    let line = script
+        .lines()
+        .find_map(|it| it.strip_prefix(&format!("export {name}=")));
+    shlex::split(line?)?.pop()
+}
+
 /// Returns the newest snapshot in the directory that the timer's script names.
 pub(super) fn find_newest_snapshot(server: &str) -> Option<PathBuf> {
-    let script = fs::read_to_string(format!("/var/lib/{}/save.sh", name_unit(server))).ok()?;
-    let read = |name: &str| {
-        let line = script
-            .lines()
-            .find_map(|it| it.strip_prefix(&format!("export {name}=")));
-        shlex::split(line?)?.pop()
-    };
+    let read = |name: &str| read_variable(server, name);
     let all = files::list_snapshots(read("DIRECTORY")?.as_ref(), &read("PREFIX")?);
     all.ok()?.into_iter().next()
 }
 
+/// Returns the file of the authority by which the members trust each other.
+fn find_issuer(config: &str) -> Option<&str> {
+    let pattern =
+        regex::Regex::new(r#"(?m)^[^#/]*leader_ca_cert_file"?\s*[=:]\s*"([^"]+)""#).ok()?;
+    Some(pattern.captures(config)?.get(1)?.as_str())
+}
+
+/// True if systemd repeats a service of the type `oneshot`. An older one would refuse the unit.
+fn can_repeat() -> Result<bool> {
+    let text = systemctl(&["--version"])?;
+    Ok(text
+        .split_whitespace()
+        .find_map(|it| it.parse::<u32>().ok())
+        >= Some(244))
+}
+
 impl HostPlatform {
+    fn backup_unit(&self) -> String {
+        name_unit(&self.installation.name)
+    }
+
+    /// Returns the directory with the script, its login and its marks.
+    fn timer_directory(&self) -> PathBuf {
+        Path::new("/var/lib").join(self.backup_unit())
+    }
+
+    /// Returns the program for the script. That of a container is copied out of it.
+    fn provide_program(&self) -> Result<PathBuf> {
+        let Runner::Container(container) = &self.installation.runner else {
+            return Ok(self.program());
+        };
+        let [part, program] = ["bao.part", "bao"].map(|it| self.timer_directory().join(it));
+        container.copy_program(&part)?;
+        files::rename(&part, &program)?;
+        Ok(program)
+    }
+
+    /// Stops the timer, and a job that waits for its next try.
+    fn stop_timer(&self) -> Result<()> {
+        let unit = self.backup_unit();
+        systemctl(&["disable", "--now", &format!("{unit}.timer")])?;
+        systemctl(&["stop", &format!("{unit}.service")]).map(drop)
+    }
+
+    fn start_timer(&self) -> Result<()> {
+        systemctl(&["enable", "--now", &format!("{}.timer", self.backup_unit())])?;
+        Ok(files::remove_file(&self.timer_directory().join(PAUSED))?)
+    }
+
     fn backup_directory(&self, schedule: &Schedule) -> PathBuf {
         let default = Path::new("/var/backups").join(&self.installation.name);
         schedule.directory.clone().unwrap_or(default)
@@ -84,14 +166,21 @@ impl HostPlatform {
         let mut all = vec![
             ("DIRECTORY", directory.display().to_string()),
             ("PREFIX", schedule.prefix.clone()),
-            ("LEFT", path_of_mark(&schedule.member).display().to_string()),
+            (
+                "LEFT",
+                path_of_mark(&self.installation.name).display().to_string(),
+            ),
             ("KEEP", schedule.keep.to_string()),
-            ("ADDRESSES", self.address_of(&schedule.member)?),
+            ("ADDRESSES", self.address_of(&self.installation.name)?),
         ];
         let pem = config.read_certificate(&self.installation)?;
         if let Some((pem, file)) = pem.zip(config.parsed.certificate) {
             let file = self.installation.locate(file.as_ref())?;
             let names = [sample_names(&pem), vec![config.parsed.host]].concat();
+            let configured =
+                find_issuer(&config.text).and_then(|it| self.installation.locate(it.as_ref()).ok());
+            let issuer = configured.unwrap_or_else(|| file.with_file_name("ca.crt"));
+            all.push(("ISSUER", issuer.display().to_string()));
             all.push(("BAO_CACERT", file.display().to_string()));
             all.push(match matching_name(&pem, &names) {
                 Some(name) => ("BAO_TLS_SERVER_NAME", name.to_owned()),
@@ -100,27 +189,6 @@ impl HostPlatform {
             });
         }
         Ok(all)
-    }
-
-    /// Writes the login, and a secret id without an end to `file`, unless that has a valid one.
-    async fn write_approle(&self, schedule: &Schedule, file: &Path, armed: &Armed) -> Result<()> {
-        let (node, token) = (self.connect(&schedule.member)?, &schedule.token);
-        // The role id is no secret, so wrong logins must not lock the role.
-        let tune = json!({"user_lockout_config": {"lockout_disable": true}});
-        let tune = (format!("sys/auth/{LOGIN}/tune"), tune);
-        let role = json!({"role_id": LOGIN, "secret_id_ttl": 0, "secret_id_num_uses": 0});
-        let login = schedule.write_login(&node, "approle", tune, role, armed);
-        login.await?;
-        let path = format!("auth/{LOGIN}/role/{LOGIN}/secret-id");
-        if let Ok(old) = files::read_text(file) {
-            let (lookup, old) = (format!("{path}/lookup"), json!({"secret_id": old}));
-            if let Ok(Some(_)) = node.write(token, &lookup, &old, armed).await {
-                return Ok(());
-            }
-        }
-        let new = schedule.write(&node, &path, &json!({}), armed).await?;
-        let id = new.as_ref().and_then(|it| it["data"]["secret_id"].as_str());
-        Ok(write_private(file, id.unwrap_or_default().as_bytes())?)
     }
 }
 
@@ -134,7 +202,7 @@ impl Scheduler for HostPlatform {
             "the calendar has no `{}` in the future, so that timer would never run",
             schedule.when
         );
-        let (unit, to) = (name_unit(&schedule.member), self.backup_directory(schedule));
+        let (unit, to) = (self.backup_unit(), self.backup_directory(schedule));
         let mut calls = vec![
             format!("write a script and its login to /var/lib/{unit}"),
             format!("enable {unit}.timer, which saves to {}", to.display()),
@@ -148,40 +216,146 @@ impl Scheduler for HostPlatform {
         Ok(calls)
     }
 
-    async fn start_schedule(&self, schedule: &Schedule, armed: &Armed) -> Result<()> {
-        let (unit, when) = (name_unit(&schedule.member), &schedule.when);
-        let own = Path::new("/var/lib").join(&unit);
-        files::create_private_directory(&self.backup_directory(schedule))?;
-        files::create_private_directory(&own)?;
-        self.write_approle(schedule, &own.join("secret-id"), armed)
-            .await?;
-        let mut program = self.program();
-        if let Runner::Container(container) = &self.installation.runner {
-            program = own.join("bao");
-            container.copy_program(&own.join("bao.part"))?;
-            files::rename(&own.join("bao.part"), &program)?;
+    async fn list_scheduled_jobs(&self) -> Result<Vec<ScheduledJob>> {
+        let unit = self.backup_unit();
+        if !path_of_unit(&unit, "timer").exists() {
+            return Ok(Vec::new());
         }
+        let (name, is_paused) = (
+            format!("{unit}.timer"),
+            self.timer_directory().join(PAUSED).exists(),
+        );
+        Ok(vec![ScheduledJob {
+            is_suspended: !is_paused && systemctl(&["is-enabled", &name]).is_err(),
+            prefix: read_variable(&self.installation.name, "PREFIX"),
+            is_from_git: false,
+            name,
+        }])
+    }
+
+    /// Also writes a secret id without an end to its file, unless that has a valid one.
+    async fn write_login(&self, member: &str, token: &SecretString, armed: &Armed) -> Result<()> {
+        let (node, file) = (
+            &self.connect(member)?,
+            self.timer_directory().join("secret-id"),
+        );
+        let writer = LoginWriter { node, token, armed };
+        // The role id is no secret, so wrong logins must not lock the role.
+        let tune = json!({"user_lockout_config": {"lockout_disable": true}});
+        let tune = (format!("sys/auth/{LOGIN}/tune"), tune);
+        let role = json!({"role_id": LOGIN, "secret_id_ttl": 0, "secret_id_num_uses": 0});
+        writer.write_all("approle", tune, role).await?;
+        let path = format!("auth/{LOGIN}/role/{LOGIN}/secret-id");
+        if let Ok(old) = files::read_text(&file) {
+            let (lookup, old) = (format!("{path}/lookup"), json!({"secret_id": old}));
+            if let Ok(Some(_)) = node.write(token, &lookup, &old, armed).await {
+                return Ok(());
+            }
+        }
+        files::create_private_directory(&self.timer_directory())?;
+        let new = writer.write(&path, &json!({})).await?;
+        let id = new.as_ref().and_then(|it| it["data"]["secret_id"].as_str());
+        Ok(write_private(&file, id.unwrap_or_default().as_bytes())?)
+    }
+
+    async fn remove_login(&self, member: &str, token: &SecretString, armed: &Armed) -> Result<()> {
+        let node = &self.connect(member)?;
+        LoginWriter { node, token, armed }.remove_all().await
+    }
+
+    async fn write_schedule(&self, schedule: &Schedule, _: &Armed) -> Result<()> {
+        let (unit, when) = (self.backup_unit(), &schedule.when);
+        files::create_private_directory(&self.backup_directory(schedule))?;
         let mut variables = self.list_variables(schedule)?;
-        variables.push(("BAO", program.display().to_string()));
+        variables.push(("BAO", self.provide_program()?.display().to_string()));
         let export = |(name, value): &(_, String)| format!("export {name}={}\n", quote(value));
         let script = variables.iter().map(export).collect::<String>() + SCRIPT;
-        write_private(&own.join("save.sh"), script.as_bytes())?;
-        let service = format!(include_str!("backup.service"), unit = unit, role = LOGIN);
+        write_private(&self.timer_directory().join("save.sh"), script.as_bytes())?;
+        let server = match &self.installation.runner {
+            Runner::Unit(it) => &it.id,
+            Runner::Container(_) => "docker.service podman-restart.service",
+        };
+        let restart = if can_repeat()? { "on-failure" } else { "no" };
+        let service = format!(
+            include_str!("backup.service"),
+            unit = unit,
+            role = LOGIN,
+            server = server,
+            restart = restart
+        );
         let timer = format!(include_str!("backup.timer"), when = when);
         for (kind, text) in [("service", service), ("timer", timer)] {
-            let file = PathBuf::from(format!("/etc/systemd/system/{unit}.{kind}"));
+            let file = path_of_unit(&unit, kind);
             write_private(&file, text.as_bytes())?;
             let public = fs::Permissions::from_mode(0o644);
             fs::set_permissions(&file, public).map_err(file_error("write", &file))?;
         }
         systemctl(&["daemon-reload"])?;
-        systemctl(&["enable", "--now", &format!("{unit}.timer")])?;
-        let first = run_async(SYSTEMCTL, &["start", &format!("{unit}.service")]).await;
-        first.map(drop)
+        self.start_timer()
     }
 
-    fn has_left_to_leader(&self, schedule: &Schedule) -> bool {
-        path_of_mark(&schedule.member).exists()
+    async fn remove_schedule(&self, _: &Armed) -> Result<()> {
+        let [timer, service] = ["timer", "service"].map(|it| path_of_unit(&self.backup_unit(), it));
+        if timer.exists() {
+            self.stop_timer()?;
+        }
+        // By name, since the operator may have put the snapshots there.
+        let own = [
+            "secret-id",
+            "save.sh",
+            "bao",
+            "bao.part",
+            "succeeded",
+            "left-to-leader",
+            PAUSED,
+        ];
+        for file in itertools::chain(
+            [timer, service],
+            own.map(|it| self.timer_directory().join(it)),
+        ) {
+            files::remove_file(&file)?;
+        }
+        let _ = fs::remove_dir(self.timer_directory());
+        systemctl(&["daemon-reload"]).map(drop)
+    }
+
+    async fn pause_job(&self, _: &ScheduledJob, _: &Armed) -> Result<()> {
+        write_private(&self.timer_directory().join(PAUSED), b"")?;
+        self.stop_timer()
+    }
+
+    async fn update_job(&self, _: &ScheduledJob, _: &Armed) -> Result<bool> {
+        self.provide_program()?;
+        self.start_timer().map(|()| false)
+    }
+
+    async fn run_job_once(&self, _: &ScheduledJob, _: &Armed) -> Result<bool> {
+        // A start would wait for the next try of a job that has failed.
+        run_async(
+            SYSTEMCTL,
+            &["restart", &format!("{}.service", self.backup_unit())],
+        )
+        .await?;
+        Ok(!path_of_mark(&self.installation.name).exists())
+    }
+
+    async fn measure_room(&self, of: &Schedule) -> Option<u64> {
+        let directory = self.backup_directory(of);
+        let (volume, own) = (
+            rustix::fs::statvfs(&directory).ok()?,
+            files::list_snapshots(&directory, &of.prefix).ok()?,
+        );
+        let used: u64 = own
+            .iter()
+            .flat_map(|it| it.metadata())
+            .map(|it| it.len())
+            .sum();
+        Some(
+            volume
+                .f_bavail
+                .saturating_mul(volume.f_frsize)
+                .saturating_add(used),
+        )
     }
 
     async fn find_newest(&self, of: &Schedule, _: &Path, _: &Armed) -> Result<PathBuf> {

@@ -27,7 +27,7 @@ pub use lock::holder::Holder;
 pub use lock::journal_copy::{ClusterJournalCopy, Copied, Earlier, read_copy};
 pub use lock::lease::{ReleaseLock, ReleaseLockError, holder, lease_name};
 pub use lock::owner::LockOwner;
-pub(crate) use network::policy;
+pub(crate) use network::{job_policy, policy};
 pub use platform::{KubernetesPlatform, Options};
 pub(crate) use release::change;
 pub use release::driver::DriverKind;

@@ -390,6 +390,10 @@ impl KubernetesPlatform {
 
 #[async_trait]
 impl Platform for KubernetesPlatform {
+    fn scheduler(&self) -> Option<&dyn crate::platform::Scheduler> {
+        Some(self)
+    }
+
     fn repairs(&self) -> Option<&dyn crate::platform::Repairs> {
         Some(self)
     }

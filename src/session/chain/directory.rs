@@ -49,6 +49,31 @@ impl Chain {
         chain
     }
 
+    /// Returns the journal of the last `backup --schedule` in a run directory.
+    pub(in crate::session) fn locate_schedule(directory: &Path) -> PathBuf {
+        directory.join("schedule").join(JOURNAL)
+    }
+
+    /// Returns that run. It is no part of the chain.
+    pub(crate) fn find_schedule(&self) -> Option<ChainRun> {
+        let path = Self::locate_schedule(&self.directory);
+        let state = journal::read(&path).ok()?;
+        let run = ChainRun::new(state.header()?.run, state, path);
+        Some(ChainRun {
+            is_newest: true,
+            ..run
+        })
+    }
+
+    /// True if `resume` means that run: it is unfinished, and no other is or has started since.
+    pub(crate) fn has_open_schedule(&self) -> bool {
+        let is_last = |it: &ChainRun| self.runs.iter().all(|run| run.id < it.id);
+        self.find_unfinished().is_none()
+            && self
+                .find_schedule()
+                .is_some_and(|it| !it.has_ended() && is_last(&it))
+    }
+
     fn reload(&mut self) {
         self.runs.clear();
         self.runs.extend(self.read_top().unwrap_or_default());

@@ -37,7 +37,7 @@ impl ChainRun {
     /// True if a cluster on Raft has today's data, and stays whatever ends this run.
     pub(crate) fn can_wait(&self) -> bool {
         let is_on_raft = !self.profile.replaces_data() || self.state.phase() == Phase::Serving;
-        is_on_raft && self.profile.marker.is_some() && !self.is_repair()
+        is_on_raft && self.profile.marker.is_some() && !self.profile.keeps_release()
     }
 
     pub(crate) fn is_repair(&self) -> bool {

@@ -22,6 +22,8 @@ pub(crate) struct PluginUse {
     /// The path of its namespace; empty for the root.
     pub namespace: String,
     pub path: String,
+    /// The start of the keys of its entries.
+    pub prefix: String,
     pub is_auth: bool,
     pub kind: String,
     /// True if the catalog has a plugin of its type, name and version.
@@ -126,7 +128,11 @@ impl CoreTables {
         for (key, table) in &self.mounts {
             let namespace = self.paths.get(split_namespace(key).0);
             let is_auth = table_name(key) == "auth";
-            let class = if is_auth { "auth" } else { "secret" };
+            let (class, area) = if is_auth {
+                ("auth", "auth")
+            } else {
+                ("secret", "logical")
+            };
             for row in list_rows(table) {
                 let [path, kind, version] =
                     ["path", "type", "plugin_version"].map(|it| text(row, it));
@@ -134,6 +140,7 @@ impl CoreTables {
                 mounts.push(PluginUse {
                     namespace: namespace.cloned().unwrap_or_default(),
                     path: path.to_owned(),
+                    prefix: format!("{}{area}/{}/", split_namespace(key).0, text(row, "uuid")),
                     is_auth,
                     kind: kind.to_owned(),
                     is_registered: self.plugins.contains(plugin.trim_end_matches('/')),

@@ -89,6 +89,8 @@ pub struct Lab {
     pub snapshot: Option<SnapshotSource>,
     /// The change of a cluster on Raft.
     pub request: Option<Request>,
+    /// The arguments that only one command has.
+    pub inputs: baoctl::session::Inputs,
     /// Every question of every process.
     pub questions: Arc<Mutex<Vec<Question>>>,
     /// Every event of every process, as kind and action.
@@ -118,6 +120,7 @@ impl Lab {
             keys_file: None,
             snapshot: None,
             request: None,
+            inputs: [].into(),
             questions: Arc::default(),
             events: Arc::default(),
         }
@@ -354,6 +357,7 @@ impl Lab {
 
     fn target(&self, faults: &Arc<Faults>) -> OpenTarget {
         let mut target = OpenTarget::new(self.platform(faults), TargetFlags::default());
+        target.inputs.clone_from(&self.inputs);
         target.source = self.source.as_ref().map(|world| {
             Arc::new(ScriptedPlatform {
                 run_dir: self.path("run"),

@@ -139,6 +139,11 @@ impl World {
 
 #[async_trait]
 impl Platform for ScriptedPlatform {
+    fn scheduler(&self) -> Option<&dyn baoctl::platform::Scheduler> {
+        self.handle.now(|world| world.schedule)?;
+        Some(self)
+    }
+
     fn target(&self) -> Target {
         Target {
             platform: "scripted".to_owned(),

@@ -134,6 +134,8 @@ pub struct World {
     pub has_refused_tokens: bool,
     /// The run whose policy lets the members reach each other.
     pub ports_opened_by: Option<Uuid>,
+    /// `None` on a platform without schedules.
+    pub schedule: Option<super::ScheduleState>,
     /// The pods of a network test run.
     pub tests_network: bool,
     /// A job of the release, until it is suspended.
@@ -219,6 +221,7 @@ impl World {
             is_closed: false,
             has_refused_tokens: false,
             ports_opened_by: None,
+            schedule: None,
             tests_network: false,
             job: Automation {
                 kind: "CronJob".to_owned(),

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use super::accidents::{assert_verdict, put, type_printed};
+use super::accidents::{assert_verdict, has, put, type_printed};
 use super::repair::{damage, data};
 use super::*;
 use crate::target::soon;
@@ -99,6 +99,7 @@ fn full_store_that_breaks_while_the_former_leader_has_the_old_seal_is_repaired()
     let (target, seal) = (cluster("3"), crate::seals::Seal::transit());
     let flag = super::seal::transit_flag(&seal.server, &json!({"ttl": "24h"}));
     let keys = format!("--keys-file={}", target.keys_file(&target.token()));
+    put(&target, "first");
     for (flag, kind) in [(&*flag, "transit"), ("--seal=shamir", "shamir")] {
         let former = target.leader();
         run(&target, &["migrate-seal", flag, &keys, "--until=migrate"]).expect_code(0);
@@ -112,6 +113,6 @@ fn full_store_that_breaks_while_the_former_leader_has_the_old_seal_is_repaired()
             .expect_code(0)
             .expect_words(&["1 joined again", "their seals may differ"]);
         run(&target, &["resume"]).expect_code(0);
-        assert_each(&target, |it| it.kind == kind);
+        assert!(members(&target).iter().all(|it| status(&target, it).kind == kind) && has(&target, "first"));
     }
 }

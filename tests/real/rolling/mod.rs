@@ -7,11 +7,13 @@ mod keep_writes;
 mod keys;
 mod mounts;
 mod newer_backups;
+mod overwrite;
 mod reads;
 mod repair;
 mod seal;
 mod sequences;
 mod upgrade;
+mod without_token;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;

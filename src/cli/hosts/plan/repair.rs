@@ -6,7 +6,7 @@ use super::{Flow, Next, Planner, Status};
 use crate::context::internal::Error;
 use crate::context::{
     Diagnosis, EXAMINE_MEMBERS, FROM_BACKUP, GONE, LOSE_ENTRIES, LOSE_WRITES, Problem, Remedy,
-    RunArguments, Situation, Survey, diagnose,
+    RunArguments, Situation, Survey, TOKEN_OUT, diagnose,
 };
 use crate::model::UNTIL_ACTION;
 use crate::operation::RunKind;
@@ -56,15 +56,22 @@ impl Planner<'_> {
             }
             self.await_run(at, &[])?;
         }
-        if self.unseal_all(&gone)? {
+        if self.finish_with_token(&gone)?
+            || !self.request.flags.has(&[TOKEN_OUT]) && self.unseal_all(&gone)?
+        {
             return Ok(());
         }
         self.check_situation(&gone)?;
-        self.diagnose(&gone)?;
+        let rewritten = self.find_leader_to_rewrite()?;
+        if rewritten.is_none() {
+            self.diagnose(&gone)?;
+        }
         if self.request.is_dry_run() {
             return Ok(());
         }
-        let (source, found) = self.find_source(&gone)?;
+        let (source, found) = rewritten
+            .clone()
+            .map_or_else(|| self.find_source(&gone), Ok)?;
         let has_started = is_under_way(&self.status(source)?);
         if has_started {
             self.check_run_takes_flags(source, "resume", &[])?;
@@ -81,13 +88,14 @@ impl Planner<'_> {
             for &at in &others {
                 self.repair_one(at, &address, &gone, Some("save-stores"))?;
             }
-            if self.find_source(&gone)?.0 != source {
+            if rewritten.is_none() && self.find_source(&gone)?.0 != source {
                 let why = Remedy::RepairAgain.add_hint("another store has got ahead".to_owned());
                 return self.refuse(&why, "rollback");
             }
         }
         if is_first {
             self.repair_one(source, &[], &[gone.clone(), found.members].concat(), None)?;
+            self.use_token_of(source)?;
         }
         for &at in &others {
             self.repair_one(at, &address, &gone, None)?;
@@ -104,6 +112,50 @@ impl Planner<'_> {
             self.format("check")
         ));
         Ok(())
+    }
+
+    /// Returns the leader of a cluster that stops for a new token. `members` are the others.
+    fn find_leader_to_rewrite(&self) -> Flow<Option<(usize, Diagnosis)>> {
+        let (all, is_live) = (self.list_all()?, !self.request.is_dry_run());
+        let leader = all
+            .iter()
+            .find(|it| it.1.leads() && is_live && self.request.flags.has(&[TOKEN_OUT]));
+        Ok(leader.map(|(at, _)| {
+            let others = all.iter().filter(|it| it.0 != *at);
+            let members = others.filter_map(|it| it.1.find_name()).collect();
+            (
+                *at,
+                Diagnosis {
+                    members,
+                    ..Diagnosis::default()
+                },
+            )
+        }))
+    }
+
+    /// Lets the machines join that wait for a leader with a new token. False if there are none.
+    fn finish_with_token(&mut self, gone: &[String]) -> Flow<bool> {
+        let all = self.list_all()?;
+        let has_flag = |it: &Status| {
+            it.run_in_force()
+                .is_some_and(|it| it.command == REPAIR && it.arguments.contains_key(TOKEN_OUT))
+        };
+        let waiting: Vec<usize> = all
+            .iter()
+            .filter(|it| has_flag(&it.1) && is_under_way(&it.1))
+            .map(|it| it.0)
+            .collect();
+        let source = all
+            .iter()
+            .find(|it| it.1.leads() && has_flag(&it.1) && it.1.next() == Next::Nothing);
+        let Some((source, _)) = source.filter(|_| !waiting.is_empty()) else {
+            return Ok(false);
+        };
+        self.use_token_of(*source)?;
+        waiting
+            .into_iter()
+            .try_for_each(|at| self.repair_one(at, &[], gone, None))?;
+        Ok(true)
     }
 
     /// Judges the machines together: only that shows a port that is closed in one direction.

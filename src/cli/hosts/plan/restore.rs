@@ -6,12 +6,14 @@ use crate::cli::hosts::flags::OF_FIRST;
 use crate::cli::hosts::ssh::SENT_SNAPSHOT;
 use crate::operation::RunKind;
 
-const RESTORE: &str = RunKind::Restore.command();
+pub(super) const RESTORE: &str = RunKind::Restore.command();
 
 impl Planner<'_> {
     /// Starts a restore, or does what is missing of it.
     pub(super) fn restore(&mut self) -> Flow {
-        if self.request.verb == Verb::Restore {
+        if self.is_overwrite()? {
+            return self.overwrite();
+        } else if self.request.verb == Verb::Restore {
             self.start_restore()?;
         } else {
             self.check_has_restore()?;
@@ -30,6 +32,7 @@ impl Planner<'_> {
         if self.request.is_dry_run() || self.status(FIRST)?.next() != Next::Nothing {
             return Ok(());
         }
+        self.use_token_of(FIRST)?;
         self.list_others().try_for_each(|at| self.add_member(at))?;
         let check = self.format("check");
         self.notes.push(format!(
@@ -40,14 +43,21 @@ impl Planner<'_> {
 
     /// Refuses machines that could not join, and restores the first one.
     fn start_restore(&mut self) -> Flow {
+        let start = self.plan_start(false)?;
+        self.run(FIRST, &start, &[])
+    }
+
+    /// Returns the command of the first machine, unless a machine is in the way.
+    pub(super) fn plan_start(&self, overwrites: bool) -> Flow<Vec<String>> {
         for (at, status) in self.list_all()? {
             let name = self.name(at);
             if status.run_with_changes().is_some() || status.next() == Next::Attach {
                 self.check_is_free(at, RESTORE)?;
                 return self.refuse(&format!("{name} has an unfinished run"), "resume");
-            } else if at != FIRST && status.has_data() {
+            } else if at != FIRST && status.has_data() && !overwrites {
                 let why = format!(
-                    "the server of {name} has data, which may be newer than the snapshot; nothing was changed"
+                    "the server of {name} has data, which may be newer than the snapshot; nothing was changed. --overwrite replaces the data of a cluster, \
+                     and `snapshot get` reads single secrets from the file"
                 );
                 return self.refuse(&why, "check");
             } else if !self.list_others().is_empty() {
@@ -60,10 +70,10 @@ impl Planner<'_> {
             .then(|| SENT_SNAPSHOT.to_owned());
         let mut start = vec![RESTORE.to_owned()];
         start.extend(sent.or(self.request.snapshot.clone()));
-        self.run(FIRST, &start, &[])
+        Ok(start)
     }
 
-    fn check_has_restore(&self) -> Flow {
+    pub(super) fn check_has_restore(&self) -> Flow {
         let status = self.status(FIRST)?;
         if status
             .run_in_force()
@@ -98,6 +108,9 @@ impl Planner<'_> {
 
     /// Rolls the first machine back. It refuses once it has served, and no other has joined before.
     pub(super) fn roll_back_restore(&mut self) -> Flow {
+        if self.is_overwrite()? {
+            return self.roll_back_overwrite();
+        }
         self.check_has_restore()?;
         self.run(FIRST, &["rollback".to_owned()], &[])
     }

@@ -163,6 +163,7 @@ fn give(name: &str, arg: &Arg) -> Option<(String, ArgMatches)> {
         "--repo=r",
         "--from-snapshot=f",
         "--keep-writes",
+        "--overwrite",
         "--out=o",
         "--schedule=daily --repo=r",
         s3,

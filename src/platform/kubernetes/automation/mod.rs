@@ -6,6 +6,7 @@ mod jobs;
 mod marks;
 pub(super) mod owners;
 mod schedule;
+mod schedule_objects;
 mod source;
 mod suspend;
 

@@ -7,178 +7,67 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use itertools::Itertools;
 use k8s_openapi::api::batch::v1::{CronJob, Job};
-use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod, PodSpec, ServiceAccount};
+use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod, ServiceAccount};
+use k8s_openapi::api::networking::v1::NetworkPolicy;
+use kube::api::DeleteParams;
 use kube::{Resource, ResourceExt};
+use secrecy::SecretString;
 use serde_json::{Value, json};
 use uuid::Uuid;
 
 use super::jobs::copy_name;
+use super::schedule_objects::{PVC, VOLUME};
 use crate::journal::Armed;
 use crate::model::SilentMeter;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::apply::{ApplyMode, apply, merge_patch};
+use crate::platform::kubernetes::api::fields::{list, text};
+use crate::platform::kubernetes::api::labels::OURS;
 use crate::platform::kubernetes::api::objects::{Object, from_json};
 use crate::platform::kubernetes::api::wait::{tolerate_transient, wait_for};
+use crate::platform::kubernetes::inspect::template::bytes;
+use crate::platform::kubernetes::network::job_policy::BACKUP_LABEL as LABEL;
 use crate::platform::kubernetes::pods::status::check_start;
-use crate::platform::kubernetes::release::{helm::Values, layout::source_of};
-use crate::platform::kubernetes::volume::{helper_pod, job_files::JobFile};
-use crate::platform::schedule::{LOGIN, SCRIPT, Schedule, Scheduler};
-use crate::platform::{JobState, Jobs, Result, bail, ensure, refused};
+use crate::platform::kubernetes::volume::job_files::JobFile;
+use crate::platform::schedule::{LOGIN, LoginWriter, Schedule, ScheduledJob, Scheduler};
+use crate::platform::{JobState, Jobs, Result, ensure, refused};
 
-/// The label of a schedule's objects and pods; its value is the release.
-const LABEL: &str = "baoctl/backup";
-const PVC: &str = "PersistentVolumeClaim";
-const VOLUME: &str = "snapshots";
-const JWT: &str = "jwt=@/var/run/secrets/kubernetes.io/serviceaccount/token";
+/// The annotation of a CronJob that is suspended only while the server is not on Raft.
+const PAUSED: &str = "baoctl/paused";
+
+fn list_containers(job: &CronJob) -> Value {
+    json!(job.spec)["jobTemplate"]["spec"]["template"]["spec"]["containers"].take()
+}
+
+/// Returns an image without its tag and digest.
+fn name_repository(image: &str) -> &str {
+    let name = image.split('@').next().unwrap_or_default();
+    name.rsplit_once(':')
+        .filter(|it| !it.1.contains('/'))
+        .map_or(name, |it| it.0)
+}
+
+fn describe_job(job: &CronJob) -> ScheduledJob {
+    let (containers, marks) = (list_containers(job), job.annotations());
+    let prefix = list(&containers[0]["env"]).find(|it| it["name"] == "PREFIX");
+    let is_of_git = |it: &str| it.starts_with("kustomize-controller") || it.starts_with("argocd");
+    let mut managers = job
+        .managed_fields()
+        .iter()
+        .filter_map(|it| it.manager.as_deref());
+    ScheduledJob {
+        name: job.name_any(),
+        prefix: prefix.map(|it| text(&it["value"]).to_owned()),
+        is_suspended: json!(job.spec)["suspend"] == true && !marks.contains_key(PAUSED),
+        is_from_git: managers.any(is_of_git),
+    }
+}
 
 impl KubernetesPlatform {
     /// Returns the name of the CronJob, its account and its PVC.
-    fn backup_name(&self) -> String {
+    pub(super) fn backup_name(&self) -> String {
         format!("{}-raft-backup", self.layout.set)
-    }
-
-    /// Builds a pod with the server's image and user that mounts the snapshots.
-    async fn build_backup_pod(&self) -> Result<PodSpec> {
-        let real = self.stateful_set().await?.spec.unwrap_or_default().template;
-        let (path, name) = (self.server_config().await?.path, self.backup_name());
-        let (data, _) = self.layout.pvc_template_of(&path)?;
-        let image = self.options.helper_image.as_deref();
-        let mut pod = json!(helper_pod::build(&real, &name, data, &name, None, image)?.spec);
-        pod["nodeSelector"] = json!(real.spec.and_then(|it| it.node_selector));
-        pod["volumes"] = json!([
-            helper_pod::pvc_volume(VOLUME, &name),
-            {"name": "home", "emptyDir": {"medium": "Memory"}},
-        ]);
-        pod["containers"][0]["volumeMounts"] = json!([
-            {"name": VOLUME, "mountPath": "/snapshots"},
-            {"name": "home", "mountPath": "/home/backup"},
-        ]);
-        from_json(pod)
-    }
-
-    /// Builds the PVC and the CronJob that writes to it.
-    async fn build_own_job(&self, schedule: &Schedule) -> Result<Vec<Value>> {
-        // With the members that `scale` may add.
-        let members = (0..self.options.members.max(5)).rev();
-        let mut addresses = members.map(|it| self.internal_url(&self.layout.member(it)));
-        let (mut pod, name) = (json!(self.build_backup_pod().await?), self.backup_name());
-        let role = format!("role={LOGIN}");
-        pod["containers"][0]["command"] = json!(["sh", "-c", SCRIPT, "sh", role, JWT]);
-        pod["containers"][0]["env"] = json!([
-            {"name": "BAO", "value": "bao"},
-            {"name": "HOME", "value": "/home/backup"},
-            {"name": "DIRECTORY", "value": "/snapshots"},
-            {"name": "PREFIX", "value": schedule.prefix},
-            {"name": "KEEP", "value": schedule.keep.to_string()},
-            {"name": "ADDRESSES", "value": addresses.join(" ")},
-        ]);
-        let of_member = self.volumes.pvc(&schedule.member);
-        let like: PersistentVolumeClaim = match self.cluster.find(&name).await? {
-            Some(existing) => existing,
-            None => self.cluster.get(&of_member).await?,
-        };
-        let like = like.spec.unwrap_or_default();
-        Ok(vec![
-            json!({"apiVersion": "v1", "kind": PVC, "metadata": {"name": name, "annotations": {
-                "kustomize.toolkit.fluxcd.io/prune": "disabled",
-                "argocd.argoproj.io/sync-options": "Prune=false,Delete=false",
-            }}, "spec": {
-                "accessModes": like.access_modes, "resources": like.resources,
-                "storageClassName": like.storage_class_name,
-            }}),
-            json!({"apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": name}, "spec": {
-                "concurrencyPolicy": "Forbid", "jobTemplate": {"spec": {"template": {"spec": pod}}},
-            }}),
-        ])
-    }
-
-    /// Renders the `snapshotAgent` of the installed chart with these values.
-    async fn render_agent(&self, agent: Value) -> Result<Vec<Value>> {
-        let values = Values::Generated(json!({"snapshotAgent": agent}));
-        let mut objects = self.plan_upgrade(values, None).await?.rendered.objects;
-        objects.retain(|it| it["metadata"]["name"] == format!("{}-snapshot", self.layout.set));
-        if objects.is_empty() {
-            bail!("the installed chart has no `snapshotAgent`: upgrade it, or leave out --s3");
-        }
-        for it in &mut objects {
-            // Without these, helm refuses to render objects that exist.
-            let annotations = &mut it["metadata"]["annotations"];
-            annotations["meta.helm.sh/release-name"] = json!(self.options.release);
-            annotations["meta.helm.sh/release-namespace"] = json!(self.options.namespace);
-        }
-        Ok(objects)
-    }
-
-    /// Lets a pod verify the members' certificate. It gets no private key.
-    async fn add_trust(&self, pod: &mut PodSpec) -> Result<()> {
-        let certificate = self.server_config().await?.certificate;
-        let mut file = self.layout.ca_file.clone().or(certificate);
-        let (set, container) = (self.stateful_set().await?, &mut pod.containers[0]);
-        if let Some(source) = file.as_ref().and_then(|it| source_of(&set, it)) {
-            let kind = if source.secret { "secret" } else { "configMap" };
-            let volume = from_json(json!({"name": "baoctl-ca", "projected": {"sources": [
-                {kind: {"name": source.object, "items": [{"key": source.key, "path": "ca.crt"}]}},
-            ]}}))?;
-            let mount = from_json(json!({"name": "baoctl-ca", "mountPath": "/ca"}))?;
-            pod.volumes.get_or_insert_default().push(volume);
-            container.volume_mounts.get_or_insert_default().push(mount);
-            file = Some("/ca/ca.crt".to_owned());
-        }
-        let first = format!("{}.{}", self.layout.member(0), self.layout.service);
-        let host = self.join_server_name().or(Some(first));
-        let variables = container.env.get_or_insert_default();
-        for (name, value) in [("BAO_CACERT", file), ("BAO_TLS_SERVER_NAME", host)] {
-            if variables.iter().all(|it| it.name != name) {
-                variables.push(from_json(json!({"name": name, "value": value}))?);
-            }
-        }
-        Ok(())
-    }
-
-    /// Builds all objects of a schedule. None holds a secret.
-    pub(crate) async fn build_schedule(&self, schedule: &Schedule) -> Result<Vec<Value>> {
-        let (name, when) = (self.backup_name(), &schedule.when);
-        let account =
-            json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": name}});
-        let mut objects = vec![account];
-        objects.extend(if let Some(((uri, host), secret)) = &schedule.s3 {
-            // The agent removes every old file of its directory, so it gets one of its own.
-            let uri = format!("{}/{}/", uri.trim_end_matches('/'), schedule.prefix);
-            let agent = json!({
-                "enabled": true, "restartPolicy": "Never", "s3CredentialsSecret": secret,
-                "serviceAccount": {"create": false, "name": name},
-                "config": {
-                    "s3Host": host, "s3Bucket": uri.split('/').nth(2), "s3Uri": uri,
-                    "s3ExpireDays": schedule.keep.to_string(), "baoAuthPath": LOGIN, "baoRole": LOGIN,
-                },
-            });
-            self.render_agent(agent).await?
-        } else {
-            self.build_own_job(schedule).await?
-        });
-        for object in &mut objects {
-            object["metadata"]["namespace"] = json!(self.options.namespace);
-            object["metadata"]["labels"][LABEL] = json!(self.options.release);
-            let Some(job) = object.pointer_mut("/spec/jobTemplate/spec") else {
-                continue;
-            };
-            let mut pod: PodSpec = from_json(job["template"]["spec"].take())?;
-            pod.service_account_name = Some(name.clone());
-            pod.automount_service_account_token = Some(true);
-            if self.tls {
-                self.add_trust(&mut pod).await?;
-            }
-            job["template"]["spec"] = json!(pod);
-            job["template"]["metadata"]["labels"][LABEL] = json!(self.options.release);
-            // A Job that hangs would keep all later ones from starting.
-            job["activeDeadlineSeconds"] = json!(3600);
-            job["backoffLimit"] = json!(2);
-            let mark = if when.contains([' ', '@']) { "" } else { "@" };
-            object["spec"]["schedule"] = json!(format!("{mark}{when}"));
-        }
-        Ok(objects)
     }
 
     /// Applies an object, and describes that. Of what it has not made, it takes only a PVC.
@@ -190,12 +79,18 @@ impl KubernetesPlatform {
             "{kind} {name} exists and was not created by baoctl: keep using it, or remove it"
         );
         let (_, conflicts) = apply::<K>(&self.cluster, object, mode).await?;
-        Ok(match conflicts.first().map(|it| &it.manager) {
-            Some(other) => format!(
-                "apply {kind} {name} over what {other} has set; if that is from Git, add --repo"
-            ),
-            None => format!("apply {kind} {name}"),
-        })
+        Ok(
+            match conflicts
+                .iter()
+                .map(|it| &it.manager)
+                .find(|it| *it != OURS)
+            {
+                Some(other) => format!(
+                    "apply {kind} {name} over what {other} has set; if that is from Git, add --repo"
+                ),
+                None => format!("apply {kind} {name}"),
+            },
+        )
     }
 
     async fn apply_all(&self, objects: &[Value], mode: ApplyMode<'_>) -> Result<Vec<String>> {
@@ -204,11 +99,53 @@ impl KubernetesPlatform {
             calls.push(match it["kind"].as_str() {
                 Some(PVC) => self.apply_own::<PersistentVolumeClaim>(it, mode).await?,
                 Some("CronJob") => self.apply_own::<CronJob>(it, mode).await?,
+                Some("NetworkPolicy") => self.apply_own::<NetworkPolicy>(it, mode).await?,
                 Some("ConfigMap") => self.apply_own::<ConfigMap>(it, mode).await?,
                 _ => self.apply_own::<ServiceAccount>(it, mode).await?,
             });
         }
         Ok(calls)
+    }
+
+    /// Deletes an object of the schedule, and leaves any other of that name.
+    async fn remove_own<K: Object>(&self, name: &str, armed: &Armed) -> Result<()> {
+        if self
+            .cluster
+            .find::<K>(name)
+            .await?
+            .is_some_and(|it| it.labels().contains_key(LABEL))
+        {
+            self.cluster
+                .delete::<K>(name, &DeleteParams::background(), armed)
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// Deletes the network policies of a CronJob, but for those among these objects.
+    async fn remove_job_policies(&self, job: &str, kept: &[Value], armed: &Armed) -> Result<()> {
+        for name in ["ingress", "egress"].map(|it| format!("{job}-{it}")) {
+            if !kept.iter().any(|it| it["metadata"]["name"] == name) {
+                self.remove_own::<NetworkPolicy>(&name, armed).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn patch_job(&self, name: &str, patch: &Value, armed: &Armed) -> Result<()> {
+        let doing = format!("changing CronJob {name}");
+        merge_patch(&self.cluster.api::<CronJob>(), name, patch, doing, armed).await
+    }
+
+    /// Ends the pause of a CronJob, if it has one. Returns it as it was.
+    async fn end_pause(&self, name: &str, armed: &Armed) -> Result<CronJob> {
+        let job = self.cluster.get::<CronJob>(name).await?;
+        if job.annotations().contains_key(PAUSED) {
+            let patch =
+                json!({"metadata": {"annotations": {PAUSED: null}}, "spec": {"suspend": null}});
+            self.patch_job(name, &patch, armed).await?;
+        }
+        Ok(job)
     }
 
     /// Runs a CronJob once. It owns the Job, so it records its success and removes it in time.
@@ -262,7 +199,19 @@ impl Scheduler for KubernetesPlatform {
         self.apply_all(&objects, ApplyMode::DryRun).await
     }
 
-    async fn start_schedule(&self, schedule: &Schedule, armed: &Armed) -> Result<()> {
+    async fn build_objects(&self, schedule: &Schedule) -> Result<Vec<Value>> {
+        self.build_schedule(schedule).await
+    }
+
+    async fn list_scheduled_jobs(&self) -> Result<Vec<ScheduledJob>> {
+        let all = self.cluster.list::<CronJob>().await?;
+        let own = all
+            .iter()
+            .filter(|it| it.labels().get(LABEL) == Some(&self.options.release));
+        Ok(own.map(describe_job).collect())
+    }
+
+    async fn write_login(&self, member: &str, token: &SecretString, armed: &Armed) -> Result<()> {
         // The server reviews with its pod's own token and CA, which Kubernetes renews.
         let config = json!({"kubernetes_host": "https://kubernetes.default.svc"});
         let config = (format!("auth/{LOGIN}/config"), config);
@@ -270,15 +219,66 @@ impl Scheduler for KubernetesPlatform {
             "bound_service_account_names": [self.backup_name()],
             "bound_service_account_namespaces": [self.options.namespace],
         });
-        let node = self.http_node(&schedule.member)?;
-        let login = schedule.write_login(&node, "kubernetes", config, role, armed);
-        login.await?;
+        let node = &self.http_node(member)?;
+        LoginWriter { node, token, armed }
+            .write_all("kubernetes", config, role)
+            .await
+    }
+
+    async fn remove_login(&self, member: &str, token: &SecretString, armed: &Armed) -> Result<()> {
+        let node = &self.http_node(member)?;
+        LoginWriter { node, token, armed }.remove_all().await
+    }
+
+    async fn write_schedule(&self, schedule: &Schedule, armed: &Armed) -> Result<()> {
         let objects = self.build_schedule(schedule).await?;
         self.apply_all(&objects, ApplyMode::Force(armed)).await?;
-        let name = objects
-            .last()
-            .and_then(|it| it["metadata"]["name"].as_str());
-        self.run_once(name.unwrap_or_default(), armed).await
+        for job in objects.iter().filter(|it| it["kind"] == "CronJob") {
+            let name = text(&job["metadata"]["name"]);
+            self.remove_job_policies(name, &objects, armed).await?;
+            self.end_pause(name, armed).await?;
+        }
+        Ok(())
+    }
+
+    async fn remove_schedule(&self, armed: &Armed) -> Result<()> {
+        for name in [self.backup_name(), format!("{}-snapshot", self.layout.set)] {
+            self.remove_own::<CronJob>(&name, armed).await?;
+            self.remove_own::<ConfigMap>(&name, armed).await?;
+            self.remove_job_policies(&name, &[], armed).await?;
+        }
+        self.remove_own::<ServiceAccount>(&self.backup_name(), armed)
+            .await
+    }
+
+    async fn pause_job(&self, job: &ScheduledJob, armed: &Armed) -> Result<()> {
+        let why = "the server is not on Raft";
+        let patch = json!({"metadata": {"annotations": {PAUSED: why}}, "spec": {"suspend": true}});
+        self.patch_job(&job.name, &patch, armed).await
+    }
+
+    async fn update_job(&self, job: &ScheduledJob, armed: &Armed) -> Result<bool> {
+        let mut containers = list_containers(&self.end_pause(&job.name, armed).await?);
+        let new = json!(self.build_backup_pod().await?)["containers"][0]["image"].take();
+        let images = [&containers[0]["image"], &new].map(text);
+        // Another image is the chart's agent, or the operator's choice.
+        if images[0] == images[1] || name_repository(images[0]) != name_repository(images[1]) {
+            return Ok(false);
+        }
+        containers[0]["image"] = new;
+        let patch = json!({"spec": {"jobTemplate": {"spec": {"template": {"spec": {"containers": containers}}}}}});
+        self.patch_job(&job.name, &patch, armed)
+            .await
+            .map(|()| true)
+    }
+
+    async fn run_job_once(&self, job: &ScheduledJob, armed: &Armed) -> Result<bool> {
+        self.run_once(&job.name, armed).await.map(|()| true)
+    }
+
+    async fn measure_room(&self, _: &Schedule) -> Option<u64> {
+        let pvc: PersistentVolumeClaim = self.cluster.get(&self.backup_name()).await.ok()?;
+        bytes(&pvc.status?.capacity?.get("storage")?.0)
     }
 
     async fn find_newest(&self, of: &Schedule, scratch: &Path, armed: &Armed) -> Result<PathBuf> {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::api::batch::v1::CronJob;
+use k8s_openapi::api::batch::v1::{CronJob, CronJobStatus};
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::jiff::Timestamp;
 
@@ -12,7 +12,7 @@ use crate::model::Finding;
 use crate::model::counted;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::prelude::*;
-use crate::platform::schedule::judge_age;
+use crate::platform::schedule::judge_job;
 use crate::platform::{Result, SuspendedBy, name_some};
 
 impl KubernetesPlatform {
@@ -72,17 +72,21 @@ impl KubernetesPlatform {
         let mut jobs = Vec::new();
         for name in self.snapshot_jobs().await? {
             let job = self.cluster.find::<CronJob>(&name).await?;
-            let succeeded = job.and_then(|it| Some(it.status?.last_successful_time?.0));
-            jobs.push((succeeded, name));
+            let status = job.and_then(|it| it.status).unwrap_or_default();
+            jobs.push((
+                status.last_successful_time.as_ref().map(|it| it.0),
+                find_due_time(&status),
+                name,
+            ));
         }
-        let Some((time, name)) = jobs.into_iter().max() else {
+        let Some((time, due, name)) = jobs.into_iter().max() else {
             let why = "no active CronJob of the namespace saves snapshots";
             return Ok(warn(why, format!("`{schedule}`")));
         };
-        let age = time.map(|it| Timestamp::now().duration_since(it).unsigned_abs());
         let hint = format!("`{} describe cronjob {name}`", self.cluster.kubectl());
-        let mut finding = judge_age(&format!("CronJob {name}"), age, hint);
-        if age.is_some() {
+        let [time, due] = [time, due].map(|it| jiff::Timestamp::from_second(it?.as_second()).ok());
+        let mut finding = judge_job(&format!("CronJob {name}"), time, due, hint);
+        if time.is_some() {
             finding.message += "; its file was not opened";
         }
         Ok(finding)
@@ -104,6 +108,17 @@ impl KubernetesPlatform {
         let names: Vec<String> = all.iter().map(ToString::to_string).collect();
         Ok(warn(format!("suspended: {}", name_some(&names)), hint))
     }
+}
+
+/// Returns the time since which a CronJob owes a success; `None` if its last Job has had one.
+fn find_due_time(status: &CronJobStatus) -> Option<Timestamp> {
+    let (started, succeeded) = (
+        status.last_schedule_time.as_ref()?.0,
+        status.last_successful_time.as_ref()?.0,
+    );
+    // Only the last start is known. Once that Job has failed, the time since the success counts.
+    let is_running = status.active.as_ref().is_some_and(|it| !it.is_empty());
+    (started > succeeded).then_some(if is_running { started } else { succeeded })
 }
 
 /// Judges the nodes of the members: the loss of one must leave a majority.

@@ -211,7 +211,7 @@ pub(crate) fn check_hook(set: &StatefulSet, unsealers: &[String]) -> Finding {
 }
 
 /// Converts a quantity to bytes.
-fn bytes(quantity: &str) -> Option<u64> {
+pub(crate) fn bytes(quantity: &str) -> Option<u64> {
     let digits = quantity.trim_end_matches(|it: char| it.is_ascii_alphabetic());
     let number: f64 = digits.parse().ok()?;
     let factor = match &quantity[digits.len()..] {

@@ -32,6 +32,11 @@ fn is_refusal(error: &Error) -> bool {
 impl Cluster {
     /// Creates a temporary pod. One that is refused becomes more like the members of `set`.
     pub(crate) async fn create_pod(&self, pod: &Pod, set: &str, dry_run: bool) -> Result<()> {
+        self.admit_pod(pod, set, dry_run).await.map(drop)
+    }
+
+    /// Creates it in the same way, and returns it as it was sent.
+    pub(crate) async fn admit_pod(&self, pod: &Pod, set: &str, dry_run: bool) -> Result<Box<Pod>> {
         let params = PostParams {
             dry_run,
             field_manager: None,
@@ -39,10 +44,14 @@ impl Cluster {
         let (pods, mut waited) = (self.api::<Pod>(), 0);
         let doing = format!("creating the temporary pod {}", pod.name_any());
         loop {
-            let mut created = call(&doing, pods.create(&params, pod)).await.map(drop);
+            let mut created = call(&doing, pods.create(&params, pod))
+                .await
+                .map(|_| Box::new(pod.clone()));
             if created.as_ref().is_err_and(is_refusal) {
                 let similar = Box::new(Box::pin(self.make_like_member(pod, set)).await?);
-                created = call(&doing, pods.create(&params, &similar)).await.map(drop);
+                created = call(&doing, pods.create(&params, &similar))
+                    .await
+                    .map(|_| similar);
             }
             match created {
                 Err(error) if is_over_quota(&error) && waited < QUOTA_SECONDS => waited += 1,

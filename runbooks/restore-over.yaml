@@ -1,0 +1,44 @@
+# yaml-language-server: $schema=../docs/runbook.schema.json
+#
+# Replaces the data of a cluster on Raft by a snapshot. All members stop first, so that their own
+# files keep every write for a rollback.
+version: 1
+name: restore-over
+title: Restore of a snapshot over a cluster that has data
+replicas: 3
+steps:
+  - id: plan
+    title: Test the snapshot and today's data, and list what would go
+    rollback: nothing to undo, no store is replaced
+    actions:
+      - preflight
+      - examine-members
+      - plan-overwrite
+
+  - id: give-up
+    title: Give up today's data, and keep a snapshot of it
+    rollback: nothing to undo, no store is replaced
+    actions:
+      - give-up-data
+
+  - id: stop
+    title: Stop all members, and add their last writes to that snapshot
+    rollback: starts the members again on their own stores
+    actions:
+      - suspend-automation
+      - save-stores
+
+  - id: restore
+    title: Move all Raft files aside, and give the first member the snapshot
+    rollback: starts the members again on their own stores
+    actions:
+      - recover-quorum
+
+  - id: join
+    title: Let the other members join again, and compare every entry
+    rollback: returns today's data until `baoctl cleanup`, and loses what clients wrote since
+    actions:
+      - rejoin-members
+      - compare-entries
+      - compare-members
+      - resume-automation
