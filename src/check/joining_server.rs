@@ -110,7 +110,18 @@ async fn check_is_empty(ctx: &Context, member: &str, findings: &mut Findings) ->
     let is_running = ctx.platform.instance(member).await?.is_some();
     let volume = ctx.platform.volume(member).await?;
     let is_initialized = is_running && ctx.reports(member, |it| it.initialized).await?;
-    if volume.file_data || volume.pebbledb_data || is_initialized {
+    // A server creates a `pebbledb` store as soon as it starts, and only it can tell that it is empty.
+    let is_unused =
+        |it: &SealStatus| it.storage_type == StorageKind::Pebbledb.name() && !it.initialized;
+    let has_store = volume.pebbledb_data && !(is_running && ctx.reports(member, is_unused).await?);
+    if has_store && !is_running {
+        let hint = "start the server, so that it can tell whether the store is empty";
+        findings.fail(
+            "cluster-empty-server",
+            format!("{member} has a pebbledb store"),
+            hint,
+        );
+    } else if volume.file_data || has_store || is_initialized {
         let hint = "only a server without data can join a cluster. If you do not need this data, \
                     stop the server and move its data directory away";
         findings.fail("cluster-empty-server", format!("{member} has data"), hint);

@@ -17,6 +17,7 @@ mod later_writes;
 mod machine;
 mod next_start;
 mod package;
+mod pebbledb;
 mod postgresql;
 #[path = "../printed/mod.rs"]
 mod printed;

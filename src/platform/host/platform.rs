@@ -16,13 +16,13 @@ use super::{automation, container};
 use crate::bao::HttpNode;
 use crate::files;
 use crate::journal::Armed;
-use crate::model::{ClusterAddress, Finding, Meter, Target};
+use crate::model::{ClusterAddress, Finding, StorageKind, Target};
 use crate::platform::external::StorageTask;
 use crate::platform::local::{
     Machine, Member, NodeFiles, RaftMember, SCRATCH, Service, read_version,
 };
 use crate::platform::standbys::ConsistentReads;
-use crate::platform::{Backups, Clients, Jobs, Platform, Result, ScratchServer};
+use crate::platform::{Backups, Clients, Jobs, PEBBLEDB_LOCK, Platform, Result, ScratchServer};
 
 /// The directory for the runs' files, below which each server has its own.
 pub(crate) const WORK: &str = "/var/lib/baoctl";
@@ -74,6 +74,10 @@ impl HostPlatform {
     /// Returns an empty file that belongs to the user of the trial's server.
     pub(super) fn owner_file(&self) -> PathBuf {
         self.run_dir().join("server-user")
+    }
+
+    fn locate_converted_store(&self) -> PathBuf {
+        NodeFiles::new(&self.work_dir, &self.installation.name).converted_store()
     }
 
     /// Returns the version of the server's program.
@@ -137,8 +141,19 @@ impl Machine for HostPlatform {
         if server == SCRATCH {
             return Ok(files);
         }
-        let data = self.configuration()?.parsed.path;
-        Ok(files.with_data(self.installation.locate_data(&data)?))
+        let config = self.configuration()?.parsed;
+        let files = files.with_data(self.installation.locate_data(&config.path)?);
+        // After the switch, the migration lock tells what the source was.
+        let is_store = match config.kind() {
+            Ok(StorageKind::Pebbledb) => true,
+            Ok(StorageKind::Raft) => files.data().join(PEBBLEDB_LOCK).exists(),
+            Ok(StorageKind::File) | Err(_) => false,
+        };
+        Ok(if is_store {
+            files.with_store_at_top()
+        } else {
+            files
+        })
     }
 
     fn address_of(&self, _member: &str) -> Result<String> {
@@ -179,9 +194,13 @@ impl Machine for HostPlatform {
         self.run_in_storage_unit(task).await
     }
 
-    async fn data_dir(&self, member: &str, _: &dyn Meter) -> Result<PathBuf> {
-        let copy = self.find_external_file()?.map(|_| self.storage_copy());
-        Ok(copy.unwrap_or(self.files(member)?.data()))
+    fn is_on_pebbledb(&self) -> Result<bool> {
+        let files = self.files(&self.installation.name)?;
+        Ok(files.store() == files.data())
+    }
+
+    fn find_external_copy(&self) -> Result<Option<PathBuf>> {
+        Ok(self.find_external_file()?.map(|_| self.storage_copy()))
     }
 
     fn scratch(&self) -> Result<Member> {
@@ -243,6 +262,7 @@ impl Platform for HostPlatform {
         let mut found = self.saved_files()?;
         found.push(self.files(SCRATCH)?.directory().to_owned());
         found.extend(self.storage_copy().parent().map(Path::to_owned));
+        found.push(self.locate_converted_store());
         found.retain(|path| path.exists());
         let names = found.iter().map(|it| it.display().to_string());
         Ok(names.collect())
@@ -253,6 +273,7 @@ impl Platform for HostPlatform {
             files::remove_file(&file)?;
         }
         self.remove_storage_unit().await?;
+        files::remove_directory(&self.locate_converted_store())?;
         self.discard_scratch(armed).await
     }
 }

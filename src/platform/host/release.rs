@@ -20,7 +20,6 @@ use crate::platform::prelude::*;
 use crate::platform::standbys::Standbys;
 use crate::platform::{
     PreviousRelease, RaftSwitch, Release, ReleaseChange, Result, ServerSettings, SwitchPlan, bail,
-    refused,
 };
 
 /// The beginning of the names of replaced configuration files.
@@ -40,7 +39,7 @@ impl ReleaseControl for HostPlatform {
     async fn release(&self) -> Result<Release> {
         let config = self.configuration()?;
         Ok(Release {
-            storage: kind_of(&config)?,
+            storage: kind_of(&config),
             replicas: 1,
             version: self.version().await?.to_owned(),
             revision: config.revision(),
@@ -57,7 +56,7 @@ impl ReleaseControl for HostPlatform {
 
     async fn previous_release(&self) -> Result<PreviousRelease> {
         let config = self.configuration()?;
-        let is_changed = kind_of(&config)? != StorageKind::Raft;
+        let is_changed = kind_of(&config) != StorageKind::Raft;
         Ok(PreviousRelease {
             revision: config.revision(),
             content: is_changed.then(|| json!({"file": config.file.to_string_lossy()})),
@@ -92,7 +91,7 @@ impl ReleaseControl for HostPlatform {
         _armed: &Armed,
     ) -> Result<()> {
         let config = self.configuration()?;
-        if kind_of(&config)? == StorageKind::Raft {
+        if kind_of(&config) == StorageKind::Raft {
             return Ok(());
         }
         let text = self.edit(&config, switch)?;
@@ -108,9 +107,14 @@ impl ReleaseControl for HostPlatform {
 
     async fn check_previous(&self, previous: &PreviousRelease) -> Result<()> {
         let config = self.configuration()?;
-        if self.plan_return(&config, previous)?.is_some() {
-            check_replaceable(&config.file)?;
-        } else if kind_of(&config)? == StorageKind::Raft {
+        let returned = match self.plan_return(&config, previous)? {
+            Some(plan) => {
+                check_replaceable(&config.file)?;
+                config.with_text(plan.old)?
+            }
+            None => config,
+        };
+        if kind_of(&returned) != StorageKind::File {
             return Ok(());
         }
         let (name, version) = (&self.installation.name, self.version().await?);
@@ -205,7 +209,7 @@ impl HostPlatform {
         config: &Configuration,
         previous: &PreviousRelease,
     ) -> Result<Option<ReturnedFile>> {
-        if kind_of(config)? != StorageKind::Raft || config.revision() == previous.revision {
+        if kind_of(config) != StorageKind::Raft || config.revision() == previous.revision {
             return Ok(None);
         }
         let saved = self.saved(&previous.revision);
@@ -236,7 +240,7 @@ impl HostPlatform {
     /// Stops a server that something else started while the configuration was on Raft.
     async fn end_empty_server(&self, armed: &Armed) -> Result<()> {
         let name = &self.installation.name;
-        if kind_of(&self.configuration()?)? == StorageKind::Raft {
+        if kind_of(&self.configuration()?) == StorageKind::Raft {
             return Ok(());
         }
         let is_needed = if self.instance(name).await?.is_some() {
@@ -346,7 +350,7 @@ impl HostPlatform {
                 "the server's variable {name} would overrule its configuration on Raft: remove it"
             );
         }
-        if kind_of(config)? == StorageKind::Raft {
+        if kind_of(config) == StorageKind::Raft {
             // Someone has written that, perhaps for a server that never started.
             let size = self.raft_member(&self.installation.name)?.max_entry_size;
             if let Some(needed) = switch.max_entry_size.filter(|it| Some(*it) > size) {
@@ -361,13 +365,6 @@ impl HostPlatform {
     }
 }
 
-fn kind_of(config: &Configuration) -> Result<StorageKind> {
-    match config.parsed.kind().unwrap_or(StorageKind::File) {
-        StorageKind::Pebbledb => Err(refused!(
-            "baoctl migrates a server of this machine from `file` and `postgresql` storage only, \
-             and this one uses `pebbledb`. If it has no data yet, stop it, empty its directory, and write \
-             `storage \"file\"` in its place: it need not start with that"
-        )),
-        kind => Ok(kind),
-    }
+fn kind_of(config: &Configuration) -> StorageKind {
+    config.parsed.kind().unwrap_or(StorageKind::File)
 }

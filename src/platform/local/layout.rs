@@ -12,6 +12,8 @@ pub(in crate::platform) const SCRATCH: &str = "scratch";
 pub(in crate::platform) struct NodeFiles {
     directory: PathBuf,
     data: PathBuf,
+    /// The directory of a `pebbledb` store, below `data`.
+    store: &'static str,
 }
 
 impl NodeFiles {
@@ -20,6 +22,7 @@ impl NodeFiles {
         let directory = work_dir.join("nodes").join(name);
         Self {
             data: directory.join("data"),
+            store: STORE,
             directory,
         }
     }
@@ -27,6 +30,11 @@ impl NodeFiles {
     /// The same with the data volume of an existing server.
     pub fn with_data(self, data: PathBuf) -> Self {
         Self { data, ..self }
+    }
+
+    /// The same for a server whose data directory is itself a `pebbledb` store.
+    pub fn with_store_at_top(self) -> Self {
+        Self { store: "", ..self }
     }
 
     /// The directory, which is also the server's working directory.
@@ -50,7 +58,7 @@ impl NodeFiles {
 
     /// The `pebbledb` store, on the data volume.
     pub fn store(&self) -> PathBuf {
-        self.data().join(STORE)
+        self.data().join(self.store)
     }
 
     /// The store as files of `storage "file"`, which no server opens.

@@ -57,9 +57,19 @@ pub(in crate::platform) trait Machine: Send + Sync + Sized {
     fn owner_model(&self, member: &str) -> Result<PathBuf> {
         Ok(self.files(member)?.data())
     }
+    /// True if the source keeps its data in a `pebbledb` store.
+    fn is_on_pebbledb(&self) -> Result<bool>;
+    /// Returns the directory that gets a copy of the source's external storage, if it has one.
+    fn find_external_copy(&self) -> Result<Option<PathBuf>> {
+        Ok(None)
+    }
     /// Returns the directory with a member's data as files of `storage "file"`.
-    async fn data_dir(&self, member: &str, _: &dyn Meter) -> Result<PathBuf> {
-        Ok(self.files(member)?.data())
+    async fn data_dir(&self, member: &str, meter: &dyn Meter) -> Result<PathBuf> {
+        let node = self.files(member)?;
+        if self.is_on_pebbledb()? {
+            return super::pebbledb::convert_store(&self.program(), &node, meter).await;
+        }
+        Ok(self.find_external_copy()?.unwrap_or(node.data()))
     }
     /// Works on the source's external storage. Returns false if it has none.
     async fn run_on_storage(&self, _: StorageTask) -> Result<bool> {
@@ -67,7 +77,11 @@ pub(in crate::platform) trait Machine: Send + Sync + Sized {
     }
     /// Returns the file of an entry.
     fn entry_file(&self, member: &str, key: &str) -> Result<PathBuf> {
-        data_dir::entry_file(&self.files(member)?.data(), key)
+        let node = self.files(member)?;
+        if self.is_on_pebbledb()? {
+            return super::pebbledb::entry_file(&node, key);
+        }
+        data_dir::entry_file(&node.data(), key)
     }
 }
 

@@ -69,44 +69,44 @@ impl LocalPlatform {
         }
         Ok(())
     }
+}
 
-    /// Converts a store, unless it has not changed since the last conversion.
-    pub(super) async fn convert_store(
-        &self,
-        node: &NodeFiles,
-        meter: &dyn Meter,
-    ) -> Result<PathBuf> {
-        let (store, directory) = (node.store(), node.converted_store());
-        let (converted, manifest) = (directory.join("files"), directory.join("store.manifest"));
-        // The manifest is written last, so the converted store is complete.
-        if manifest.exists() {
-            let (store, manifest) = (store.clone(), manifest.clone());
-            let is_current = move |relay: &Relay| {
-                Ok(read(&store, None, relay)? == Some(DigestList::load(&manifest)?))
-            };
-            if blocking(meter, is_current).await? {
-                return Ok(converted);
-            }
+/// Converts a store, unless it has not changed since the last conversion.
+pub(super) async fn convert_store(
+    program: &Path,
+    node: &NodeFiles,
+    meter: &dyn Meter,
+) -> Result<PathBuf> {
+    let (store, directory) = (node.store(), node.converted_store());
+    let (converted, manifest) = (directory.join("files"), directory.join("store.manifest"));
+    // The manifest is written last, so the converted store is complete.
+    if manifest.exists() {
+        let (store, manifest) = (store.clone(), manifest.clone());
+        let is_current = move |relay: &Relay| {
+            Ok(read(&store, None, relay)? == Some(DigestList::load(&manifest)?))
+        };
+        if blocking(meter, is_current).await? {
+            return Ok(converted);
         }
-        files::remove_directory(&directory)?;
-        // A conversion that a killed run started may still write for a moment, but not to a new
-        // directory.
-        let work = directory.join(Uuid::new_v4().to_string());
-        let (copied, output) = (work.join("store"), work.join("files"));
-        files::create_private_directory(&output)?;
-        meter.waiting("a copy of the store");
-        let to = copied.clone();
-        let list = blocking(meter, move |relay| copy(&store, &to, relay)).await?;
-        let text = config::convert((PEBBLEDB, &copied), (FILE, &output));
-        let counter = EntryCounter(meter, AtomicU64::default());
-        migrate::run(&self.program(), &work, &text, &counter).await?;
-        let (entries, made) = (counter.1.into_inner(), output.clone());
-        blocking(meter, move |relay| check_file_count(&made, entries, relay)).await?;
-        fs::rename(&output, &converted).map_err(file_error("move", &output))?;
-        files::remove_directory(&work)?;
-        list.save(&manifest)?;
-        Ok(converted)
     }
+    files::remove_directory(&directory)?;
+    // A conversion that a killed run started may still write for a moment, but not to a new
+    // directory.
+    let work = directory.join(Uuid::new_v4().to_string());
+    let (copied, output) = (work.join("store"), work.join("files"));
+    files::create_private_directory(&output)?;
+    meter.waiting("a copy of the store");
+    let to = copied.clone();
+    let list = blocking(meter, move |relay| copy(&store, &to, relay)).await?;
+    let text = config::convert((PEBBLEDB, &copied), (FILE, &output));
+    let counter = EntryCounter(meter, AtomicU64::default());
+    migrate::run(program, &work, &text, &counter).await?;
+    let (entries, made) = (counter.1.into_inner(), output.clone());
+    blocking(meter, move |relay| check_file_count(&made, entries, relay)).await?;
+    fs::rename(&output, &converted).map_err(file_error("move", &output))?;
+    files::remove_directory(&work)?;
+    list.save(&manifest)?;
+    Ok(converted)
 }
 
 /// Passes progress on, and counts the entries.

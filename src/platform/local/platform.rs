@@ -13,11 +13,11 @@ use super::layout::{NodeFiles, SCRATCH};
 use super::machine::{Machine, Service};
 use super::own_process::{OwnProcess, find_instance};
 use super::topology::{Member, Topology};
-use super::{Protection, binary, config, data_dir, pebbledb, process};
+use super::{Protection, binary, config, process};
 use crate::bao::{AuditDevice, HttpNode};
 use crate::files::{self, file_error};
 use crate::journal::Armed;
-use crate::model::{Finding, Meter, StorageKind, Target};
+use crate::model::{Finding, StorageKind, Target};
 use crate::platform::config::seal::copy_stanzas;
 use crate::platform::standbys::ConsistentReads;
 use crate::platform::{
@@ -249,20 +249,8 @@ impl Machine for LocalPlatform {
         Ok(RaftMember::new(topology.server(member)?, switch.as_ref()))
     }
 
-    async fn data_dir(&self, member: &str, meter: &dyn Meter) -> Result<PathBuf> {
-        let (node, source) = (self.files(member)?, self.topology().source());
-        match source {
-            StorageKind::Pebbledb => self.convert_store(&node, meter).await,
-            StorageKind::File | StorageKind::Raft => Ok(node.data()),
-        }
-    }
-
-    fn entry_file(&self, member: &str, key: &str) -> Result<PathBuf> {
-        let (node, source) = (self.files(member)?, self.topology().source());
-        match source {
-            StorageKind::Pebbledb => pebbledb::entry_file(&node, key),
-            StorageKind::File | StorageKind::Raft => data_dir::entry_file(&node.data(), key),
-        }
+    fn is_on_pebbledb(&self) -> Result<bool> {
+        Ok(self.topology().source() == StorageKind::Pebbledb)
     }
 }
 

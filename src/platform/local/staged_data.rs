@@ -11,7 +11,7 @@ use super::volume::{MIGRATION, STORE, names};
 use super::{config, data_dir, migrate};
 use crate::files::{self, file_error};
 use crate::model::Meter;
-use crate::platform::{PEBBLEDB_LOCK, Result, StagedData};
+use crate::platform::{PEBBLEDB_LOCK, Result, StagedData, is_pebbledb_file};
 use crate::storage::data_dir::STORES;
 use crate::storage::{DigestList, SourceState};
 
@@ -63,9 +63,12 @@ fn unpack(archive: &Path, to: &Path) -> io::Result<()> {
 
 /// See [`crate::platform::Volumes::place_data`].
 pub(super) fn place(machine: &impl Machine, staged: &StagedData, aside: &str) -> Result<()> {
-    let data = machine.files(&staged.member)?.data();
+    let node = machine.files(&staged.member)?;
+    let (data, is_store_at_top) = (node.data(), node.store() == node.data());
     let (top, aside) = (data.join(&staged.directory), data.join(aside));
-    let (new, lock) = if staged.is_store {
+    let (new, lock) = if is_store_at_top {
+        (top.join(MIGRATION).join(STORE), PEBBLEDB_LOCK.into())
+    } else if staged.is_store {
         (top.join(MIGRATION), Path::new(STORE).join(PEBBLEDB_LOCK))
     } else {
         (top.join(FILES), "core/_migration".into())
@@ -78,7 +81,13 @@ pub(super) fn place(machine: &impl Machine, staged: &StagedData, aside: &str) ->
     files::copy_owner(&data, &aside)?;
     sync_volume(&data).map_err(file_error("sync", &data))?;
     for name in names(&data)? {
-        if new.join(&name).exists() || !staged.is_store && STORES.contains(&&*name) {
+        let is_replaced = if is_store_at_top {
+            // The lock stays, so that no server opens half of a store.
+            is_pebbledb_file(&name) && name != PEBBLEDB_LOCK
+        } else {
+            new.join(&name).exists() || !staged.is_store && STORES.contains(&&*name)
+        };
+        if is_replaced {
             files::rename(&data.join(&name), &aside.join(name))?;
         }
     }

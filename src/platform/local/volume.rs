@@ -16,7 +16,7 @@ use crate::files::{self, file_error};
 use crate::journal::Armed;
 use crate::model::{Meter, SilentMeter};
 use crate::platform::external::StorageTask;
-use crate::platform::pebbledb::{LOCK, PEBBLEDB_LOCK};
+use crate::platform::pebbledb::{LOCK, PEBBLEDB_LOCK, is_pebbledb_file};
 use crate::platform::{Result, StagedData, Volume, Volumes, bail};
 use crate::storage::{self, Digest, DigestList, SavedStore, SourceState, StoreVoter};
 
@@ -36,7 +36,8 @@ const NOT_DATA: [&str; 2] = ["_lock", "_migration"];
 #[async_trait]
 impl<T: Machine> Volumes for T {
     async fn volume(&self, member: &str) -> Result<Volume> {
-        inspect(&self.files(member)?.data())
+        let node = self.files(member)?;
+        inspect(&node.data(), &node.store())
     }
 
     async fn data_manifest(
@@ -235,7 +236,7 @@ fn move_to_volume(from: &Path, to: &Path) -> Result<()> {
 }
 
 /// Finds out what a data volume contains.
-fn inspect(data: &Path) -> Result<Volume> {
+fn inspect(data: &Path, store: &Path) -> Result<Volume> {
     let names = names(data)?;
     // A member that never started has no directory yet, but its parents are on the same volume.
     let existing = data.ancestors().find(|it| it.exists()).unwrap_or(data);
@@ -243,14 +244,19 @@ fn inspect(data: &Path) -> Result<Volume> {
         .map_err(|error| file_error("measure the free space of", existing)(error.into()))?;
     let is_other =
         |name: &&String| !name.starts_with('_') && !is_foreign(name) && data.join(name).is_file();
-    let other_files = names.iter().filter(is_other).cloned().collect();
+    let other_files = names
+        .iter()
+        .filter(is_other)
+        .filter(|it| store != data || !is_pebbledb_file(it));
+    let other_files = other_files.cloned().collect();
     let is_data = |name: &String| name.starts_with('_') && !NOT_DATA.contains(&name.as_str());
-    let is_of_store = |name: &String| ![LOCK, PEBBLEDB_LOCK].contains(&name.as_str());
+    let is_of_store =
+        |name: &String| is_pebbledb_file(name) && ![LOCK, PEBBLEDB_LOCK].contains(&name.as_str());
     let aside = names.iter().filter(|name| name.starts_with(ASIDE));
     Ok(Volume {
         exists: data.exists(),
         file_data: self::names(&data.join("core"))?.iter().any(is_data),
-        pebbledb_data: self::names(&data.join(STORE))?.iter().any(is_of_store),
+        pebbledb_data: self::names(store)?.iter().any(is_of_store),
         raft_files: names.iter().any(|name| RAFT.contains(&name.as_str())),
         raft_aside: aside.cloned().collect(),
         other_files,
@@ -326,6 +332,10 @@ pub(super) fn names(directory: &Path) -> Result<Vec<String>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn inspect(data: &Path) -> Result<Volume> {
+        super::inspect(data, &data.join(STORE))
+    }
 
     fn volume() -> tempfile::TempDir {
         let data = tempfile::tempdir().unwrap();
