@@ -31,7 +31,7 @@ complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "watch" -d 'Estimate t
 complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "migrate-raft" -d 'Move a server from file storage to a Raft cluster'
 complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "migrate-vault" -d 'Move a HashiCorp Vault to an empty release of OpenBao beside it'
 complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "join" -d 'Make the server of this machine a member of a cluster on other machines'
-complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "restore" -d 'Restore a Raft snapshot or a data directory into a release without data'
+complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "restore" -d 'Restore a Raft snapshot or a data directory'
 complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "reseed" -d 'Replace a server with an empty Raft cluster that has new keys'
 complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "status" -d 'Show the migration\'s progress and each server\'s state'
 complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "attach" -d 'Show the run that another terminal started, and answer its questions'
@@ -249,6 +249,9 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand join" -s v -l verbose -d '
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l from-directory -d 'Restore this data directory of a stopped server on file storage' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l cluster-id -d 'Id of the cluster that the snapshot must come from, as `bao status` shows it' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l gone -d 'With --overwrite: confirm that these members never return with their data' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l follow -d 'Get the data from the server at this address, which has the snapshot by this run' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l certificate -d 'Certificate of that server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l token-out -d 'Make a root token with the shares or recovery keys, and keep it in this new private file' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l platform -d 'Platform of the server' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
@@ -279,6 +282,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l keys-file -d '
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l overwrite -d 'Replace the data of a cluster on Raft'
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l lose-entries -d 'Restore the snapshot without its damaged entries'
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended)'
@@ -769,6 +773,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -s h -l help -d '
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l certificate -d 'Certificate of that leader (PEM), if no known authority signed it' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l gone -d 'Confirm that these members never return with their data, and give up what only they have' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l from-backup -d 'Continue from this snapshot or copy of a Raft volume, if the quorum is lost and each store is older' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l token-out -d 'Make a root token with the shares or recovery keys, and keep it in this new private file' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l platform -d 'Platform of the server' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
@@ -844,7 +849,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l keep -d 'Number
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l schedule -d 'Set up a schedule: hourly, daily, or an expression of cron (Kubernetes) or systemd (host)' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l s3 -d 'Let the chart\'s snapshot agent upload them, for example to `s3://bucket/openbao`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l s3-host -d 'Host of that store, for example s3.eu-west-1.amazonaws.com' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l s3-secret -d 'Secret with its `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l s3-secret -d 'Secret with its `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, and `ca.crt` if it has a private CA' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l fetch -d 'Copy the newest scheduled snapshot from its PVC, or the newest of a day such as 20270131' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l platform -d 'Platform of the server' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
@@ -872,7 +877,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l keys-command -d
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l repo -d 'Checkout of the Git repository that gets the schedule, on a new branch' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l dry-run -d 'Print what would change, and change nothing'
-complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -s y -l yes -d 'Set up the schedule without a question'
+complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -s y -l yes -d 'Set up or remove the schedule without a question'
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l json -d 'Print one JSON object per line instead of text'
@@ -960,7 +965,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade repair rehearse backup snapshot runbook docs man completions help" -f -a "migrate-raft" -d 'Move a server from file storage to a Raft cluster'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade repair rehearse backup snapshot runbook docs man completions help" -f -a "migrate-vault" -d 'Move a HashiCorp Vault to an empty release of OpenBao beside it'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade repair rehearse backup snapshot runbook docs man completions help" -f -a "join" -d 'Make the server of this machine a member of a cluster on other machines'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade repair rehearse backup snapshot runbook docs man completions help" -f -a "restore" -d 'Restore a Raft snapshot or a data directory into a release without data'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade repair rehearse backup snapshot runbook docs man completions help" -f -a "restore" -d 'Restore a Raft snapshot or a data directory'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade repair rehearse backup snapshot runbook docs man completions help" -f -a "reseed" -d 'Replace a server with an empty Raft cluster that has new keys'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade repair rehearse backup snapshot runbook docs man completions help" -f -a "status" -d 'Show the migration\'s progress and each server\'s state'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade repair rehearse backup snapshot runbook docs man completions help" -f -a "attach" -d 'Show the run that another terminal started, and answer its questions'

@@ -65,6 +65,6 @@ path "sys/storage/raft/snapshot" { capabilities = ["read"] }
 
 # `baoctl backup --schedule` also needs these. They let a token give any right to that login.
 #
-# path "sys/policies/acl/baoctl-backup" { capabilities = ["create", "update"] }
-# path "sys/auth/baoctl-backup*" { capabilities = ["create", "update", "sudo"] }
+# path "sys/policies/acl/baoctl-backup" { capabilities = ["create", "update", "delete"] }
+# path "sys/auth/baoctl-backup*" { capabilities = ["create", "update", "delete", "sudo"] }
 # path "auth/baoctl-backup/*" { capabilities = ["create", "update"] }

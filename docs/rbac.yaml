@@ -145,8 +145,8 @@ rules:
     resources: [jobs]
     verbs: [get, create, delete]
 
-  # `baoctl backup --schedule` also needs `get`, `create` and `patch` of cronjobs, serviceaccounts
-  # and persistentvolumeclaims.
+  # `baoctl backup --schedule` also needs `get`, `create` and `patch` of persistentvolumeclaims, and
+  # these and `delete` of cronjobs, serviceaccounts and networkpolicies.
 
   # --driver manifests: the configuration, and a disruption budget if there is none.
   - apiGroups: [""]

@@ -53,7 +53,7 @@ async fn follow(
             prefixes.is_none_or(|it| it.0 == it.1),
             "it has the snapshots of another cluster"
         );
-        platform.write_login(&member, &token, armed).await?;
+        platform.return_login(&member, &token, armed).await?;
     }
     let is_git_behind = platform.update_job(job, armed).await? && job.is_from_git;
     let has_saved = needs_snapshot(ctx) && platform.run_job_once(job, armed).await?;
@@ -71,8 +71,12 @@ async fn follow(
 impl FollowSchedule {
     /// Lists the jobs that the run concerns. Without the right to list them, it has none.
     pub(crate) async fn list_jobs(ctx: &Context) -> Vec<ScheduledJob> {
-        // The data that such a rollback returns to has its own login, or no server.
+        // The data that such a rollback returns to has no server, or the login of a job from before the run.
+        let is_job_newer = ctx.is_overwrite()
+            && ctx.find::<VerifiedKeys>().is_some()
+            && ctx.find::<FollowedSchedule>().is_none();
         let is_as_before = ctx.state.is_rolling_back()
+            && !is_job_newer
             && (ctx.is_repair() || ctx.snapshot.is_some() || !ctx.state.has_started_undo());
         let is_concerned = !is_as_before && (ctx.request.is_some() || has_other_data(ctx));
         let Some(platform) = ctx.platform.scheduler().filter(|_| is_concerned) else {

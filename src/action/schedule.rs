@@ -60,7 +60,7 @@ pub(crate) async fn plan_schedule(ctx: &Context) -> Result<Vec<String>> {
     Ok([
         calls!["write the auth method and policy {LOGIN}, which may only read snapshots"],
         platform.plan_schedule(schedule).await?,
-        calls!["run it now and then `{when}`; keep {keep} {unit}"],
+        calls!["run it once now, and afterwards `{when}`; keep {keep} {unit}"],
     ]
     .concat())
 }

@@ -10,7 +10,7 @@ use crate::model::counted;
 pub(super) const SHARES: &str = "keys-shares";
 pub(super) const TOKEN: &str = "keys-token";
 /// The next step if the token is not valid.
-pub(super) const OTHER_TOKEN: &str = "set a valid token in BAO_TOKEN, or put it beside the shares in place of this one. \
+pub(super) const OTHER_TOKEN: &str = "set a valid token in BAO_TOKEN, or put it beside the shares. \
     `baoctl docs keys` says which rights it needs, and how to get one if none is left";
 
 /// Returns the server's mounts and audit devices, if the keys and the token are good for a run.

@@ -193,7 +193,7 @@ pub(super) async fn check_seal(
             let of_release = of_release.unwrap_or_else(|| "shamir".to_owned());
             let why =
                 format!("the seal of the data is `{of_data}`, that of the release `{of_release}`");
-            let hint = "give the release the seal that the data was saved with; a rehearsal gets it by --seal FILE";
+            let hint = "give the server the `seal` stanza that the data was saved with; a rehearsal gets it by --seal FILE";
             findings.fail(id, why, hint);
             return None;
         }
@@ -418,7 +418,9 @@ async fn describe_data(
     };
     // A server creates the store as soon as it starts.
     if volume.pebbledb_data && !status.as_ref().is_some_and(is_unused) {
-        found.push(format!("{member} has a pebbledb store"));
+        found.push(format!(
+            "{member} has a pebbledb store, which is known to be empty only while its server runs"
+        ));
     }
     // A Raft server creates the files as soon as it starts, and its status describes them.
     let raft_files = match &status {

@@ -42,7 +42,11 @@ impl AutoSeal {
         if has("compare-configuration") && fact::<MatchingConfiguration>(state).is_none() {
             names.push("mounts, auth methods, policies and audit devices, as the API shows them");
         }
-        if has("compare-entries") && fact::<EntryComparison>(state).is_none() {
+        // A repair lists the voters itself, and has nothing to compare a single one with.
+        if has("compare-entries")
+            && !has("rejoin-members")
+            && fact::<EntryComparison>(state).is_none()
+        {
             names.push("the entries of each member after its start, and the list of voters");
         }
         (!names.is_empty()).then(|| names.join("; "))

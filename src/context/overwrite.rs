@@ -26,6 +26,13 @@ pub(crate) struct OverwritePlan {
 }
 
 impl OverwritePlan {
+    /// Says that the keys change with the data, if they do.
+    pub(crate) fn describe_other_keys(&self) -> Option<&'static str> {
+        (!self.keeps_keys).then_some(
+            "the shares or recovery keys of the snapshot come into force, even if they were retired, and any others stop working",
+        )
+    }
+
     /// Says what the restore does to each mount, the one with the largest loss first.
     pub(crate) fn list_changes(&self) -> Vec<String> {
         let describe = |(mount, it): (&String, &MountChanges)| {

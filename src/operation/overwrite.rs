@@ -3,7 +3,7 @@
 use super::repair::{Repair, list_given_up};
 use super::restore::Restore;
 use super::{Command, Operation, Profile, Progress, RunKind, Service};
-use crate::context::{CheckGroup, GIVE_UP_DATA, PLAN_OVERWRITE};
+use crate::context::{CheckGroup, GIVE_UP_DATA, OverwritePlan, PLAN_OVERWRITE, fact};
 use crate::journal::{Phase, State};
 
 pub(super) const COMMAND: Command = Command {
@@ -53,7 +53,10 @@ impl Operation for Overwrite {
 
     fn list_leftovers(&self, state: &State) -> Vec<String> {
         let repeat = "to do: repeat the revocations since the snapshot, and test credentials that the server has rotated since";
+        let has_other_keys = fact::<OverwritePlan>(state).is_some_and(|it| !it.keeps_keys);
+        let rotate = "to do: only the keys of the snapshot work now. If they were retired, replace them with `baoctl rotate-keys`";
         [
+            Vec::from_iter(has_other_keys.then(|| rotate.to_owned())),
             vec![repeat.to_owned()],
             Restore.list_leftovers(state),
             list_given_up(state),

@@ -77,6 +77,10 @@ pub trait Scheduler: Send + Sync {
     }
     async fn list_scheduled_jobs(&self) -> Result<Vec<ScheduledJob>>;
     async fn write_login(&self, member: &str, token: &SecretString, armed: &Armed) -> Result<()>;
+    /// Writes the login into data that may lack it. The job keeps its secret, which the data of a rollback knows.
+    async fn return_login(&self, member: &str, token: &SecretString, armed: &Armed) -> Result<()> {
+        self.write_login(member, token, armed).await
+    }
     async fn remove_login(&self, member: &str, token: &SecretString, armed: &Armed) -> Result<()>;
     async fn write_schedule(&self, schedule: &Schedule, armed: &Armed) -> Result<()>;
     /// Removes the jobs. Their snapshots stay.

@@ -6,7 +6,8 @@ use serde_json::Value;
 
 use crate::backup::baoctl;
 use crate::cluster::Machines;
-use crate::machine::{Container, assert_ends, run};
+use crate::machine::{Container, NEWER_BAO, assert_ends, run};
+use crate::pebbledb::USE_PEBBLEDB;
 use crate::unit::{CONFIGURATION, LOG_IN, MIGRATE, assert_serves};
 
 const CONSENT: &str = "--yes --confirm-outage=openbao";
@@ -148,7 +149,11 @@ fn full_three_machines_return_from_the_newest_scheduled_file_and_new_shares_and_
         file,
     ]);
     for machine in &all.machines {
-        machine.shell(&format!("{LOSE_DISK}; {INSTALL_AGAIN}; rm -r /var/backups/openbao /etc/systemd/system/baoctl-*; {START}"));
+        machine.shell(&format!(
+            "{LOSE_DISK}; {INSTALL_AGAIN}; rm -r /var/backups/openbao /etc/systemd/system/baoctl-*"
+        ));
+        crate::rolling::install(machine, NEWER_BAO);
+        machine.shell(&format!("{USE_PEBBLEDB}; {START}"));
     }
 
     assert_ends(&all.command(&["check"]), 5, &["baoctl restore FILE"]);
@@ -184,4 +189,28 @@ fn full_three_machines_return_from_the_newest_scheduled_file_and_new_shares_and_
     use_made_token(all, "/root/third");
     all.assert_one_cluster();
     bao("bao kv get -mount=secret elected");
+}
+
+#[test]
+fn full_timer_saves_after_an_overwrite_without_its_login_and_after_each_rollback() {
+    let host = &Container::host("login");
+    run(&host.command(&MIGRATE));
+    baoctl(host, "backup /root/saved", 0, &[]);
+    let overwrite = &format!("restore /root/saved/*.snap --overwrite {CONSENT}");
+    let save = "systemctl restart baoctl-backup-openbao";
+    // The timer is first younger than the restore, and then older.
+    for is_younger in [true, false] {
+        baoctl(host, overwrite, 0, &["the snapshot is restored"]);
+        if is_younger {
+            baoctl(host, "backup --schedule --yes", 0, &[]);
+        }
+        host.shell(save);
+        let said = host.shell(&format!(
+            "baoctl rollback --unit=openbao --lose-writes {CONSENT} 2>&1"
+        ));
+        assert!(!said.contains("cannot tell which"), "{said}");
+        host.shell(save);
+    }
+    host.shell(&format!("mv /usr/bin/tar /root/tar; ! {save}"));
+    baoctl(host, "check", 0, &["its last job has failed"]);
 }

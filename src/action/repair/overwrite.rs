@@ -6,8 +6,8 @@ use super::stores::copy_file;
 use super::{broken_label, describe_token, list_lost_machines};
 use crate::action::prelude::*;
 use crate::action::support::cluster::{list_unsealed_members, rollback_label};
-use crate::action::support::made_token::try_snapshot;
 use crate::action::support::run_files::GIVEN_SNAPSHOT;
+use crate::action::support::snapshot_trial::try_snapshot;
 use crate::action::support::trial::undo_trial;
 use crate::files::file_error;
 
@@ -31,6 +31,12 @@ fn evidence(plan: &OverwritePlan) -> Evidence {
 fn note_changes(ctx: &Context, plan: &OverwritePlan) {
     for line in plan.list_changes() {
         ctx.note(Level::Info, line);
+    }
+    if let Some(line) = plan.describe_other_keys() {
+        ctx.note(
+            Level::Warn,
+            format!("{line}. For a snapshot of this cluster, give today's keys to keep them"),
+        );
     }
 }
 
@@ -150,14 +156,8 @@ impl Action for GiveUpData {
             Some(flaw) => format!("today's data is not verified: {flaw}"),
             None => format!("today's data stays in {}", ctx.name_overwritten().display()),
         });
-        let whose = if plan.keeps_keys {
-            "today"
-        } else {
-            "the snapshot"
-        };
-        lines.push(format!(
-            "afterwards the shares or recovery keys are those of {whose}"
-        ));
+        let same = "the shares or recovery keys stay those of today";
+        lines.push(plan.describe_other_keys().unwrap_or(same).to_owned());
         lines.extend(describe_token(ctx));
         lines
     }

@@ -148,6 +148,10 @@ pub(super) async fn rejoin_members(ctx: &Context, armed: &Armed) -> Result<Outco
         status => status?.cluster_id,
     }
     .unwrap_or_default();
-    let result = Achievement(format!("{seen}; {joined} joined again"));
+    let result = Achievement(if ctx.is_overwrite() {
+        format!("the snapshot is restored; {seen}")
+    } else {
+        format!("{seen}; {joined} joined again")
+    });
     Ok(Evidence::new(&result.0).with(&source).with(&result).into())
 }

@@ -112,6 +112,7 @@ async fn read_current_leases(ctx: &Context, backup: Backup) -> Result<(Credentia
 async fn describe_broken_credentials(ctx: &Context, is_readable: bool) -> Vec<String> {
     let old = match ctx.request {
         Some(_) => find_snapshot(ctx).await.map(|it| it.path),
+        None if ctx.is_overwrite() => Ok(ctx.name_overwritten()),
         None => Ok(SealedCopyFiles::of(ctx).snapshot),
     };
     let old = async { read_credentials(ctx, StoredCopy::Snapshot(old?)).await };

@@ -40,6 +40,7 @@ pub(super) mod seal_opening;
 pub(super) mod sealed_copy;
 pub(super) mod settings;
 pub(super) mod snapshot;
+pub(super) mod snapshot_trial;
 pub(super) mod sops;
 pub(super) mod source;
 pub(super) mod source_cluster;

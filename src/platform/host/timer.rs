@@ -75,7 +75,15 @@ pub(crate) fn check_timer(server: &str, schedule: &str) -> (Finding, Option<Path
     let due =
         time.map(|it| find_next_elapse(&unit, it).unwrap_or(it + SignedDuration::from_hours(24)));
     let mut finding = judge_job(&timer, time, due, format!("`journalctl -u {unit}`"));
-    if path_of_mark(server).exists() {
+    let result = systemctl(&["show", "--property=Result", &format!("{unit}.service")]);
+    if result.is_ok_and(|it| it.trim() != "Result=success") {
+        let why = finding.message + ", but its last job has failed";
+        finding = Finding::warn(
+            "raft-backup",
+            why,
+            format!("`journalctl -u {unit}` says why"),
+        );
+    } else if path_of_mark(server).exists() {
         finding.message += ", and left the snapshot to the timer on the leader's machine";
     } else if finding.status == CheckStatus::Pass {
         finding.hint = format!("save a new one: `systemctl restart {unit}`");
@@ -155,6 +163,41 @@ impl HostPlatform {
         Ok(files::remove_file(&self.timer_directory().join(PAUSED))?)
     }
 
+    /// Writes the role, and a secret id without an end. One that the server does not know is replaced, unless `keeps_id`.
+    async fn write_approle(
+        &self,
+        member: &str,
+        token: &SecretString,
+        keeps_id: bool,
+        armed: &Armed,
+    ) -> Result<()> {
+        let (node, file) = (
+            &self.connect(member)?,
+            self.timer_directory().join("secret-id"),
+        );
+        let writer = LoginWriter { node, token, armed };
+        // The role id is no secret, so wrong logins must not lock the role.
+        let tune = json!({"user_lockout_config": {"lockout_disable": true}});
+        let tune = (format!("sys/auth/{LOGIN}/tune"), tune);
+        let role = json!({"role_id": LOGIN, "secret_id_ttl": 0, "secret_id_num_uses": 0});
+        writer.write_all("approle", tune, role).await?;
+        let path = format!("auth/{LOGIN}/role/{LOGIN}/secret-id");
+        if let Ok(old) = files::read_text(&file) {
+            let (lookup, old) = (format!("{path}/lookup"), json!({"secret_id": old}));
+            if let Ok(Some(_)) = node.write(token, &lookup, &old, armed).await {
+                return Ok(());
+            }
+            if keeps_id {
+                let path = format!("auth/{LOGIN}/role/{LOGIN}/custom-secret-id");
+                return writer.write(&path, &old).await.map(drop);
+            }
+        }
+        files::create_private_directory(&self.timer_directory())?;
+        let new = writer.write(&path, &json!({})).await?;
+        let id = new.as_ref().and_then(|it| it["data"]["secret_id"].as_str());
+        Ok(write_private(&file, id.unwrap_or_default().as_bytes())?)
+    }
+
     fn backup_directory(&self, schedule: &Schedule) -> PathBuf {
         let default = Path::new("/var/backups").join(&self.installation.name);
         schedule.directory.clone().unwrap_or(default)
@@ -196,7 +239,9 @@ impl HostPlatform {
 impl Scheduler for HostPlatform {
     async fn plan_schedule(&self, schedule: &Schedule) -> Result<Vec<String>> {
         systemctl(&["show", "--property=Version"])?;
-        let times = run("systemd-analyze", &["calendar", "--", &schedule.when])?;
+        let times = run("systemd-analyze", &["calendar", "--", &schedule.when]).map_err(|why| {
+            refused!("{why}. A host takes the times of systemd, such as `02:00` or `Sun 03:30`, and not those of cron")
+        })?;
         ensure!(
             !times.contains("Next elapse: never"),
             "the calendar has no `{}` in the future, so that timer would never run",
@@ -233,29 +278,12 @@ impl Scheduler for HostPlatform {
         }])
     }
 
-    /// Also writes a secret id without an end to its file, unless that has a valid one.
     async fn write_login(&self, member: &str, token: &SecretString, armed: &Armed) -> Result<()> {
-        let (node, file) = (
-            &self.connect(member)?,
-            self.timer_directory().join("secret-id"),
-        );
-        let writer = LoginWriter { node, token, armed };
-        // The role id is no secret, so wrong logins must not lock the role.
-        let tune = json!({"user_lockout_config": {"lockout_disable": true}});
-        let tune = (format!("sys/auth/{LOGIN}/tune"), tune);
-        let role = json!({"role_id": LOGIN, "secret_id_ttl": 0, "secret_id_num_uses": 0});
-        writer.write_all("approle", tune, role).await?;
-        let path = format!("auth/{LOGIN}/role/{LOGIN}/secret-id");
-        if let Ok(old) = files::read_text(&file) {
-            let (lookup, old) = (format!("{path}/lookup"), json!({"secret_id": old}));
-            if let Ok(Some(_)) = node.write(token, &lookup, &old, armed).await {
-                return Ok(());
-            }
-        }
-        files::create_private_directory(&self.timer_directory())?;
-        let new = writer.write(&path, &json!({})).await?;
-        let id = new.as_ref().and_then(|it| it["data"]["secret_id"].as_str());
-        Ok(write_private(&file, id.unwrap_or_default().as_bytes())?)
+        self.write_approle(member, token, false, armed).await
+    }
+
+    async fn return_login(&self, member: &str, token: &SecretString, armed: &Armed) -> Result<()> {
+        self.write_approle(member, token, true, armed).await
     }
 
     async fn remove_login(&self, member: &str, token: &SecretString, armed: &Armed) -> Result<()> {

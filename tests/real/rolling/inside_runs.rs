@@ -113,6 +113,11 @@ fn full_store_that_breaks_while_the_former_leader_has_the_old_seal_is_repaired()
             .expect_code(0)
             .expect_words(&["1 joined again", "their seals may differ"]);
         run(&target, &["resume"]).expect_code(0);
-        assert!(members(&target).iter().all(|it| status(&target, it).kind == kind) && has(&target, "first"));
+        assert!(
+            members(&target)
+                .iter()
+                .all(|it| status(&target, it).kind == kind)
+                && has(&target, "first")
+        );
     }
 }

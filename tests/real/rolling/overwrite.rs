@@ -93,12 +93,27 @@ fn full_snapshot_from_before_new_shares_and_a_seal_needs_only_the_keys_of_today(
         &back_up(&target),
         &target.path("new.json").display().to_string(),
     );
+    let retired = target.path("retired.json").display().to_string();
+    fs::copy(target.keys_file(""), &retired).unwrap();
     call(&target, "POST", "sys/rotate/keyring", &json!({}));
     run(
         &target,
         &["rotate-keys", "--shares=3", "--threshold=2", "--out", new],
     )
     .expect_code(0);
+    run(
+        &target,
+        &[
+            "restore",
+            file,
+            "--overwrite",
+            "--dry-run",
+            "--keys-file",
+            &retired,
+        ],
+    )
+    .expect_code(0)
+    .expect_words(&["even if they were retired", "give today's keys"]);
     let mut keys: Value = fs::read_to_string(new).unwrap().parse().unwrap();
     for kind in ["shamir", "static"] {
         keys["root_token"] = call(&target, "POST", "auth/token/create-orphan", &json!({}))["auth"]
