@@ -417,6 +417,13 @@ fn schedule_gets_network_rules_and_a_first_pod_for_its_volume_and_can_be_removed
         "schedule_gets_network_rules_and_a_first_pod_for_its_volume_and_can_be_removed",
         || {
             let repository = Repository::on_raft("platform", "openbao");
+            let policy = "bases/infrastructure/openbao/network-policy.yaml";
+            repository.replace(policy, "- cluster", "- world");
+            repository.replace(
+                policy,
+                "\n    matchLabels:\n      app.kubernetes.io/name: openbao",
+                " {}",
+            );
             let metadata =
                 serde_json::json!({"name": "backup", "labels": {"baoctl/backup": "openbao"}});
             let pod =
@@ -441,7 +448,7 @@ fn schedule_gets_network_rules_and_a_first_pod_for_its_volume_and_can_be_removed
                     );
                 }
                 repository.merge(&change, &branch);
-                repository.shell("kustomize build bases/infrastructure/openbao >/dev/null");
+                repository.shell("kustomize build bases/infrastructure/openbao >built.txt");
                 assert_eq!(prepare(objects).0.diff, "");
             }
         },
