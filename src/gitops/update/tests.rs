@@ -419,11 +419,9 @@ fn schedule_gets_network_rules_and_a_first_pod_for_its_volume_and_can_be_removed
             let repository = Repository::on_raft("platform", "openbao");
             let policy = "bases/infrastructure/openbao/network-policy.yaml";
             repository.replace(policy, "- cluster", "- world");
-            repository.replace(
-                policy,
-                "\n    matchLabels:\n      app.kubernetes.io/name: openbao",
-                " {}",
-            );
+            let deny = "apiVersion: networking.k8s.io/v1\nkind: NetworkPolicy\nmetadata: {name: deny, namespace: openbao}\n\
+                        spec: {podSelector: {}, policyTypes: [Egress]}\n---\napiVersion:";
+            repository.replace(policy, "apiVersion:", deny);
             let metadata =
                 serde_json::json!({"name": "backup", "labels": {"baoctl/backup": "openbao"}});
             let pod =
