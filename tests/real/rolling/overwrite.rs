@@ -101,19 +101,23 @@ fn full_snapshot_from_before_new_shares_and_a_seal_needs_only_the_keys_of_today(
         &["rotate-keys", "--shares=3", "--threshold=2", "--out", new],
     )
     .expect_code(0);
-    run(
-        &target,
-        &[
-            "restore",
-            file,
-            "--overwrite",
-            "--dry-run",
-            "--keys-file",
-            &retired,
-        ],
-    )
-    .expect_code(0)
-    .expect_words(&["even if they were retired", "give today's keys"]);
+    let with_retired = [
+        "restore",
+        file,
+        "--overwrite",
+        "--dry-run",
+        "--keys-file",
+        &retired,
+    ];
+    run(&target, &with_retired)
+        .expect_code(5)
+        .expect_words(&["the unseal Secret has other shares"]);
+    let (secrets, away) = (target.work().join("secrets"), target.path("away"));
+    fs::rename(&secrets, &away).unwrap();
+    run(&target, &with_retired)
+        .expect_code(0)
+        .expect_words(&["even if they were retired", "give today's keys"]);
+    fs::rename(away, secrets).unwrap();
     let mut keys: Value = fs::read_to_string(new).unwrap().parse().unwrap();
     for kind in ["shamir", "static"] {
         keys["root_token"] = call(&target, "POST", "auth/token/create-orphan", &json!({}))["auth"]
