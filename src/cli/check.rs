@@ -175,6 +175,12 @@ async fn check_health(
     } else if exit == Exit::Done && chain.list_uncleaned().any(ChainRun::has_finished) {
         next.push(("when you need no rollback", target.command("cleanup --all")));
     }
+    if chain.has_open_schedule() {
+        next.push((
+            "for the unfinished schedule of backups",
+            target.command("resume"),
+        ));
+    }
     let mut failures = findings.iter().filter(|it| it.status == CheckStatus::Fail);
     let verdict = match exit {
         Exit::Done => "the cluster is healthy",

@@ -1,5 +1,6 @@
 //! Makes a survey. It changes nothing, starts no pod, and needs no token.
 
+use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +13,7 @@ use super::set_back::is_set_back;
 use super::{
     Connection, ConnectionResult, LeaderView, MemberSurvey, ProcessState, Survey, is_same_address,
 };
-use crate::bao::{self, Health, Node, lookup};
+use crate::bao::{self, Health, Node, RaftServer, VoterState, lookup};
 use crate::context::internal::{Context, Result};
 use crate::context::{KnownBackup, RaftLog, ask_quorum, diagnose, is_false_leader};
 use crate::model::strip_scheme;
@@ -132,7 +133,6 @@ impl Survey {
     ) -> Option<LeaderView> {
         let mut view = LeaderView {
             cluster_id: spokesman.seal_status().await.ok()?.cluster_id,
-            peers: spokesman.raft_configuration(token).await.ok()?.servers,
             ..LeaderView::default()
         };
         let find_member = |view: &LeaderView, id: &str| {
@@ -147,8 +147,9 @@ impl Survey {
             let followers = states.values().filter(|it| it.status != "leader");
             let wanted =
                 *wanted.get_or_insert(followers.map(|it| it.last_index).fold(own, u64::max));
+            view.peers = spokesman.raft_configuration(token).await.ok()?.servers;
+            follow_configuration(&mut states, &view.peers);
             let mut is_settled = true;
-            states.retain(|id, _| view.peers.iter().any(|it| it.node_id == *id));
             for state in states.values_mut() {
                 let member = find_member(&view, &state.id);
                 let follows = member.and_then(|it| it.follows);
@@ -324,6 +325,24 @@ impl MemberSurvey {
     }
 }
 
+/// Gives autopilot's states the peers and the votes that Raft has: autopilot learns them seconds later.
+fn follow_configuration(states: &mut BTreeMap<String, VoterState>, peers: &[RaftServer]) {
+    states.retain(|id, _| peers.iter().any(|it| it.node_id == *id));
+    for peer in peers {
+        let state = states
+            .entry(peer.node_id.clone())
+            .or_insert_with(|| VoterState {
+                id: peer.node_id.clone(),
+                healthy: false,
+                status: String::new(),
+                last_index: 0,
+            });
+        if state.status != "leader" {
+            if peer.voter { "voter" } else { "non-voter" }.clone_into(&mut state.status);
+        }
+    }
+}
+
 /// True for the same address, and for two names of one.
 async fn leads_to_same_port(one: &str, other: &str) -> bool {
     let resolve = async |address: &str| {
@@ -351,4 +370,54 @@ async fn connect((peer, address): (String, String)) -> Option<Connection> {
         address,
         result,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{from_value, json};
+
+    use super::*;
+
+    #[test]
+    fn voters_are_those_of_raft_while_autopilot_is_late() {
+        let peer =
+            |id, voter| json!({"node_id": id, "address": "", "leader": id == "a", "voter": voter});
+        let peers = json!([
+            peer("a", true),
+            peer("promoted", true),
+            peer("new", true),
+            peer("rejoined", false)
+        ]);
+        let peers: Vec<RaftServer> = from_value(peers).unwrap();
+        let state = |(id, status): (&str, &str)| {
+            (
+                id.to_owned(),
+                VoterState {
+                    id: id.into(),
+                    healthy: true,
+                    status: status.into(),
+                    last_index: 9,
+                },
+            )
+        };
+        let late = [
+            ("a", "leader"),
+            ("promoted", "non-voter"),
+            ("rejoined", "voter"),
+            ("removed", "voter"),
+        ];
+        let mut states = late.map(state).into();
+        follow_configuration(&mut states, &peers);
+        let found: Vec<_> = states
+            .values()
+            .map(|it| (&*it.id, &*it.status, it.healthy))
+            .collect();
+        let expected = [
+            ("a", "leader", true),
+            ("new", "voter", false),
+            ("promoted", "voter", true),
+            ("rejoined", "non-voter", true),
+        ];
+        assert_eq!(found, expected);
+    }
 }
