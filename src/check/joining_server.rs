@@ -7,6 +7,7 @@ use tokio::time::timeout;
 use super::cluster::read_snapshot;
 use super::keys::{TOKEN, check_has_token, check_policy, check_shares};
 use super::server::audit::{has_audit_stanzas, warn_of_api_devices};
+use super::snapshot::find_existing_data;
 use super::{Findings, release};
 use crate::bao::{self, HttpNode, Node, SealStatus, lookup};
 use crate::context::internal::{Context, Error, Result};
@@ -26,9 +27,15 @@ pub(super) async fn check(
     cluster: &ClusterAddress,
     findings: &mut Findings,
 ) -> Result<Option<JoiningServer>> {
-    release::check(ctx, None, findings).await?;
+    let configured = ctx.platform.release().await?;
+    if configured.storage == StorageKind::Raft {
+        release::check_is_on_raft(&configured, findings);
+        release::check_leftovers(ctx, &configured, findings).await?;
+    } else {
+        release::check(ctx, None, findings).await?;
+    }
     let first = ctx.first()?;
-    let is_running = check_is_empty(ctx, &first, findings).await?;
+    let is_running = check_is_empty(ctx, findings).await?;
     let switch = RaftSwitch::new(1, None);
     release::check_switch(ctx, &switch, findings).await;
 
@@ -106,27 +113,24 @@ pub(super) async fn check(
 }
 
 /// Checks that the server has no data: it would be lost. Returns true if it runs.
-async fn check_is_empty(ctx: &Context, member: &str, findings: &mut Findings) -> Result<bool> {
-    let is_running = ctx.platform.instance(member).await?.is_some();
-    let volume = ctx.platform.volume(member).await?;
-    let is_initialized = is_running && ctx.reports(member, |it| it.initialized).await?;
-    // A server creates a `pebbledb` store as soon as it starts, and only it can tell that it is empty.
-    let is_unused =
-        |it: &SealStatus| it.storage_type == StorageKind::Pebbledb.name() && !it.initialized;
-    let has_store = volume.pebbledb_data && !(is_running && ctx.reports(member, is_unused).await?);
-    if has_store && !is_running {
-        let hint = "start the server, so that it can tell whether the store is empty";
-        findings.fail(
-            "cluster-empty-server",
-            format!("{member} has a pebbledb store"),
-            hint,
-        );
-    } else if volume.file_data || has_store || is_initialized {
+async fn check_is_empty(ctx: &Context, findings: &mut Findings) -> Result<bool> {
+    let (id, member) = ("cluster-empty-server", ctx.first()?);
+    let is_running = ctx.platform.instance(&member).await?.is_some();
+    let found = find_existing_data(ctx.platform.as_ref(), "")
+        .await?
+        .join("; ");
+    if found.is_empty() {
+        findings.pass(id, format!("{member} has no data"));
+    } else if is_running || ctx.platform.volume(&member).await?.file_data {
         let hint = "only a server without data can join a cluster. If you do not need this data, \
                     stop the server and move its data directory away";
-        findings.fail("cluster-empty-server", format!("{member} has data"), hint);
+        findings.fail(id, format!("{member} has data: {found}"), hint);
     } else {
-        findings.pass("cluster-empty-server", format!("{member} has no data"));
+        findings.fail(
+            id,
+            found,
+            "start the server, so that it can tell whether the store is empty",
+        );
     }
     Ok(is_running)
 }
@@ -176,7 +180,7 @@ async fn check_members(
     let members = node.raft_configuration(&keys.token).await?.servers;
     if members.iter().any(|it| it.node_id == own) {
         let hint = "give each machine a host name of its own. If it is this server, from before it \
-                    lost its data, remove it first: `bao operator raft remove-peer`";
+                    lost its data, remove it first: `bao operator raft remove-peer`, or see `baoctl docs repair`";
         let why = format!("the cluster has a member named {own} already");
         findings.fail("cluster-members", why, hint);
         return Ok(());

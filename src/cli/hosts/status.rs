@@ -119,6 +119,15 @@ impl Status {
             || members.any(|it| it.store.is_some() || it.has_damaged_store)
     }
 
+    /// Returns what a machine has to do to join. An empty server has joined nothing, also on Raft.
+    pub fn next_to_join(&self) -> Next {
+        let is_empty = self.server().is_some_and(|it| !it.initialized);
+        match self.next() {
+            Next::Nothing if is_empty && self.run_in_force().is_none() => Next::Start,
+            next => next,
+        }
+    }
+
     /// Returns what the machine has to do next.
     pub fn next(&self) -> Next {
         let server = self.server();

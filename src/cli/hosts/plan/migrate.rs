@@ -50,7 +50,7 @@ impl Planner<'_> {
         let members = self
             .list_all()?
             .into_iter()
-            .filter(|(at, it)| *at == FIRST || it.next() != Next::Start);
+            .filter(|(at, it)| *at == FIRST || it.next_to_join() != Next::Start);
         let mut exit = self.read_each(&members.map(|it| it.0).collect::<Vec<_>>())?;
         let situation = self.judge_machines(&[])?.unwrap_or_default();
         let closed = situation.list_faults(Cure::ByHand);
@@ -80,7 +80,7 @@ impl Planner<'_> {
     /// Makes the dry run of each machine that has not started to join.
     fn try_joins(&mut self) -> Flow {
         for at in self.list_others() {
-            if self.status(at)?.next() == Next::Start {
+            if self.status(at)?.next_to_join() == Next::Start {
                 let mut join = self.plan_join()?;
                 join.extend((!self.request.is_dry_run()).then(|| DRY_RUN.to_owned()));
                 self.run(at, &join, &OF_FIRST)?;
@@ -112,7 +112,7 @@ impl Planner<'_> {
         for at in self.list_others() {
             self.check_is_free(at, MIGRATE)?;
             let status = self.status(at)?;
-            if status.next() == Next::Nothing && status.cluster_id() != first.cluster_id() {
+            if status.next_to_join() == Next::Nothing && status.cluster_id() != first.cluster_id() {
                 let (one, other) = (self.name(FIRST), self.name(at));
                 let why = format!(
                     "the servers of {one} and {other} are not in one cluster, or one of them is sealed"
@@ -193,7 +193,12 @@ impl Planner<'_> {
         let except = list_withheld(at);
         self.await_run(at, except)?;
         let status = self.status(at)?;
-        match status.next() {
+        let next = if at == FIRST {
+            status.next()
+        } else {
+            status.next_to_join()
+        };
+        match next {
             Next::Nothing => return Ok(()),
             Next::Start => {}
             _ => match self.check_run_takes_flags(at, "resume", except) {
