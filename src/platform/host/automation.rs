@@ -7,7 +7,7 @@ use super::configuration::Configuration;
 use super::container::{Container, Mount};
 use super::installation::{Installation, Runner};
 use super::names::{PLAIN_TRIAL, is_plain_trial};
-use super::next_start::find_hooks;
+use super::next_start::{check_log_volumes, find_hooks};
 use super::process::Companions;
 use super::supervisor::find_supervisors;
 use super::text_files::read_short_file;
@@ -46,6 +46,13 @@ pub(super) fn inspect(installation: &Installation) -> Result<Vec<Finding>> {
                 Finding::warn("host-service", message + ", a tag that changes", hint)
             });
             findings.extend(check_volume(installation, container)?);
+            let body = Configuration::read(installation)?.merge_all()?;
+            findings.extend(check_log_volumes(
+                installation,
+                &body,
+                &serde_json::Value::Null,
+                Finding::warn,
+            ));
             findings.extend(check_supervisors(container)?);
             found.extend(find_hooks(installation)?.into_iter().map(|it| it.name));
             let others = Container::find_all(None)?;
@@ -99,7 +106,7 @@ pub(super) fn inspect_for(
                 "correct or remove whatever has retired shares: it can disturb the unseal after a restart"
                     .clone_into(&mut finding.hint);
             }
-            ("host-volume", _) if change.version.is_some() => {}
+            ("host-volume", CheckStatus::Fail) if change.version.is_some() => {}
             ("host-unseal" | "host-volume", _) | ("host-service", CheckStatus::Warn) => continue,
             _ if !restarts => continue,
             _ => {}

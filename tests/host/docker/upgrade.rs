@@ -147,7 +147,8 @@ fn full_upgrade_refuses_an_anonymous_volume_and_its_rollback_returns_to_latest()
         ),
         PROJECT.replace("2.6.2", "latest"),
     );
-    fs::write(host.files.path("openbao.hcl"), config).unwrap();
+    let audit = r#"audit "file" "file" { options = { file_path = "/openbao/logs/audit.log" } }"#;
+    fs::write(host.files.path("openbao.hcl"), config + audit).unwrap();
     host.docker(&["tag", &host.image, "localhost/openbao:latest"]);
     host.add_newer_image("localhost/other:new");
     let start = |project: &str| {
@@ -164,6 +165,19 @@ fn full_upgrade_refuses_an_anonymous_volume_and_its_rollback_returns_to_latest()
 
     host.compose(&["down", "--volumes"]);
     start(&project);
+    host.expect(
+        server,
+        upgrade,
+        5,
+        &[
+            "/openbao/logs/audit.log is in the anonymous volume",
+            "openbao-logs:/openbao/logs",
+        ],
+    );
+
+    host.compose(&["down", "--volumes"]);
+    let named = project.replace("      - data:", "      - logs:/openbao/logs\n      - data:");
+    start(&(named + "  logs: {}\n"));
     host.expect(server, upgrade, 0, &[]);
     host.expect(server, "rollback", 0, &[]);
     let written = fs::read_to_string(host.files.path("compose.yaml")).unwrap();

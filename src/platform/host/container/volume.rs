@@ -15,10 +15,15 @@ fn is_generated(name: &str) -> bool {
 
 /// Says how each later container gets this volume.
 fn describe_mount(volume: &str, path: &Path) -> String {
+    let name = if path.ends_with("logs") {
+        "openbao-logs"
+    } else {
+        "openbao-data"
+    };
     let path = path.display();
     format!(
         "create the container again with `--volume {volume}:{path}`. With Compose, add \
-         `- openbao-data:{path}` to the service's `volumes`, and `openbao-data: {{external: true, \
+         `- {name}:{path}` to the service's `volumes`, and `{name}: {{external: true, \
          name: {volume}}}` to `volumes` at the top level, then type `docker compose up -d`. If the \
          server runs then, unseal it"
     )

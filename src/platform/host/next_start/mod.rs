@@ -17,6 +17,7 @@ use super::program::run_command;
 use super::unit::{Unit, find_property};
 use crate::bao::Keys;
 use crate::model::Finding;
+use crate::platform::config::hcl::Object;
 use crate::platform::internal::ServerChange;
 use crate::platform::next_start::{FIND_UNWRITABLE, check_audit, list_written};
 use crate::platform::{Result, refused};
@@ -41,6 +42,9 @@ pub(super) fn inspect(
     let hooks = find_hooks(server)?;
     findings.extend(hooks.iter().filter_map(|it| it.check(change, keys)));
     let mut written = list_written(&body, audit);
+    if change.version.is_some() {
+        findings.extend(check_log_volumes(server, &body, audit, Finding::fail));
+    }
     let mut reload = format!("{} kill -s HUP {}", server.runner.manager(), server.name);
     if let Runner::Unit(unit) = &server.runner {
         findings.extend(check_unit(server, unit, &config)?);
@@ -57,6 +61,30 @@ pub(super) fn inspect(
     let unwritable = run_as_server(server, FIND_UNWRITABLE, &written);
     findings.push(check_audit(&body, audit, &unwritable, &load));
     Ok(findings)
+}
+
+/// Names each log in a volume that the next container would not get.
+pub(super) fn check_log_volumes(
+    server: &Installation,
+    body: &Object,
+    audit: &Value,
+    judge: fn(&str, String, String) -> Finding,
+) -> Vec<Finding> {
+    let Runner::Container(container) = &server.runner else {
+        return Vec::new();
+    };
+    let check = |file: String| {
+        let (volume, hint) = container.find_anonymous_volume(&server.resolve(&file))?;
+        let why = format!(
+            "{file} is in the anonymous volume {volume}: a container of OpenBao 2.7 would not get it, and its new log \
+             would end with it"
+        );
+        Some(judge("host-volume", why, hint))
+    };
+    let logs = list_written(body, audit)
+        .into_iter()
+        .filter(|it| body.text("pid_file") != Some(it));
+    logs.filter_map(check).collect()
 }
 
 /// Runs a script on some files with the user, the groups and the mounts of the running server.
