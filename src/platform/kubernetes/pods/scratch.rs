@@ -121,7 +121,13 @@ impl ScratchServer for KubernetesPlatform {
             None => 0.0,
         };
         let node = Arc::new(self.plain_node(NAME, PORT)?);
-        self.await_container(NAME, container, Some(&node)).await?;
+        let mut started = self.await_container(NAME, container, Some(&node)).await;
+        if let (Err(crate::platform::Error::DidNotStart { log, .. }), true) =
+            (&mut started, is_like_member)
+        {
+            log.extend(self.suggest_sidecars(&release.set));
+        }
+        started?;
         let seal = options.change.and_then(|it| it.seal.as_ref());
         Ok(Some(StartedScratch {
             node,

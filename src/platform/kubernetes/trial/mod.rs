@@ -25,7 +25,7 @@ use super::api::objects::from_json;
 use super::network::policy::PLAIN;
 use super::network::ports::{may_select, test_labels, uncovered};
 use super::pods::probe::accept_standbys;
-use super::release::layout::NODE_ID;
+use super::release::layout::{NODE_ID, server_container};
 use super::release::target::ReleaseState;
 use crate::journal::Armed;
 use crate::model::{Meter, kubectl};
@@ -39,6 +39,8 @@ use crate::platform::{
 const NAME: &str = "baoctl-trial";
 /// The annotation of a StatefulSet whose servers cannot run without their sidecars or their volume.
 const SKIP: &str = "baoctl/skip-trial";
+/// The annotation with the sidecars that run in a trial too, separated by commas.
+const SIDECARS: &str = "baoctl/trial-sidecars";
 
 impl KubernetesPlatform {
     /// See [`crate::platform::ScratchServer::try_target`].
@@ -83,6 +85,7 @@ impl KubernetesPlatform {
                     ServiceAccount: set `automountServiceAccountToken: true`.";
         }
         tried.warnings.insert(0, why);
+        tried.warnings.extend(self.suggest_sidecars(&live));
         Err(refused!(
             "the members would fail during the outage. In a trial of them, {}\nNothing was sealed. Correct that and \
              resume; after a change of the release, roll back and start again. If the server only lacks what a trial has \
@@ -91,6 +94,20 @@ impl KubernetesPlatform {
             tried.warnings.join("\n"),
             kubectl(self.cluster.context(), &self.options.namespace),
         ))
+    }
+
+    /// Says how a trial gets the sidecars that it has left out.
+    pub(super) fn suggest_sidecars(&self, set: &StatefulSet) -> Option<String> {
+        let (named, mut left) = (list_named_sidecars(set).ok()?, list_sidecars(set));
+        left.retain(|it| !named.contains(it));
+        let (kubectl, name) = (self.cluster.kubectl(), set.name_any());
+        (!left.is_empty()).then(|| {
+            format!(
+                "The trial ran without these sidecars: {}. Name those that the server or its seal needs, but none that \
+                 initialises or unseals: {kubectl} annotate --overwrite statefulset {name} {SIDECARS}=NAME,NAME",
+                left.join(", ")
+            )
+        })
     }
 
     /// Builds a pod like a member of this release, for a server that is alone.
@@ -156,6 +173,7 @@ impl KubernetesPlatform {
             unseal_secret: &self.secrets.unseal,
             labels: trial.labels,
             real_hosts: self.real_hosts(&services),
+            sidecars: list_named_sidecars(&self.stateful_set().await?)?,
             is_ipv6: families.next().is_some_and(|it| it == "IPv6"),
         })
     }
@@ -345,6 +363,43 @@ impl KubernetesPlatform {
 pub(super) fn describe_skip(set: &StatefulSet, effect: &str) -> Option<String> {
     let (name, value) = (set.name_any(), set.annotations().get(SKIP)?);
     (value == "true").then(|| format!("StatefulSet {name} has the annotation {SKIP}: {effect}"))
+}
+
+/// Lists the containers that run beside the server.
+fn list_sidecars(set: &StatefulSet) -> Vec<String> {
+    let Some(pod) = pod_of(set) else {
+        return Vec::new();
+    };
+    let native = pod
+        .init_containers
+        .iter()
+        .flatten()
+        .filter(|it| it.restart_policy.is_some());
+    let others = pod
+        .containers
+        .iter()
+        .filter(|it| Some(*it) != server_container(pod));
+    native.chain(others).map(|it| it.name.clone()).collect()
+}
+
+/// Lists the sidecars of the annotation, and refuses a name that none has.
+fn list_named_sidecars(set: &StatefulSet) -> Result<Vec<String>> {
+    let names = set
+        .annotations()
+        .get(SIDECARS)
+        .into_iter()
+        .flat_map(|it| it.split([',', ' ']));
+    let names: Vec<String> = names
+        .filter(|it| !it.is_empty())
+        .map(str::to_owned)
+        .collect();
+    let all = list_sidecars(set);
+    if let Some(unknown) = names.iter().find(|it| !all.contains(it)) {
+        bail!(
+            "the annotation {SIDECARS} of the StatefulSet names {unknown:?}, and its sidecars are {all:?}: correct it"
+        );
+    }
+    Ok(names)
 }
 
 /// True if the switch itself lets the servers label pods, which they may not do before it.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use k8s_openapi::api::core::v1::{
-    Container, EmptyDirVolumeSource, HostAlias, Pod, PodSpec, PodTemplateSpec, Volume,
+    Container, EmptyDirVolumeSource, HostAlias, Pod, PodSpec, PodTemplateSpec, Probe, Volume,
 };
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use kube::ResourceExt;
@@ -40,6 +40,8 @@ pub(super) struct TrialPods<'a> {
     /// Host names that lead to real servers.
     pub(super) real_hosts: BTreeSet<String>,
     pub(super) is_ipv6: bool,
+    /// The sidecars that the server needs, as the operator has named them.
+    pub(super) sidecars: Vec<String>,
 }
 
 impl TrialPods<'_> {
@@ -54,13 +56,7 @@ impl TrialPods<'_> {
     ) -> Pod {
         let set = self.release.set.spec.clone().unwrap_or_default();
         let mut spec = set.template.spec.unwrap_or_default();
-        // Sidecars unseal, configure and back up. Init containers stay: they bring plugins and
-        // certificates.
-        spec.containers
-            .retain(|it| it.name == self.layout.container);
-        if let Some(before) = &mut spec.init_containers {
-            before.retain(|it| it.restart_policy.is_none());
-        }
+        self.choose_containers(&mut spec);
         self.redirect_volumes(&mut spec, name);
         let volumes = spec.volumes.get_or_insert_default();
         for template in set.volume_claim_templates.iter().flatten() {
@@ -97,6 +93,31 @@ impl TrialPods<'_> {
             metadata: Some(metadata),
             spec: Some(spec),
         })
+    }
+
+    /// Leaves out the sidecars that are not named: they unseal, configure and back up.
+    ///
+    /// Init containers stay: they bring plugins and certificates.
+    fn choose_containers(&self, spec: &mut PodSpec) {
+        let is_named = |it: &Container| self.sidecars.contains(&it.name);
+        if let Some(before) = &mut spec.init_containers {
+            before.retain(|it| it.restart_policy.is_none() || is_named(it));
+        }
+        for mut it in std::mem::take(&mut spec.containers) {
+            if it.name == self.layout.container {
+                spec.containers.push(it);
+            } else if is_named(&it) {
+                // The server has only one start, so it waits for the sidecar.
+                it.restart_policy = Some("Always".to_owned());
+                let ready = it.readiness_probe.take().map(|it| Probe {
+                    success_threshold: None,
+                    failure_threshold: Some(60),
+                    ..it
+                });
+                it.startup_probe = it.startup_probe.or(ready);
+                spec.init_containers.get_or_insert_default().push(it);
+            }
+        }
     }
 
     /// Replaces the configuration and the unseal key. Storage that outlives the pod is not written.
@@ -158,7 +179,9 @@ impl TrialPods<'_> {
     fn disarm(&self, container: &mut Container) {
         container.lifecycle = None;
         container.liveness_probe = None;
-        container.startup_probe = None;
+        container
+            .startup_probe
+            .take_if(|_| !self.sidecars.contains(&container.name));
         if let Some(probe) = &mut container.readiness_probe {
             (probe.initial_delay_seconds, probe.period_seconds) = (None, Some(1));
         }
@@ -311,6 +334,7 @@ spec:
             labels: BTreeMap::new(),
             real_hosts: ["bao", "bao-0.bao-internal"].map(String::from).into(),
             is_ipv6: true,
+            sidecars: Vec::new(),
         };
         let peers = [("bao-0.bao-internal".to_owned(), "fd00::5".to_owned())];
         json!(pods.build("trial", "bao-1", None, peers.into()).spec)
