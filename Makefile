@@ -270,6 +270,12 @@ consul: $(CONSUL)
 .cache/consul/%/bin/consul:
 	$(MAKE) --no-print-directory conda INTO=.cache/consul/$* PACKAGES=consul==$*
 
+## Owns the release in one case, which gets it by itself.
+.PHONY: helmfile
+helmfile: .cache/helmfile/1.5.2/bin/helmfile
+.cache/helmfile/%/bin/helmfile:
+	$(MAKE) --no-print-directory conda INTO=.cache/helmfile/$* PACKAGES=helmfile==$*
+
 ## Its `snapshot status` runs bbolt's own check, on the Raft stores that baoctl writes.
 etcd: $(ETCD)
 .cache/etcd/%/bin/etcdctl:

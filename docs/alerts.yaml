@@ -42,12 +42,14 @@
   annotations:
     summary: OpenBao loses its quorum if one more member fails. Run baoctl check.
 - alert: OpenBaoBackupLate
-  # It needs kube-state-metrics. The last start of the CronJob has had no success.
+  # It needs kube-state-metrics. The last start of the CronJob has had no success, or its next one is overdue.
   expr: >-
     kube_cronjob_status_last_schedule_time{namespace="NAMESPACE", cronjob=~".+-raft-backup|.+-snapshot"}
     unless on (namespace, cronjob) (
     kube_cronjob_status_last_successful_time >= kube_cronjob_status_last_schedule_time
     )
+    or on (namespace, cronjob)
+    kube_cronjob_next_schedule_time{namespace="NAMESPACE", cronjob=~".+-raft-backup|.+-snapshot"} < time()
   for: 2h
   labels:
     severity: warning

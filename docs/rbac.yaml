@@ -146,7 +146,7 @@ rules:
     verbs: [get, create, delete]
 
   # `baoctl backup --schedule` also needs `get`, `create` and `patch` of persistentvolumeclaims, and
-  # these and `delete` of cronjobs, serviceaccounts and networkpolicies.
+  # these and `delete` of cronjobs, serviceaccounts and networkpolicies; with --s3 also of configmaps.
 
   # --driver manifests: the configuration, and a disruption budget if there is none.
   - apiGroups: [""]

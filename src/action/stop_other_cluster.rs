@@ -1,7 +1,9 @@
-//! Stops a cluster that runs on Raft beside the source's data, and keeps what it holds.
+//! Stops a cluster that runs beside the source's data, and keeps what it holds.
 //!
-//! Someone switched the release to Raft without its data, and the empty cluster was perhaps
-//! initialised and used since.
+//! Someone switched the release to Raft or `pebbledb` without its data, and the empty cluster was
+//! perhaps initialised and used since.
+
+mod store;
 
 use std::path::PathBuf;
 
@@ -29,7 +31,8 @@ fn label(ctx: &Context) -> String {
 
 /// Returns the file with its data. No later run replaces it.
 fn snapshot_file(ctx: &Context) -> PathBuf {
-    ctx.file(&format!("{}.snap", label(ctx)))
+    let ending = ctx.left_behind().map_or("snap", |_| "tar");
+    ctx.file(&format!("{}.{ending}", label(ctx)))
 }
 
 /// Returns the members of the other cluster: those with Raft files, now or at an earlier attempt.
@@ -89,6 +92,29 @@ async fn check_snapshot(ctx: &Context, salt: Option<Vec<u8>>) -> Result<u64> {
     .await
 }
 
+/// Moves the Raft files back. Returns the members that have some.
+async fn return_raft_files(ctx: &Context, armed: &Armed) -> Result<Vec<String>> {
+    let (platform, moved) = (&ctx.platform, find_moved(ctx).await?);
+    if !moved.is_empty() {
+        ctx.stop_members(armed).await?;
+        // Other members have files only from this run, which started them after this action.
+        if let Some(stopped) = ctx.find::<StoppedCluster>().filter(|it| it.is_saved) {
+            let mut others = platform.members();
+            others.retain(|member| !stopped.members.contains(member));
+            let label = rollback_label(ctx);
+            platform
+                .stop_and_move_raft_aside(&others, &label, armed)
+                .await?;
+        }
+        for member in &moved {
+            platform
+                .return_raft_files(member, &label(ctx), armed)
+                .await?;
+        }
+    }
+    add_members_with_files(ctx, Vec::new()).await
+}
+
 fn evidence(stopped: &StoppedCluster) -> Evidence {
     let summary = match stopped.snapshot.as_ref().map(|it| it.display()) {
         Some(path) => format!("the other cluster is stopped, its data is in {path}"),
@@ -100,17 +126,27 @@ fn evidence(stopped: &StoppedCluster) -> Evidence {
 #[async_trait]
 impl Action for StopOtherCluster {
     fn title(&self, ctx: &Context) -> String {
-        let title = "stop the cluster that runs on Raft without the old data, and save it";
+        let storage = ctx.left_behind().map_or("Raft", |_| "pebbledb");
+        let title =
+            format!("stop the cluster that runs on {storage} without the old data, and save it");
         match ctx.other_cluster() {
             None => "check that no other cluster runs in the release".to_owned(),
             Some(OtherCluster::Serving) => format!("{title}: the outage starts"),
-            Some(OtherCluster::Down) => title.to_owned(),
+            Some(OtherCluster::Down) => title,
         }
     }
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
         let to = snapshot_file(ctx);
         let (to, label) = (to.display(), label(ctx));
+        if let Some(left) = ctx.left_behind() {
+            let (first, store) = (ctx.first()?, left.store.display());
+            return Ok(calls![
+                "{first}: stop",
+                "save the store in {store} to {to}, unless it is empty",
+                "{first}: write the migration lock into that store",
+            ]);
+        }
         Ok(calls![if ctx.other_cluster().is_some() =>
             "all members: stop",
             "save their newest Raft store to {to}, as a snapshot",
@@ -151,6 +187,15 @@ impl Action for StopOtherCluster {
             );
         }
         let salt = read_value(ctx, SALT).await?;
+        if ctx.left_behind().is_some() {
+            let snapshot = store::stop_and_save(ctx, snapshot_file(ctx), salt, &armed).await?;
+            return Ok(evidence(&StoppedCluster {
+                members,
+                is_saved: true,
+                snapshot,
+            })
+            .into());
+        }
         // Clients write until the last member is stopped.
         ctx.stop_members(&armed).await?;
         // An earlier process has moved files only after all of them were saved.
@@ -179,7 +224,13 @@ impl Action for StopOtherCluster {
     }
 
     fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {
-        let label = label(ctx);
+        let (first, label) = (ctx.first()?, label(ctx));
+        if ctx.left_behind().is_some() {
+            return Ok(calls![
+                "{first}: remove the migration lock of the pebbledb store",
+                "{first}: start, and unseal with the key in the unseal Secret",
+            ]);
+        }
         Ok(calls![
             "all members: stop; move the Raft files in raft-aside-{label} back",
             "each member that had some: start, and unseal with the key in the unseal Secret",
@@ -187,25 +238,19 @@ impl Action for StopOtherCluster {
     }
 
     async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
-        let (platform, moved) = (&ctx.platform, find_moved(ctx).await?);
-        if !moved.is_empty() {
-            ctx.stop_members(&armed).await?;
-            // Other members have files only from this run, which started them after this action.
-            if let Some(stopped) = ctx.find::<StoppedCluster>().filter(|it| it.is_saved) {
-                let mut others = platform.members();
-                others.retain(|member| !stopped.members.contains(member));
-                let label = rollback_label(ctx);
-                platform
-                    .stop_and_move_raft_aside(&others, &label, &armed)
-                    .await?;
-            }
-            for member in &moved {
-                platform
-                    .return_raft_files(member, &label(ctx), &armed)
-                    .await?;
-            }
+        let platform = &ctx.platform;
+        let members = if ctx.left_behind().is_some() {
+            store::unlock(ctx, &armed).await?;
+            vec![ctx.first()?]
+        } else {
+            return_raft_files(ctx, &armed).await?
+        };
+        if let Some(first) = members.first()
+            && platform.has_ordered_start().await?
+        {
+            // The platform starts the others, but none while they are scaled away.
+            platform.start_server(first, &armed).await?;
         }
-        let members = add_members_with_files(ctx, Vec::new()).await?;
         if ctx.other_cluster() != Some(OtherCluster::Serving) {
             start_members(ctx, &members, &armed).await?;
             start_dependents(ctx, &armed).await?;

@@ -9,7 +9,6 @@ use secrecy::SecretString;
 use serde_json::Value;
 
 use super::Findings;
-use super::data::TESTED_VERSION;
 use super::origin::Origin;
 use crate::bao::{Mount, Node};
 use crate::context::internal::Result;
@@ -182,7 +181,7 @@ pub(super) fn check_stored_engines(
 fn refuse_removed(findings: &mut Findings, version: &str, removed: &[String]) {
     let why = format!("not built into OpenBao {version}: {}", removed.join(", "));
     let hint =
-        format!("install the empty release with OpenBao {TESTED_VERSION}, and repeat the command");
+        "install the empty release with the newest OpenBao 2.6, and repeat the command".to_owned();
     findings.fail("server-engines", why, hint);
 }
 

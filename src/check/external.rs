@@ -3,14 +3,19 @@
 use serde_json::json;
 
 use super::Findings;
+use super::origin::Origin;
 use crate::bao::SealStatus;
 use crate::context::internal::{Context, Result};
-use crate::context::{ConsulPrefix, ExternalStorage, Fact};
+use crate::context::{ConsulPrefix, ExternalStorage, Fact, PostgresTable};
 use crate::platform;
-use crate::storage::SourceState;
+use crate::platform::config::is_true;
+use crate::storage::{DigestList, SourceState};
 
 /// The storages that the tests move.
 const TRIED: [&str; 2] = ["consul", "postgresql"];
+
+pub(super) const ROWS: &str = "data-rows";
+pub(super) const REGISTRATION: &str = "server-registration";
 
 /// Tells all later calls on this context if the release has an external storage.
 pub(super) async fn observe(ctx: &Context) -> Result<()> {
@@ -41,6 +46,9 @@ pub(super) async fn check(
     }
     let hint = "no other server may run on the storage. The token needs `read` on sys/ha-status";
     findings.accept("server-others", ctx.check_no_other_servers().await, hint);
+    if name == "consul" {
+        check_registration(ctx, findings).await?;
+    }
     if !ctx.platform.has_controller() {
         let volume = ctx.platform.volume(&ctx.first()?).await?;
         if !volume.exists || volume.file_data {
@@ -56,5 +64,54 @@ pub(super) async fn check(
         return Ok(false);
     }
     let hint = "no server was stopped: correct that, then repeat the command";
-    Ok(findings.accept(id, copied, hint).is_some())
+    let copied = findings.accept(id, copied, hint);
+    if let Some(copied) = copied.as_ref().filter(|_| name == "postgresql") {
+        warn_of_hidden_rows(ctx, copied, findings).await?;
+    }
+    Ok(copied.is_some())
+}
+
+/// The backend lists by `LIKE` without escaping. What that hides leaves no trace in a copy.
+async fn warn_of_hidden_rows(
+    ctx: &Context,
+    copied: &DigestList,
+    findings: &mut Findings,
+) -> Result<()> {
+    let product = if Origin::of(copied)?.is_vault() {
+        "vault"
+    } else {
+        "openbao"
+    };
+    let named = ctx.platform.read_storage_option("table").await?;
+    let table = PostgresTable(named.unwrap_or(format!("{product}_kv_store")));
+    let why = format!(
+        "the copy has {} entries, and lacks any below a directory with a backslash in its name. Compare that with `{}`",
+        copied.len(),
+        table.format_count()
+    );
+    let hint = "if the table has more than clients have written since, do not continue: `baoctl docs other-storages`";
+    findings.warn(ROWS, why, hint);
+    ctx.add_facts([(PostgresTable::NAME.to_owned(), json!(table))].into());
+    Ok(())
+}
+
+/// Warns of the names that this storage gives to the servers. OpenBao registers only in Kubernetes.
+async fn check_registration(ctx: &Context, findings: &mut Findings) -> Result<()> {
+    let read = |name| ctx.platform.read_storage_option(name);
+    if read("disable_registration")
+        .await?
+        .is_some_and(|it| is_true(&it))
+    {
+        return Ok(());
+    }
+    let name = read("service").await?.unwrap_or("vault".to_owned());
+    let why = format!(
+        "clients that use {name}.service.consul or active.{name}.service.consul find no server after the move"
+    );
+    findings.warn(
+        REGISTRATION,
+        why,
+        "give them another address first, or register the new one in Consul yourself",
+    );
+    Ok(())
 }

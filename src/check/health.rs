@@ -18,7 +18,7 @@ use crate::bao::{SealStatus, read_shares};
 use crate::context::internal::{Context, Error, Result, blocking};
 use crate::context::{
     FOLLOW_LIMIT, Keys, MountAnswers, Namespaces, Remedy, SPARE_BYTES, START_PLUGIN, Source,
-    Survey, is_set_back,
+    Survey, VolumeStores, is_set_back,
 };
 use crate::event::{Fanout, Level};
 use crate::model::counted;
@@ -109,6 +109,12 @@ impl HealthCheck<'_> {
         self.check_members(&members, &mut found)?;
         if let Some(platform) = self.kubernetes {
             found.extend(platform.inspect_initializers().await);
+        }
+        // A volume that cannot be read has a finding of its own.
+        if let Ok(stores) = VolumeStores::observe(ctx).await
+            && !members.is_set_back()
+        {
+            super::stores::warn_of_others(&stores, "which no server uses", &mut found);
         }
         let mut next = Vec::new();
         if is_served {

@@ -12,6 +12,7 @@ mod external;
 mod health;
 mod joining_server;
 mod keys;
+mod migrator;
 mod next_start;
 mod origin;
 mod other_cluster;
@@ -34,6 +35,7 @@ mod snapshot_target;
 mod snapshot_token;
 mod space;
 mod stopped_server;
+mod stores;
 
 use std::fmt::Display;
 use std::sync::Arc;
@@ -251,9 +253,10 @@ pub(crate) async fn run_preflight(ctx: &Context) -> Result<(Checked, Remedy)> {
 
 async fn check_source(ctx: &Context, findings: &mut Findings) -> Result<Option<Source>> {
     external::observe(ctx).await?;
-    let other_cluster = other_cluster::find(ctx, findings).await?;
+    let other_cluster = Box::pin(stores::choose_source(ctx, findings)).await?;
     release::check(ctx, other_cluster, findings).await?;
     let server = server::check(ctx, other_cluster, findings).await?;
+    migrator::check(ctx, other_cluster, findings).await?;
     let data = match data::check(ctx, server.as_ref(), findings).await {
         Err(Error::Platform(platform::Error::NotInDryRun(why))) => {
             let hint =
@@ -271,9 +274,7 @@ async fn check_source(ctx: &Context, findings: &mut Findings) -> Result<Option<S
         server::check_upload_speed(ctx, data.bytes, findings).await?;
     }
     let release = ctx.platform.release().await?;
-    let is_downgraded = server.sealed
-        && server.version == data::TESTED_VERSION
-        && release.version != server.version;
+    let is_downgraded = server.sealed && release.version != server.version;
     let switch = RaftSwitch {
         version: (is_downgraded && ctx.platform.can_set_version()).then(|| server.version.clone()),
         ..RaftSwitch::new(ctx.replicas, data.max_entry_size)
@@ -315,6 +316,11 @@ pub(crate) fn fail_requirement(ctx: &Context, why: String, checked: &mut Checked
 pub(crate) fn is_for_consent(finding: &Finding) -> bool {
     let harms = [
         reads::PLANNED,
+        other_cluster::LEFT_BEHIND,
+        stores::OTHER_STORE,
+        external::ROWS,
+        external::REGISTRATION,
+        "cluster-owner",
         "keys-out",
         "host-seal-file",
         DECRYPTS,

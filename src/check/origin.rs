@@ -2,8 +2,8 @@
 
 use super::Findings;
 use crate::model::counted;
-use crate::storage::PLUGIN_CATALOG;
 use crate::storage::barrier::ROOT_KEY;
+use crate::storage::{DigestList, DigestSource, PLUGIN_CATALOG, StorageError};
 
 /// Prefix of an entry for each server version that has run on the data.
 const VERSIONS: &str = "core/versions/";
@@ -42,6 +42,16 @@ pub(super) struct Origin {
 }
 
 impl Origin {
+    /// Reads the names in a manifest.
+    pub(super) fn of(manifest: &DigestList) -> Result<Self, StorageError> {
+        let (mut entries, mut key, mut origin) =
+            (manifest.digests(), String::new(), Self::default());
+        while entries.next_digest(&mut key)?.is_some() {
+            origin.add(&key);
+        }
+        Ok(origin)
+    }
+
     pub(super) fn add(&mut self, key: &str) {
         if let Some(found) = key.strip_prefix(VERSIONS) {
             self.version = self.version.take().max(Version::parse(found));

@@ -6,12 +6,14 @@ use crate::context::internal::{Context, Result};
 use crate::context::{OtherCluster, Survey, own_lock};
 use crate::model::StorageKind;
 
+pub(super) const LEFT_BEHIND: &str = "data-left-behind";
+
 /// Finds the cluster of a release that was switched to Raft without its data.
 ///
 /// `None` if the release is on its old storage, or if its data was moved, or if the runbook cannot
 /// stop such a cluster.
 pub(super) async fn find(ctx: &Context, findings: &mut Findings) -> Result<Option<OtherCluster>> {
-    let id = "data-left-behind";
+    let id = LEFT_BEHIND;
     let release = ctx.platform.release().await?;
     if release.storage != StorageKind::Raft || !ctx.stops_other_cluster {
         return Ok(None);
@@ -51,7 +53,7 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Opti
     {
         let why = format!("the members serve this data from Raft already, as cluster {id}");
         let hint = "there is nothing to migrate. To serve the old state of the data again: `baoctl docs roll-back-by-hand`";
-        findings.fail("data-left-behind", why, hint);
+        findings.fail(LEFT_BEHIND, why, hint);
     }
     Ok(status)
 }

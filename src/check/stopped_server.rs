@@ -4,16 +4,19 @@ use super::Findings;
 use super::data::TESTED_VERSION;
 use super::engines::{check_engines, find_removed};
 use super::keys::{OTHER_TOKEN, TOKEN, check_shares, check_unseal_secret};
+use super::origin::Origin;
 use super::server::audit::check_audit;
 use super::server::check_seal;
 use crate::bao::SealStatus;
 use crate::context::internal::{Context, Error, Result};
 use crate::context::sealed_source::{SealConfig, SealedData, StoredToken};
 use crate::context::{
-    ChildNamespaces, Configuration, Keys, NO_FILE_STORAGE, SourceServer, lacks_file_storage,
+    ChildNamespaces, Configuration, Keys, LeftBehind, NO_FILE_STORAGE, SourceServer,
+    lacks_file_storage,
 };
-use crate::model::StorageKind;
+use crate::model::{StorageKind, is_same_series, parse_version};
 use crate::platform;
+use crate::storage::SourceState;
 
 /// Returns what the server would say of itself, if its data can be moved without it.
 pub(super) async fn check(
@@ -129,46 +132,81 @@ pub(super) async fn check_data(
     let needs_root = !configuration.namespaces.is_empty() && !ctx.has_action("write-store");
     check_token(ctx, &data, &keys, needs_root, findings).await?;
     check_audit(ctx, &status, &configuration.audit, findings).await?;
-    if check_downgrade(ctx, &status.version, &configuration, findings) {
-        TESTED_VERSION.clone_into(&mut status.version);
+    if let Some(older) = check_downgrade(ctx, &status.version, &configuration, findings).await? {
+        status.version = older;
     }
     check_engines(findings, &status.version, &configuration);
     Ok(Some(status))
 }
 
-/// Checks whether the data needs OpenBao 2.6 instead of the configured version. Returns true if so.
-fn check_downgrade(
+/// Checks whether the data needs OpenBao 2.6 instead of the configured version. Returns the version to use.
+async fn check_downgrade(
     ctx: &Context,
     configured: &str,
     configuration: &Configuration,
     findings: &mut Findings,
-) -> bool {
+) -> Result<Option<String>> {
     // An image such as `latest` may have any version.
     let is_known = configured.starts_with(|it: char| it.is_ascii_digit());
     if is_known && StorageKind::File.is_served_by(configured) {
-        return false;
+        return Ok(None);
     }
     let removed = find_removed(configuration).join(", ");
+    let uses_raw = !configuration.namespaces.is_empty() && !ctx.has_action("write-store");
     let (why, upgrade) = if !removed.is_empty() {
         // A write to such a mount can end every standby.
         let why = format!("not built into OpenBao {configured}: {removed}");
         (why, "Install these plugins before you upgrade again")
-    } else if !configuration.namespaces.is_empty() && !ctx.has_action("write-store") {
+    } else if uses_raw {
         let why = format!("baoctl cannot move child namespaces with OpenBao {configured}");
         (why, "You can upgrade again after the migration")
     } else {
-        return false;
+        return Ok(None);
     };
-    if ctx.platform.can_set_version() {
-        let hint = format!("the run changes the release to OpenBao {TESTED_VERSION}. {upgrade}");
+    // 2.6 does not create the directory of its stanza, which the volume of a new member lacks.
+    let is_below = ctx
+        .find::<LeftBehind>()
+        .is_some_and(|it| it.files != it.store);
+    let mut version = TESTED_VERSION.to_owned();
+    if ctx.platform.can_set_version() && !is_below {
+        if !uses_raw {
+            version = choose_patch(read_last_version(ctx).await?);
+        }
+        let hint = format!("the run changes the release to OpenBao {version}. {upgrade}");
         findings.warn("server-version", why, hint);
-    } else {
-        let hint = format!(
-            "return to OpenBao {TESTED_VERSION}, restart the servers, and repeat the command: `baoctl docs rescue`"
+    } else if removed.is_empty() {
+        findings.fail(
+            "server-version",
+            why,
+            "add --runbook migrate-raft-direct, which can",
         );
+    } else {
+        let hint = "return to the newest OpenBao 2.6 on file storage, restart the servers, and repeat the command: \
+                    `baoctl docs rescue`";
         findings.fail("server-version", why, hint);
     }
-    true
+    Ok(Some(version))
+}
+
+/// Returns the newest version that has run on the data.
+async fn read_last_version(ctx: &Context) -> Result<Option<String>> {
+    let (first, meter) = (ctx.first()?, ctx.meter.as_ref());
+    let manifest = ctx
+        .platform
+        .data_manifest(&first, SourceState::Live, meter)
+        .await?;
+    Ok(Origin::of(&manifest)?
+        .version
+        .map(|it| crate::model::without_build(&it.text)))
+}
+
+/// Chooses a version of 2.6 that lacks no fix which the server had before.
+fn choose_patch(last: Option<String>) -> String {
+    let is_later = |it: &String| {
+        is_same_series(it, TESTED_VERSION) && parse_version(it) > parse_version(TESTED_VERSION)
+    };
+    last.filter(is_later)
+        .unwrap_or_else(|| TESTED_VERSION.to_owned())
 }
 
 async fn check_token(
@@ -206,4 +244,15 @@ async fn check_token(
         ),
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn return_to_2_6_takes_no_older_patch_than_the_server_had() {
+        let chosen = ["2.6.10", "2.6.0", "2.5.5", "2.7.1"].map(|it| choose_patch(Some(it.into())));
+        assert_eq!(chosen, ["2.6.10", "2.6.2", "2.6.2", "2.6.2"]);
+    }
 }

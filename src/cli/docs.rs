@@ -12,7 +12,7 @@ macro_rules! topics {
 }
 
 /// The pages by the names that messages use.
-const TOPICS: [(&str, &str); 45] = topics![
+const TOPICS: [(&str, &str); 46] = topics![
     "whole-way" "guide/whole-way.md",
     "terminal" "guide/at-a-terminal.md",
     "platforms" "platforms.md",
@@ -23,6 +23,7 @@ const TOPICS: [(&str, &str); 45] = topics![
     "vault" "guide/migrate-from-vault.md",
     "other-storages" "guide/other-storages.md",
     "gitops" "guide/gitops.md",
+    "other-tools" "guide/other-tools.md",
     "rescue" "guide/rescue.md",
     "when-it-stops" "guide/when-it-stops.md",
     "roll-back" "guide/roll-back.md",

@@ -9,14 +9,14 @@ use super::keys::KeysArgs;
 use super::target::TargetArgs;
 use crate::attach::find_open_question;
 use crate::context::{
-    Diagnosis, NO_FILE_STORAGE, SealedSource, Source, Survey, check_facts, diagnose, is_set_back,
-    lacks_file_storage,
+    Diagnosis, NO_FILE_STORAGE, SealedSource, Source, Survey, VolumeStores, check_facts, diagnose,
+    is_set_back, lacks_file_storage,
 };
 use crate::engine::{ExecutionPlan, fact};
 use crate::journal::{self, State};
 use crate::model::{Mode, StorageKind};
-use crate::platform::kubernetes;
 use crate::platform::standbys::forwards_reads;
+use crate::platform::{FoundStore, kubernetes};
 use crate::runbook::Loaded;
 use crate::session::{
     Chain, Exit, KEEP, MemberStatus, OpenTarget, Result, RunOptions, STOPPED, blocks_new_run,
@@ -54,6 +54,8 @@ struct Status {
     members: Vec<MemberStatus>,
     /// True if the first member ended because its version has no file storage.
     lacks_file_storage: bool,
+    /// Stores on the first volume that no server uses.
+    other_stores: Vec<FoundStore>,
     /// The survey of a cluster on Raft.
     survey: Option<Survey>,
     is_served: bool,
@@ -78,6 +80,25 @@ async fn survey_cluster(target: &OpenTarget, chain: &Chain) -> Option<Survey> {
         .members
         .truncate(target.count_members(chain).await.ok()?.max(1) as usize);
     Some(survey)
+}
+
+/// Lists the stores that the first member does not run on, unless a run is moving them.
+async fn list_other_stores(
+    target: &OpenTarget,
+    chain: &Chain,
+    members: &[MemberStatus],
+) -> Vec<FoundStore> {
+    let first = members.first().and_then(|it| it.seal_status.as_ref());
+    let Some(status) = first.filter(|_| chain.find_unfinished().is_none()) else {
+        return Vec::new();
+    };
+    let ctx = target.survey(chain, &RunOptions::default());
+    let mut found = VolumeStores::observe(&ctx).await.unwrap_or_default();
+    // A server keeps its old storage until it restarts.
+    found
+        .others
+        .retain(|it| found.has_configured || it.storage.name() != status.storage_type);
+    found.others
 }
 
 /// Says who serves the data of a source, or of a run that moves it.
@@ -153,6 +174,7 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
         };
         let repair = chain.selected().and_then(|it| chain.find_repair_in(it));
         Status {
+            other_stores: list_other_stores(&target, &chain, &members).await,
             survey,
             is_served,
             verdict,
@@ -348,6 +370,12 @@ fn print_text(target: &OpenTarget, status: &Status) {
         let role = if is_stopped { STOPPED } else { &member.role };
         print_row([&member.member, storage, sealed, role, cluster]);
     }
+    for store in &status.other_stores {
+        let check = target.command("check");
+        ui::print_line(&format!(
+            "\nthe volume also has {store}, which no server uses: `{check}` says what to do"
+        ));
+    }
     let is_unfinished = state.is_some_and(|state| state.ended_at().is_none());
     if status.lacks_file_storage && !is_unfinished {
         let (first, next) = (&status.members[0].member, target.command("migrate-raft"));
@@ -392,6 +420,7 @@ async fn print_json(target: &OpenTarget, status: &Status) {
         "served": status.is_served,
         "verdict": status.verdict,
         "survey": status.survey,
+        "other_stores": status.other_stores,
         "run": run,
         "journal_error": status.journal_error,
         "locked_by": status.locked_by,

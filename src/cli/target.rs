@@ -11,6 +11,7 @@ use clap::builder::PossibleValue;
 use clap::{Args, ValueEnum};
 
 use super::reads::find_reads;
+use crate::context::LeftBehind;
 use crate::files::FileError;
 use crate::journal::State;
 use crate::model::quote;
@@ -193,6 +194,9 @@ impl TargetArgs {
         let run = chain.selected().or_else(|| chain.find_current());
         if let Some(reads) = run.and_then(find_reads) {
             reads.give_to(target.platform.as_ref());
+        }
+        if let Some(run) = run {
+            LeftBehind::give_to(target.platform.as_ref(), &run.state);
         }
         Ok((target, chain))
     }

@@ -14,13 +14,13 @@ use crate::session::{Exit, Result};
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
-  baoctl upgrade --to 2.7.2 --context prod -n vault --dry-run
-  baoctl upgrade --to 2.7.2 --context prod -n vault --repo ~/platform
+  baoctl upgrade --to VERSION --context prod -n vault --dry-run
+  baoctl upgrade --to VERSION --context prod -n vault --repo ~/platform
 
   # After the package is installed on each machine
-  baoctl upgrade --to 2.7.2 --host bao-1,bao-2,bao-3 --keys-file keys.json")]
+  baoctl upgrade --to VERSION --host bao-1,bao-2,bao-3 --keys-file keys.json")]
 pub struct Args {
-    /// Version of OpenBao, for example 2.7.2. The image keeps its registry and the suffix of its tag
+    /// Version of OpenBao in three numbers, best its newest patch. The image keeps its registry and the suffix of its tag
     #[arg(long, value_name = "VERSION", value_parser = parse_version)]
     to: String,
     /// Image of that version, with its tag, if its name does not follow from the present one
@@ -37,7 +37,7 @@ fn parse_version(given: &str) -> std::result::Result<String, String> {
     let numbers: Option<Vec<u32>> = version.split('.').map(|it| it.parse().ok()).collect();
     match numbers.as_deref() {
         Some([major, minor, patch]) => Ok(format!("{major}.{minor}.{patch}")),
-        _ => Err("write three numbers, for example 2.7.2".to_owned()),
+        _ => Err("write three numbers: MAJOR.MINOR.PATCH".to_owned()),
     }
 }
 
@@ -45,7 +45,7 @@ fn parse_image(given: &str) -> std::result::Result<String, &'static str> {
     let image = regex::Regex::new(r"^[a-z0-9][\w./:-]*:\w[\w.-]*(@sha256:[0-9a-f]{64})?$");
     let is_image = image.is_ok_and(|it| it.is_match(given));
     let given = is_image.then(|| given.to_owned());
-    given.ok_or("write an image with its tag, for example openbao/openbao-ubi:2.7.2")
+    given.ok_or("write an image with its tag, for example openbao/openbao-ubi:VERSION")
 }
 
 pub(super) async fn run(mut args: Args) -> Result<Exit> {

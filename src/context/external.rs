@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::internal::{Context, Result};
-use super::{Keys, Source, ensure, fact};
+use super::{Keys, SealedCopy, Source, ensure, fact};
 use crate::journal::State;
 use crate::model::counted;
 use crate::model::quote;
@@ -39,12 +39,40 @@ impl ConsulPrefix {
     }
 }
 
+/// The table with the source's entries in PostgreSQL.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct PostgresTable(pub(crate) String);
+
+impl PostgresTable {
+    /// Returns the query that counts the rows which a whole copy has.
+    pub(crate) fn format_count(&self) -> String {
+        let table = self.0.replace('"', "\"\"");
+        format!(
+            "SELECT count(1) FROM \"{table}\" WHERE concat(path, key) NOT IN ('/core/lock', '/core/migration')"
+        )
+    }
+}
+
+/// Says how to drop the tables, once they are known to hold nothing that the copy lacks.
+fn describe_drop(state: &State) -> String {
+    let drop = "`DROP TABLE` its `table` and `ha_table`";
+    let Some(copy) = fact::<SealedCopy>(state) else {
+        return drop.to_owned();
+    };
+    let table = fact(state).unwrap_or(PostgresTable("TABLE".to_owned()));
+    format!(
+        "{drop}, but only if `{}` gives {}: further rows are secrets that have not moved",
+        table.format_count(),
+        copy.entries
+    )
+}
+
 impl ExternalStorage {
     /// Says that the storage stays, and how to delete it.
     pub(crate) fn describe_leftover(&self, state: &State) -> String {
         let Self(name) = self;
         let how = match (name.as_str(), fact::<ConsulPrefix>(state)) {
-            ("postgresql", _) => "`DROP TABLE` its `table` and `ha_table`",
+            ("postgresql", _) => &describe_drop(state),
             ("consul", Some(prefix)) => &prefix.describe_removal(),
             ("consul", None) => {
                 "run `consul kv delete -recurse PATH/` with its `path` and the closing `/`"

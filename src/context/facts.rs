@@ -8,14 +8,14 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::addresses::{TestedAddresses, UsedAddresses};
-use super::external::{ConsulPrefix, ExternalStorage, StorageLock};
+use super::external::{ConsulPrefix, ExternalStorage, PostgresTable, StorageLock};
 use super::internal::{Error, Result};
 use super::{
     Achievement, AutoSeal, AwaitedPromotion, CheckedCluster, CheckedContents, ChosenStore,
     Diagnosis, EndedToken, FollowedSchedule, FormerImage, FormerShares, GivenUpFiles, LeaderGap,
-    MadeToken, NewShares, OverwritePlan, RecoveredIndex, RestartFindings, RetiredShares,
-    ReturnPoint, RolledMembers, ScheduleBranch, ScheduleTask, SilentMounts, Timings, TriedChange,
-    TriedSchedule, VerifiedKeys,
+    LeftBehind, MadeToken, NewShares, OverwritePlan, RecoveredIndex, RestartFindings,
+    RetiredShares, ReturnPoint, RolledMembers, ScheduleBranch, ScheduleTask, SilentMounts, Timings,
+    TriedChange, TriedSchedule, VerifiedKeys,
 };
 use crate::bao::{AuditDevice, Mount};
 use crate::journal::State;
@@ -74,6 +74,8 @@ facts! {
     AutoSeal: "auto-seal" from "preflight",
     ExternalStorage: "external-storage" from "preflight",
     ConsulPrefix: "consul-prefix" from "preflight",
+    PostgresTable: "postgres-table" from "preflight",
+    LeftBehind: "left-behind" from "preflight",
     StorageLock: "storage-lock" from "write-migration-lock",
     AwaitedPromotion: "awaited-promotion" from "await-voters",
     Snapshot: "snapshot" from "preflight",
@@ -201,7 +203,7 @@ impl Source {
     }
 }
 
-/// A cluster that runs on Raft beside a data directory: the release was switched without its data.
+/// A cluster on Raft or `pebbledb` beside a data directory: the release was switched without its data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum OtherCluster {
@@ -218,7 +220,7 @@ pub struct StoppedCluster {
     pub members: Vec<String>,
     /// True once it is stopped, its data is saved and its Raft files are moved aside.
     pub is_saved: bool,
-    /// The snapshot of its data; `None` if it was never initialised.
+    /// The snapshot of its data, or the archive of a `pebbledb` store; `None` if it was never initialised.
     pub snapshot: Option<PathBuf>,
 }
 

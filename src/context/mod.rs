@@ -33,6 +33,7 @@ pub(crate) mod sealed_source;
 mod situation;
 mod source_server;
 mod standbys;
+mod stores;
 mod survey;
 pub mod token;
 mod unseals;
@@ -49,7 +50,7 @@ pub(crate) use configuration::read_namespaces_with;
 pub(crate) use contents::CheckedContents;
 pub(crate) use error::{bail, ensure};
 pub use estimate::{EstimateBuilder, SLEEP, Timings};
-pub(crate) use external::{ConsulPrefix, ExternalStorage, StorageLock};
+pub(crate) use external::{ConsulPrefix, ExternalStorage, PostgresTable, StorageLock};
 pub use facts::*;
 pub(crate) use interrupt::CTRL_C;
 pub(crate) use interrupt::Interrupt;
@@ -86,6 +87,7 @@ pub(crate) use situation::{
     Cure, DAMAGED_STORE, Fault, NAMED_GONE, Problem, SPARE_BYTES, Situation, diagnose,
 };
 pub use source_server::{NO_FILE_STORAGE, SourceServer, lacks_file_storage};
+pub(crate) use stores::{LeftBehind, VolumeStores};
 pub(crate) use survey::{
     ConnectionResult, FOLLOW_LIMIT, MemberSurvey, ProcessState, Survey, is_set_back,
 };

@@ -70,7 +70,7 @@ pub(crate) async fn choose_route(
     (is_migration && is_down(platform).await?).then(|| (direct, "the server is down".to_owned()))
 }
 
-/// True if the first member is configured for file storage, and is stopped or sealed.
+/// True if the first member is not configured for Raft, and is stopped or sealed.
 async fn is_down(platform: &dyn Platform) -> Option<bool> {
     let first = platform.members().into_iter().next()?;
     let status = match platform.instance(&first).await.ok()? {
@@ -78,5 +78,5 @@ async fn is_down(platform: &dyn Platform) -> Option<bool> {
         None => None,
     };
     let is_closed = status.is_none_or(|it| it.sealed);
-    Some(is_closed && platform.release().await.ok()?.storage == StorageKind::File)
+    Some(is_closed && platform.release().await.ok()?.storage != StorageKind::Raft)
 }

@@ -5,6 +5,7 @@ use regex::Regex;
 use zeroize::Zeroizing;
 
 use super::config::{find_storage, hcl::Object, quote};
+use super::migration::find_missing_backend;
 use super::{Error, Result};
 use crate::storage::SourceState;
 
@@ -46,20 +47,27 @@ impl StorageTask {
             // With the default of two, the ten workers of a copy log in again and again.
             options += "max_idle_connections = 16\n";
         }
-        let stanza = format!("storage_source {:?} {{\n{options}}}", storage.kind());
-        let [stanza, program, work] = [&stanza, program, work].map(crate::model::quote);
+        let others = storage.object.texts().filter(|it| it.0 != "max_parallel");
+        let narrow: String = others
+            .map(write)
+            .chain(["max_parallel = 2\n".to_owned()])
+            .collect();
+        let [stanza, narrow] =
+            [options, narrow].map(|it| format!("storage_source {:?} {{\n{it}}}", storage.kind()));
+        let [stanza, narrow, program, work] =
+            [&stanza, &narrow, program, work].map(crate::model::quote);
         // A shell starts no part of a block that has not arrived whole.
         Ok(Zeroizing::new(format!(
-            "{{\ntask={task} program={program} work={work} config={stanza}\n{}}} </dev/null 2>&1\n",
+            "{{\ntask={task} program={program} work={work} config={stanza} narrow={narrow}\n{}}} </dev/null 2>&1\n",
             include_str!("external.sh")
         )))
     }
 }
 
-/// Returns the `path` of a configuration's storage stanza, if it has one.
-pub(super) fn read_path(config: &str) -> Result<Option<String>> {
+/// Returns an option of a configuration's storage stanza, if it is set.
+pub(super) fn read_option(config: &str, name: &str) -> Result<Option<String>> {
     let body = Object::parse(config)?;
-    Ok(find_storage(&body)?.object.text("path").map(str::to_owned))
+    Ok(find_storage(&body)?.object.text(name).map(str::to_owned))
 }
 
 /// Refuses the output of a script that has not succeeded. `place` says where it ran.
@@ -67,6 +75,9 @@ pub(super) fn check_output(output: &[u8], place: &str) -> Result<()> {
     let output = String::from_utf8_lossy(output);
     if output.lines().any(|it| it == "done") {
         return Ok(());
+    }
+    if let Some(error) = find_missing_backend(&output) {
+        return Err(error);
     }
     let hidden = Regex::new(CREDENTIALS).map(|it| it.replace_all(&output, "(hidden)"));
     let hidden = hidden.unwrap_or_default();

@@ -1,6 +1,7 @@
 # shellcheck shell=sh disable=SC2154
 # Copies, locks or unlocks an external storage with `operator migrate`. The lines before it set
-# $task, $program, $work and $config. The last line of its output is `done` if it succeeded.
+# $task, $program, $work, $config, and $narrow: the same stanza with two connections. The last line
+# of its output is `done` if it succeeded.
 #
 # That program sets the migration lock while it copies, and no server starts while that is set. So
 # this script runs to its end, whatever happens to its caller.
@@ -15,7 +16,9 @@ echo $$ >busy
 command -v "$program" >/dev/null || program=vault
 unset BAO_LOG_LEVEL VAULT_LOG_LEVEL BAO_LOG_FORMAT VAULT_LOG_FORMAT
 # The charts replace these words when a server starts.
-config=$(printf %s "$config" | sed "s|HOST_IP|${HOST_IP:-&}|g; s|POD_IP|${POD_IP:-&}|g")
+fill_in() { printf %s "$1" | sed "s|HOST_IP|${HOST_IP:-&}|g; s|POD_IP|${POD_IP:-&}|g"; }
+config=$(fill_in "$config")
+narrow=$(fill_in "$narrow")
 
 # The program waits for ever for a storage that stops answering.
 (
@@ -61,6 +64,7 @@ unlock() {
 
 # No command only sets the lock, but a copy that dies leaves it. The closed pipe ends this one.
 lock() {
+    config=$narrow
     for _ in $(seq 20); do
         migrate partial | grep -m 1 -E 'copied key|^Error' >log
         if has 'migration in progress'; then return; fi
@@ -76,9 +80,16 @@ copy() {
         fail "Another migration runs, was killed, or has moved this data."
     elif has '^Error (loading|migrating: error (mounting|checking))'; then
         fail "Nothing was copied."
+    # Each worker needs a connection, and the error of one that gets none may be hidden.
+    elif has '^Error migrating' && ! has '^==> Migration shutdown' && [ "$config" != "$narrow" ]; then
+        config=$narrow
+        unlock && copy
     # After a signal it exits with 0. An entry that fails may show only as `context canceled`.
     elif ! has '^Success' || has '^==> Migration shutdown'; then
         fail "The copy ended early, after $(grep -c 'copied key' log) entries."
+        if has 'context canceled'; then
+            echo "Either the storage allows fewer than two more connections, or an entry cannot be a file."
+        fi
         [ "$task" = copy_locked ] || unlock
         return 1
     elif grep -m 1 -E 'copied key.*/\.?/' log; then

@@ -17,6 +17,15 @@ const COPIED: &str = "copied key";
 /// Output lines in an error.
 const SHOWN: usize = 5;
 
+/// Refuses a program whose output says that it has no file storage.
+pub(super) fn find_missing_backend(output: &str) -> Option<Error> {
+    let why = "this version of `bao operator migrate` has no file storage, through which baoctl copies the data. The data \
+               is unchanged. Let it write a Raft store, and restore that: `baoctl docs other-storages`";
+    output
+        .contains(r#"backend named: "file""#)
+        .then(|| Error::Refused(why.to_owned()))
+}
+
 /// The last lines of its output, without those about entries.
 #[derive(Debug, Default)]
 pub(super) struct MigrationLog(VecDeque<String>);
@@ -44,9 +53,10 @@ impl MigrationLog {
 
     /// Returns the error with the last lines.
     pub fn into_error(self, why: &str) -> Error {
-        Error::Migration {
+        let missing = self.0.iter().find_map(|it| find_missing_backend(it));
+        missing.unwrap_or_else(|| Error::Migration {
             why: why.to_owned(),
             log: self.0.into(),
-        }
+        })
     }
 }

@@ -25,6 +25,7 @@ mod secrets;
 mod servers;
 mod settings;
 pub(crate) mod standbys;
+mod stores;
 mod volumes;
 
 use std::path::Path;
@@ -65,6 +66,8 @@ pub use servers::{Instance, Servers};
 pub(crate) use settings::KEPT_SETTINGS;
 #[doc(hidden)]
 pub use settings::{NewSeal, SealStage, TransitAccess};
+#[doc(hidden)]
+pub use stores::{FoundStore, SourceDirectory, Stores};
 #[doc(hidden)]
 pub use volumes::StagedData;
 pub use volumes::{Volume, Volumes};
@@ -144,6 +147,16 @@ pub trait Platform:
     #[doc(hidden)]
     fn scheduler(&self) -> Option<&dyn Scheduler> {
         None
+    }
+    /// Returns what finds other stores on a volume; `None` if the platform does not have it.
+    #[doc(hidden)]
+    fn stores(&self) -> Option<&dyn Stores> {
+        None
+    }
+    /// Returns an option of an external storage's stanza, if it is set.
+    #[doc(hidden)]
+    async fn read_storage_option(&self, _name: &str) -> Result<Option<String>> {
+        Ok(None)
     }
     /// Lists the temporary pods, Jobs and servers of runs that still exist.
     async fn leftovers(&self) -> Result<Vec<String>>;

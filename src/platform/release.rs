@@ -54,6 +54,19 @@ impl Release {
 
     /// Says what to do about a server that runs the version or image `running` and not this one.
     pub fn describe_version_change(&self, running: &str) -> String {
+        let tag = running
+            .split('@')
+            .next()
+            .and_then(|it| it.rsplit(':').next());
+        let is_older = |it: &str| {
+            it.starts_with(|it: char| it.is_ascii_digit()) && !self.storage.is_served_by(it)
+        };
+        if self.storage == StorageKind::Pebbledb && tag.is_some_and(is_older) {
+            return format!(
+                "do not restart it: it would start empty, on pebbledb storage. Return to {running} and its \
+                 configuration first, on Kubernetes with `helm rollback`, then migrate"
+            );
+        }
         if self.storage.is_served_by(&self.version) || self.find_stanza("storage").is_some() {
             return "restart it first, so that it runs the configured version: a migration must \
                     not change the version as well"

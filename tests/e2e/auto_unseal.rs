@@ -179,3 +179,31 @@ pub fn full_broken_seal_is_refused_and_its_stopped_server_rescued_scaled_and_res
     restore_after_loss(&release);
     Figures::default()
 }
+
+pub fn full_seal_that_needs_a_sidecar_is_tried_with_it_once_it_is_named() -> Figures {
+    let overlays = &["no-hook", "seal-of-sidecar"];
+    let release = Release::install("seal-sidecar", Kind { overlays, ..PLAIN });
+    let refused = release.run(&release.with_consent(&["migrate-raft", "--voters=1"]));
+    assert!(
+        refused.code != 0 && refused.text.contains("without these sidecars: seal-agent"),
+        "{}",
+        refused.text
+    );
+    let resume_with = |name: &str| {
+        let named = format!("baoctl/trial-sidecars={name}");
+        release.kubectl(&["annotate", "--overwrite", "statefulset", "openbao", &named]);
+        release.run(&release.with_consent(&RESUME))
+    };
+    let refused = resume_with("agent");
+    assert!(
+        refused.code != 0 && refused.text.contains("its sidecars are"),
+        "{}",
+        refused.text
+    );
+    release.expect_unchanged_source();
+    resume_with("seal-agent").expect(0);
+    let api = release.api(&release.member(0));
+    assert_eq!(api.seal_status()["storage_type"], "raft");
+    assert_eq!(api.get("secret/app/1").0, 200);
+    Figures::default()
+}

@@ -26,6 +26,7 @@ mod figures;
 mod flux;
 mod flux_operations;
 mod helm;
+mod helmfile;
 mod hindered;
 #[path = "../journal/common.rs"]
 mod journal;
@@ -36,6 +37,7 @@ mod max_outage;
 mod migration;
 mod monitoring;
 mod namespaces;
+mod new_chart;
 mod operator;
 mod other_storages;
 mod other_systems;

@@ -195,20 +195,24 @@ fn await_alerts(release: &Release, members: usize, alerts: &[(&str, &str)]) {
     });
 }
 
-/// Expects an alert for each CronJob whose last start has had no success. The series are those of kube-state-metrics.
+/// Expects an alert for each CronJob without a success or a next start. The series are those of kube-state-metrics.
 fn expect_late_backups(release: &Release) {
     let times = [
-        ("ok", "schedule", 5),
-        ("ok", "successful", 6),
-        ("late", "schedule", 5),
-        ("late", "successful", 4),
-        ("never", "schedule", 5),
+        ("ok", "status_last_schedule", 5),
+        ("ok", "status_last_successful", 6),
+        ("late", "status_last_schedule", 5),
+        ("late", "status_last_successful", 4),
+        ("ok", "next_schedule", 86400),
+        ("stuck", "status_last_schedule", 5),
+        ("stuck", "status_last_successful", 6),
+        ("stuck", "next_schedule", 60),
+        ("never", "status_last_schedule", 5),
     ];
     let series = times.map(|(job, kind, time)| {
         let labels = format!(r#"namespace="{}",cronjob="{job}-raft-backup""#, release.namespace);
-        json!({"series": format!("kube_cronjob_status_last_{kind}_time{{{labels}}}"), "values": format!("{time}x130")})
+        json!({"series": format!("kube_cronjob_{kind}_time{{{labels}}}"), "values": format!("{time}x130")})
     });
-    let samples = ["late", "never"]
+    let samples = ["late", "never", "stuck"]
         .map(|it| json!({"labels": format!(r#"{{cronjob="{it}-raft-backup"}}"#), "value": 1}));
     let firing = json!({
         "expr": r#"count by (cronjob) (ALERTS{alertname="OpenBaoBackupLate", alertstate="firing"})"#,

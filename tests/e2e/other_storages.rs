@@ -85,6 +85,7 @@ pub fn full_vault_on_consul_moves_and_rolls_back() -> Figures {
         .expect(0)
         .text;
     assert!(checked.contains("the storage was not read"), "{checked}");
+    assert!(checked.contains("active.vault.service.consul"), "{checked}");
     let migrate = ["migrate-vault", "--take-services"];
     refuse_password(&release, &migrate, &stanza, "ACL not found");
     let figures = move_with_client(&release, &migrate);

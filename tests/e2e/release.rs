@@ -104,6 +104,7 @@ impl Release {
         let verb = if no_helm { "template" } else { "install" };
         let mut args = vec![verb, kind.name, &chart, "-n", &namespace];
         let files: Vec<String> = std::iter::once("standalone-file")
+            .filter(|_| !kind.overlays.contains(&"defaults"))
             .chain(kind.overlays.iter().copied())
             .map(|name| cluster.values(name).display().to_string())
             .collect();

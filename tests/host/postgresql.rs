@@ -1,7 +1,7 @@
 //! A unit on PostgreSQL, which runs on the loopback of the same machine.
 
 use crate::machine::{Container, NEWER_BAO, assert_ends, outage, run, run_until};
-use crate::unit::{CONFIGURATION, MIGRATE, RESUME, ROLLBACK, assert_serves};
+use crate::unit::{CONFIGURATION, LOG_IN, MIGRATE, RESUME, ROLLBACK, assert_serves};
 
 const INSTALLED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/.cache/postgresql/17");
 const PASSWORD: &str = "credential-of-the-storage";
@@ -193,4 +193,48 @@ fn full_unit_on_postgresql_moves_to_raft_and_back() {
         "grep -rl {PASSWORD} /var/lib/baoctl* /etc/openbao /run /var/log; ls -d /var/lib/baoctl-*; true"
     );
     assert_eq!(host.shell(&left), "");
+}
+
+#[test]
+fn full_printed_query_shows_hidden_rows_and_few_connections_are_enough() {
+    let host = start();
+    let hidden = r"'kv/CORP\joe/db/pw'";
+    host.shell(&format!(
+        "set -e; {LOG_IN}; bao secrets enable kv; bao write {hidden} v=1"
+    ));
+    query(&host, &format!(
+        "create role few login password '{PASSWORD}' connection limit 2; grant all on all tables in schema public to few;
+        grant all on schema public to few; alter table openbao_kv_store owner to few; alter table openbao_ha_locks owner to few"
+    ));
+    let few = url(PASSWORD, 5432).replace("//bao", "//few");
+    host.shell(&format!(
+        "echo 'BAO_PG_CONNECTION_URL={few}' >>/etc/openbao/openbao.env"
+    ));
+    let count_rows = |said: &str| -> u64 {
+        let sql = said.split('`').find(|it| it.starts_with("SELECT")).unwrap();
+        query(&host, &sql.replace("\\\"", "\""))
+            .trim()
+            .parse()
+            .unwrap()
+    };
+    let said = assert_ends(
+        &host.command(&[&MIGRATE[..], &["--until=test-keys"]].concat()),
+        0,
+        &[],
+    );
+    assert!(
+        said.contains(&format!("the copy has {} entries", count_rows(&said) - 1)),
+        "{said}"
+    );
+
+    host.shell(&format!(
+        "set -e; {LOG_IN}; bao write kv/joe/db/pw v=1; bao delete {hidden}"
+    ));
+    let said = assert_ends(&host.command(&RESUME), 0, &["DROP TABLE"]);
+    assert!(
+        said.contains(&format!("` gives {}:", count_rows(&said))),
+        "{said}"
+    );
+    assert_serves(&host, "raft");
+    assert!(is_locked(&host));
 }

@@ -55,6 +55,7 @@ mod target;
 mod terminal;
 mod tokens;
 mod traps;
+mod two_stores;
 mod unsealed_twice;
 mod watch;
 mod work;

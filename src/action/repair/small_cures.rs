@@ -25,12 +25,27 @@ pub(super) async fn return_to_raft(ctx: &Context, armed: &Armed) -> Result<Optio
         Level::Warn,
         format!("the release was set back by {}: {}", plan.cause, plan.task),
     );
-    repairs.return_to_raft(armed).await?;
+    let mut task = plan.task;
+    if let Err(error) = repairs.return_to_raft(armed).await {
+        // helm writes all that it may. Another version of the chart also changes objects outside the namespace.
+        let now = ctx.platform.release().await?;
+        if now.storage != StorageKind::Raft || Some(now.replicas) != plan.replicas {
+            return Err(error.into());
+        }
+        ctx.note(
+            Level::Warn,
+            format!("the servers are configured for Raft again, but {error}"),
+        );
+        task = format!(
+            "repeat `{}`, which has failed in part. Then {task}",
+            plan.call.unwrap_or_default()
+        );
+    }
     // A pod that has ended on the old storage would wait for its next try.
     if is_down && ctx.platform.has_controller() {
         ctx.platform.restart_server(&first, armed).await?;
     }
-    Ok(Some(plan.task))
+    Ok(Some(task))
 }
 
 /// Gives the old data the lock of its migration again, once its writes are given up and no server has it.

@@ -38,6 +38,11 @@ impl Members {
         leads || self.situation.is_served && own.all(|it| it.problem.cure() == Cure::None)
     }
 
+    /// True if the release is no longer configured for Raft.
+    pub(super) const fn is_set_back(&self) -> bool {
+        self.survey.set_back.is_some()
+    }
+
     /// Lists the members that serve clients, the leader first.
     pub(super) fn list_serving(&self) -> Vec<(String, SealStatus)> {
         let serving = self.survey.members.iter().filter(|it| self.serves(it));
@@ -255,6 +260,14 @@ fn judge_voters(peers: &BTreeMap<String, VoterState>, cure: &str) -> Finding {
         let down = down.iter().map(|it| &it.id).join(", ");
         let hint = "`baoctl repair` brings it back, and with `--gone NAME` removes a lost machine";
         Finding::fail(id, format!("{found}; not healthy: {down}"), hint)
+    } else if tolerance == 0 && peers.len() > all {
+        let others = peers
+            .values()
+            .filter(|it| !is_voter(it))
+            .map(|it| &it.id)
+            .join(", ");
+        let hint = "a member votes some 15 s after its join, unless it has joined as a non-voter: check again";
+        Finding::warn(id, format!("{found}; without a vote: {others}"), hint)
     } else if tolerance == 0 {
         Finding::warn(id, found, cure)
     } else {
@@ -299,7 +312,11 @@ mod tests {
     fn failure_tolerance_counts_healthy_voters_beyond_the_majority() {
         for (letters, status, words) in [
             ("v", Warn, "0 may fail"),
-            ("vvn", Warn, "2 of 2"),
+            (
+                "vvn",
+                Warn,
+                "2 of 2 voters healthy, and 0 may fail; without a vote: m2",
+            ),
             ("vvv", Pass, "1 may fail"),
             ("vvvv", Pass, "1 may fail"),
             ("vxv", Fail, "0 may fail; not healthy: m1"),

@@ -171,7 +171,7 @@ pub fn is_json(text: &str) -> bool {
 }
 
 /// True for a text that the server reads as true, as Go's `strconv.ParseBool` does.
-pub fn is_true(text: &str) -> bool {
+pub(crate) fn is_true(text: &str) -> bool {
     matches!(text, "1" | "t" | "T" | "true" | "TRUE" | "True")
 }
 

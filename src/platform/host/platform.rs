@@ -22,7 +22,9 @@ use crate::platform::local::{
     Machine, Member, NodeFiles, RaftMember, SCRATCH, Service, read_version,
 };
 use crate::platform::standbys::ConsistentReads;
-use crate::platform::{Backups, Clients, Jobs, PEBBLEDB_LOCK, Platform, Result, ScratchServer};
+use crate::platform::{
+    Backups, Clients, Jobs, PEBBLEDB_LOCK, Platform, Result, ScratchServer, SourceDirectory,
+};
 
 /// The directory for the runs' files, below which each server has its own.
 pub(crate) const WORK: &str = "/var/lib/baoctl";
@@ -34,6 +36,7 @@ pub struct HostPlatform {
     work_dir: PathBuf,
     run_dir: PathBuf,
     version: OnceCell<String>,
+    source: SourceDirectory,
     pub(super) reads: OnceLock<ConsistentReads>,
     /// True in a command that changes nothing.
     pub(crate) observe_only: bool,
@@ -56,6 +59,7 @@ impl HostPlatform {
             run_dir: work_dir.join("run"),
             work_dir,
             version: OnceCell::new(),
+            source: SourceDirectory::default(),
             reads: OnceLock::new(),
             observe_only: false,
         })
@@ -181,7 +185,7 @@ impl Machine for HostPlatform {
     }
 
     fn owner_model(&self, member: &str) -> Result<PathBuf> {
-        let data = self.files(member)?.data();
+        let data = self.locate_source(member)?;
         let keyring = data.join("core/_keyring");
         // A file that others may read too says nothing about the server's user.
         let is_private = keyring.metadata().is_ok_and(|it| it.mode() & 0o044 == 0);
@@ -192,6 +196,14 @@ impl Machine for HostPlatform {
 
     async fn run_on_storage(&self, task: StorageTask) -> Result<bool> {
         self.run_in_storage_unit(task).await
+    }
+
+    fn is_configured_for_pebbledb(&self) -> Result<bool> {
+        Ok(self.configuration()?.parsed.storage == StorageKind::Pebbledb.name())
+    }
+
+    fn chosen_source(&self) -> &SourceDirectory {
+        &self.source
     }
 
     fn is_on_pebbledb(&self) -> Result<bool> {
@@ -220,6 +232,14 @@ impl Platform for HostPlatform {
 
     fn repairs(&self) -> Option<&dyn crate::platform::Repairs> {
         Some(self)
+    }
+
+    fn stores(&self) -> Option<&dyn crate::platform::Stores> {
+        Some(self)
+    }
+
+    async fn read_storage_option(&self, name: &str) -> Result<Option<String>> {
+        crate::platform::external::read_option(&self.configuration()?.text, name)
     }
 
     fn target(&self) -> Target {

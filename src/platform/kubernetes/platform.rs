@@ -398,6 +398,14 @@ impl Platform for KubernetesPlatform {
         Some(self)
     }
 
+    fn stores(&self) -> Option<&dyn crate::platform::Stores> {
+        Some(self)
+    }
+
+    async fn read_storage_option(&self, name: &str) -> Result<Option<String>> {
+        crate::platform::external::read_option(&self.config_text().await?, name)
+    }
+
     fn target(&self) -> Target {
         Target {
             platform: "kubernetes".to_owned(),

@@ -61,7 +61,7 @@ impl Repairs for KubernetesPlatform {
             ..ReturnToRaft::default()
         };
         if let Some(found) = Box::pin(self.find_revision_on_raft()).await? {
-            let (number, values) = (found.number, self.helm.values_command(found.number));
+            let (number, values) = (found.number, self.helm.values_command(Some(found.number)));
             plan.cause = format!("revision {} of helm", found.next);
             plan.replicas = Some(found.replicas);
             plan.task = format!(
@@ -77,6 +77,8 @@ impl Repairs for KubernetesPlatform {
     async fn return_to_raft(&self, armed: &Armed) -> Result<()> {
         let found = Box::pin(self.find_revision_on_raft()).await?;
         let found = found.ok_or_else(|| refused!("helm has no revision on Raft"))?;
-        Box::pin(self.roll_back_revision(found.number, armed)).await
+        let returned = Box::pin(self.roll_back_revision(found.number, armed)).await;
+        self.volumes.set_data_path(self.server_config().await?.path);
+        returned
     }
 }

@@ -10,6 +10,7 @@ use super::volume;
 use crate::files::{self, PrivateFile, file_error};
 use crate::model::{Meter, Unit};
 use crate::platform::{Error, Result, bail};
+use crate::storage::data_dir::is_raft_directory;
 use crate::storage::key::{key_to_path, parent_directories};
 use crate::storage::{
     self, DataFileProblem, DataSource, Digest, DigestList, ReadOptions, SourceState, StorageError,
@@ -142,7 +143,8 @@ pub(super) fn walk_files(
         for entry in entries {
             check_cancelled(relay)?;
             let name = entry.file_name();
-            if is_top && name.to_str().is_some_and(volume::is_foreign) {
+            let is_of_raft = |it: &str| volume::is_foreign(it) || is_raft_directory(data, it);
+            if is_top && name.to_str().is_some_and(is_of_raft) {
                 continue;
             }
             let path = directory.join(name);

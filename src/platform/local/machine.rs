@@ -13,7 +13,7 @@ use super::topology::Member;
 use crate::bao::{HttpNode, Node};
 use crate::model::Meter;
 use crate::platform::external::StorageTask;
-use crate::platform::{Error, Instance, Result};
+use crate::platform::{Error, Instance, Result, SourceDirectory};
 
 /// Time for a started server until its API answers.
 const START_TIMEOUT: Duration = Duration::from_mins(5);
@@ -59,6 +59,17 @@ pub(in crate::platform) trait Machine: Send + Sync + Sized {
     }
     /// True if the source keeps its data in a `pebbledb` store.
     fn is_on_pebbledb(&self) -> Result<bool>;
+    /// True if the next server starts on such a store.
+    fn is_configured_for_pebbledb(&self) -> Result<bool>;
+    /// Returns the choice of a data directory as the source, in place of that store.
+    fn chosen_source(&self) -> &SourceDirectory;
+    /// Returns the directory on a member's volume with the files of the source.
+    fn locate_source(&self, member: &str) -> Result<PathBuf> {
+        Ok(self
+            .chosen_source()
+            .get()
+            .unwrap_or(self.files(member)?.data()))
+    }
     /// Returns the directory that gets a copy of the source's external storage, if it has one.
     fn find_external_copy(&self) -> Result<Option<PathBuf>> {
         Ok(None)
@@ -66,7 +77,9 @@ pub(in crate::platform) trait Machine: Send + Sync + Sized {
     /// Returns the directory with a member's data as files of `storage "file"`.
     async fn data_dir(&self, member: &str, meter: &dyn Meter) -> Result<PathBuf> {
         let node = self.files(member)?;
-        if self.is_on_pebbledb()? {
+        if let Some(directory) = self.chosen_source().get() {
+            return Ok(directory);
+        } else if self.is_on_pebbledb()? {
             return super::pebbledb::convert_store(&self.program(), &node, meter).await;
         }
         Ok(self.find_external_copy()?.unwrap_or(node.data()))
@@ -77,11 +90,10 @@ pub(in crate::platform) trait Machine: Send + Sync + Sized {
     }
     /// Returns the file of an entry.
     fn entry_file(&self, member: &str, key: &str) -> Result<PathBuf> {
-        let node = self.files(member)?;
-        if self.is_on_pebbledb()? {
-            return super::pebbledb::entry_file(&node, key);
+        if self.is_on_pebbledb()? && self.chosen_source().get().is_none() {
+            return super::pebbledb::entry_file(&self.files(member)?, key);
         }
-        data_dir::entry_file(&node.data(), key)
+        data_dir::entry_file(&self.locate_source(member)?, key)
     }
 }
 

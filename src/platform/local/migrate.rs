@@ -60,7 +60,7 @@ pub(in crate::platform) async fn try_migrate(
     let [data, source, output] = ["data", "source", "store"].map(|it| directory.join(it));
     let tried = async {
         // The migration lock is written there.
-        let core = node.data().join("core");
+        let core = machine.locate_source(member)?.join("core");
         let access = rustix::fs::access(&core, rustix::fs::Access::WRITE_OK);
         access.map_err(|error| file_error("write to", &core)(error.into()))?;
         files::create_private_directory(&output)?;
@@ -132,7 +132,9 @@ async fn follow(mut child: Child, meter: &dyn Meter) -> Result<()> {
 fn link_data_dir(data: &Path, to: &Path) -> Result<()> {
     let core = to.join("core");
     files::create_private_directory(&core)?;
-    link_each(data, to, |name| name == "core" || volume::is_foreign(name))?;
+    link_each(data, to, |name| {
+        name == "core" || volume::is_foreign(name) || to.starts_with(data.join(name))
+    })?;
     link_each(&data.join("core"), &core, |name| name == "_migration")
 }
 

@@ -24,6 +24,7 @@ mod servers;
 mod settings;
 mod staged_data;
 pub(super) mod standbys;
+mod stores;
 mod topology;
 mod volume;
 

@@ -22,7 +22,7 @@ use crate::platform::config::seal::copy_stanzas;
 use crate::platform::standbys::ConsistentReads;
 use crate::platform::{
     AddressRole, AutomationControl, Backups, ClientAddress, Clients, Endpoint, Instance, Jobs,
-    Network, Platform, ReleaseControl, Result, ScratchServer, Servers, ensure,
+    Network, Platform, ReleaseControl, Result, ScratchServer, Servers, SourceDirectory, ensure,
 };
 
 /// The contents of a new work directory.
@@ -72,6 +72,7 @@ pub struct LocalPlatform {
     /// The number of members that a run uses; `None` for all.
     members: Option<u32>,
     version: OnceCell<String>,
+    source: SourceDirectory,
     pub(super) reads: OnceLock<ConsistentReads>,
 }
 
@@ -113,6 +114,7 @@ impl LocalPlatform {
             topology: Mutex::new(topology),
             members: None,
             version: OnceCell::new(),
+            source: SourceDirectory::default(),
             reads: OnceLock::new(),
         }
     }
@@ -249,6 +251,14 @@ impl Machine for LocalPlatform {
         Ok(RaftMember::new(topology.server(member)?, switch.as_ref()))
     }
 
+    fn is_configured_for_pebbledb(&self) -> Result<bool> {
+        Ok(self.topology().applied().storage == StorageKind::Pebbledb)
+    }
+
+    fn chosen_source(&self) -> &SourceDirectory {
+        &self.source
+    }
+
     fn is_on_pebbledb(&self) -> Result<bool> {
         Ok(self.topology().source() == StorageKind::Pebbledb)
     }
@@ -257,6 +267,10 @@ impl Machine for LocalPlatform {
 #[async_trait]
 impl Platform for LocalPlatform {
     fn repairs(&self) -> Option<&dyn crate::platform::Repairs> {
+        Some(self)
+    }
+
+    fn stores(&self) -> Option<&dyn crate::platform::Stores> {
         Some(self)
     }
 

@@ -37,7 +37,15 @@ const NOT_DATA: [&str; 2] = ["_lock", "_migration"];
 impl<T: Machine> Volumes for T {
     async fn volume(&self, member: &str) -> Result<Volume> {
         let node = self.files(member)?;
-        inspect(&node.data(), &node.store())
+        let mut volume = inspect(&node.data(), &node.store())?;
+        if let Some(source) = self
+            .chosen_source()
+            .get()
+            .filter(|it| node.data().parent() == Some(it))
+        {
+            volume.file_data = has_entries(&source)?;
+        }
+        Ok(volume)
     }
 
     async fn data_manifest(
@@ -211,12 +219,12 @@ impl<T: Machine> Volumes for T {
         member: &str,
         meter: &dyn Meter,
     ) -> Result<BTreeMap<String, Digest>> {
-        let data = self.files(member)?.data();
+        let data = self.locate_source(member)?;
         blocking(meter, move |relay| data_dir::digests(&data, relay)).await
     }
 
     async fn remove_volume_files(&self, member: &str, paths: &[String], _: &Armed) -> Result<()> {
-        let (data, paths) = (self.files(member)?.data(), paths.to_vec());
+        let (data, paths) = (self.locate_source(member)?, paths.to_vec());
         let remove = move |relay: &_| data_dir::remove(&data, &paths, relay);
         blocking(&SilentMeter, remove).await
     }
@@ -235,6 +243,12 @@ fn move_to_volume(from: &Path, to: &Path) -> Result<()> {
     Ok(())
 }
 
+/// True if a directory holds entries of file storage.
+fn has_entries(data: &Path) -> Result<bool> {
+    let is_data = |name: &String| name.starts_with('_') && !NOT_DATA.contains(&name.as_str());
+    Ok(names(&data.join("core"))?.iter().any(is_data))
+}
+
 /// Finds out what a data volume contains.
 fn inspect(data: &Path, store: &Path) -> Result<Volume> {
     let names = names(data)?;
@@ -249,13 +263,12 @@ fn inspect(data: &Path, store: &Path) -> Result<Volume> {
         .filter(is_other)
         .filter(|it| store != data || !is_pebbledb_file(it));
     let other_files = other_files.cloned().collect();
-    let is_data = |name: &String| name.starts_with('_') && !NOT_DATA.contains(&name.as_str());
     let is_of_store =
         |name: &String| is_pebbledb_file(name) && ![LOCK, PEBBLEDB_LOCK].contains(&name.as_str());
     let aside = names.iter().filter(|name| name.starts_with(ASIDE));
     Ok(Volume {
         exists: data.exists(),
-        file_data: self::names(&data.join("core"))?.iter().any(is_data),
+        file_data: has_entries(data)?,
         pebbledb_data: self::names(store)?.iter().any(is_of_store),
         raft_files: names.iter().any(|name| RAFT.contains(&name.as_str())),
         raft_aside: aside.cloned().collect(),

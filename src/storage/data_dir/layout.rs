@@ -1,5 +1,7 @@
 //! The names at the top of a data directory.
 
+use std::path::Path;
+
 use crate::storage::key::TEMP_SUFFIX;
 
 /// The file that every initialised server has.
@@ -10,6 +12,12 @@ pub(crate) const STORES: [&str; 6] = ["audit", "auth", "core", "logical", "names
 /// True for a directory of the server.
 pub(super) fn is_store(name: &str) -> bool {
     STORES.contains(&name)
+}
+
+/// True if this name at the top of a data directory is the directory of a Raft stanza.
+pub(crate) fn is_raft_directory(data: &Path, name: &str) -> bool {
+    let has = |it: &str| data.join(name).join(it).exists();
+    !is_store(name) && (has("vault.db") || has(".baoctl-migrate"))
 }
 
 /// True for a directory of a tool, such as `.git`, and for a copy such as `logical.bak`.

@@ -24,7 +24,7 @@ pub use copy::DataCopy;
 pub(crate) use entry::decode;
 pub use entry::encode;
 pub(crate) use from_raft::archive_changes;
-pub(crate) use layout::{STORES, find_stray_directory, find_stray_file};
+pub(crate) use layout::{STORES, find_stray_directory, find_stray_file, is_raft_directory};
 pub(crate) use pack::{append_file, archive_directory};
 pub(crate) use read::add_child_namespace;
 pub use read::{create_manifest, entries, read};

@@ -10,6 +10,7 @@ use std::thread;
 use rustix::fs::{Mode, OFlags, openat};
 
 use super::chunk::{Chunk, Detail, check_size, is_foreign, is_ignored, is_unfinished};
+use super::layout::is_raft_directory;
 use super::types::{ReadOptions, SkipReason, SourceState};
 use crate::files::file_error;
 use crate::storage::error::{DataFileProblem, Result, StorageError};
@@ -120,7 +121,7 @@ impl<'a> DirectoryReader<'a> {
             let child = child.map_err(file_error("list", &directory))?;
             let name = child.file_name();
             let path = format!("{prefix}{}", name.to_string_lossy());
-            if prefix.is_empty() && is_foreign(&path) {
+            if prefix.is_empty() && (is_foreign(&path) || is_raft_directory(self.root, &path)) {
                 continue;
             }
             let kind = child

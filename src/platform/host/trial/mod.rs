@@ -143,7 +143,8 @@ impl ScratchServer for HostPlatform {
             tried.push(format!("the write of {}", config.file.display()));
         }
         // A server without data gets a snapshot instead.
-        if self.volume(name).await?.file_data {
+        let volume = self.volume(name).await?;
+        if volume.file_data && volume.exists {
             let member = config.with_text(text)?.raft_member(name)?;
             try_migrate(self, name, runs_migrate.then_some(&member)).await?;
             tried.push(String::from(if runs_migrate {

@@ -2,9 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::api::batch::v1::{CronJob, CronJobStatus};
+use croner::parser::CronParser;
+use jiff::tz::TimeZone;
+use jiff::{SignedDuration, Timestamp, ZonedDateTime};
+use k8s_openapi::api::batch::v1::CronJob;
 use k8s_openapi::api::core::v1::Pod;
-use k8s_openapi::jiff::Timestamp;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use super::template::has_unseal_script;
 use super::{Findings, pass, warn};
@@ -24,6 +27,10 @@ impl KubernetesPlatform {
         found.add_result("raft-nodes", self.check_spread().await);
         found.add_result("raft-backup", self.check_backup(schedule).await);
         found.add_result("raft-automation", self.check_suspended(land).await);
+        found.add_all(
+            "raft-owner",
+            self.check_owner_agrees().await.map(Vec::from_iter),
+        );
         Ok(found.0)
     }
 
@@ -71,20 +78,22 @@ impl KubernetesPlatform {
     async fn check_backup(&self, schedule: &str) -> Result<Finding> {
         let mut jobs = Vec::new();
         for name in self.snapshot_jobs().await? {
-            let job = self.cluster.find::<CronJob>(&name).await?;
-            let status = job.and_then(|it| it.status).unwrap_or_default();
-            jobs.push((
-                status.last_successful_time.as_ref().map(|it| it.0),
-                find_due_time(&status),
-                name,
-            ));
+            let job = self
+                .cluster
+                .find::<CronJob>(&name)
+                .await?
+                .unwrap_or_default();
+            let succeeded = job
+                .status
+                .as_ref()
+                .and_then(|it| read_time(it.last_successful_time.as_ref()));
+            jobs.push((succeeded, find_due_time(&job), name));
         }
         let Some((time, due, name)) = jobs.into_iter().max() else {
             let why = "no active CronJob of the namespace saves snapshots";
             return Ok(warn(why, format!("`{schedule}`")));
         };
         let hint = format!("`{} describe cronjob {name}`", self.cluster.kubectl());
-        let [time, due] = [time, due].map(|it| jiff::Timestamp::from_second(it?.as_second()).ok());
         let mut finding = judge_job(&format!("CronJob {name}"), time, due, hint);
         if time.is_some() {
             finding.message += "; its file was not opened";
@@ -110,15 +119,37 @@ impl KubernetesPlatform {
     }
 }
 
-/// Returns the time since which a CronJob owes a success; `None` if its last Job has had one.
-fn find_due_time(status: &CronJobStatus) -> Option<Timestamp> {
-    let (started, succeeded) = (
-        status.last_schedule_time.as_ref()?.0,
-        status.last_successful_time.as_ref()?.0,
+fn read_time(time: Option<&Time>) -> Option<Timestamp> {
+    Timestamp::from_second(time?.0.as_second()).ok()
+}
+
+/// Returns the time from which a CronJob owes its next success.
+fn find_due_time(job: &CronJob) -> Option<Timestamp> {
+    let (spec, status) = (job.spec.as_ref()?, job.status.as_ref()?);
+    let succeeded = read_time(status.last_successful_time.as_ref())?;
+    let started = read_time(status.last_schedule_time.as_ref()).unwrap_or(succeeded);
+    if started > succeeded {
+        // Only the last start is known. Once that Job has failed, the time since the success counts.
+        let is_running = status.active.as_ref().is_some_and(|it| !it.is_empty());
+        return Some(if is_running { started } else { succeeded });
+    }
+    let parser = CronParser::builder().sloppy_ranges(true).build();
+    let schedule = parser.parse(&spec.schedule).ok()?;
+    let zone = spec
+        .time_zone
+        .as_ref()
+        .and_then(|it| TimeZone::get(it).ok())
+        .unwrap_or(TimeZone::UTC);
+    // A start at another time may show a controller in another time zone, which is less than a day away.
+    let is_in_zone = schedule
+        .is_time_matching(&ZonedDateTime::new(started, zone.clone()))
+        .ok()?;
+    let doubt = SignedDuration::from_hours(if is_in_zone { 0 } else { 24 });
+    let next = schedule.find_next_occurrence(
+        &ZonedDateTime::new(succeeded.checked_add(doubt).ok()?, zone),
+        false,
     );
-    // Only the last start is known. Once that Job has failed, the time since the success counts.
-    let is_running = status.active.as_ref().is_some_and(|it| !it.is_empty());
-    (started > succeeded).then_some(if is_running { started } else { succeeded })
+    next.ok()?.timestamp().checked_add(doubt).ok()
 }
 
 /// Judges the nodes of the members: the loss of one must leave a majority.
@@ -144,6 +175,26 @@ fn judge_spread(nodes: &[String]) -> Finding {
 mod tests {
     use super::*;
     use crate::model::CheckStatus::{Pass, Warn};
+
+    #[test]
+    fn cron_job_that_never_starts_again_is_due_at_its_next_time() {
+        for (schedule, started, due) in [
+            ("0 3 * * *", "03T03", "04T03"),
+            ("0 3 * * 0", "03T03", "10T03"),
+            ("0 0/3 * * ?", "03T03", "03T06"),
+            // Its controller is two hours ahead.
+            ("0 5 * * 0", "03T03", "11T05"),
+        ] {
+            let status = serde_json::json!({"lastScheduleTime": format!("2027-01-{started}:00:00Z"), "lastSuccessfulTime": "2027-01-03T03:01:00Z"});
+            let job = serde_json::json!({"spec": {"schedule": schedule, "jobTemplate": {}}, "status": status});
+            let found = find_due_time(&serde_json::from_value(job).unwrap());
+            assert_eq!(
+                found,
+                format!("2027-01-{due}:00:00Z").parse().ok(),
+                "{schedule}"
+            );
+        }
+    }
 
     #[test]
     fn node_whose_loss_ends_the_quorum_is_a_warning() {

@@ -7,6 +7,7 @@ pub mod clients;
 pub mod cluster;
 pub mod guard_rails;
 mod health;
+mod owner;
 pub mod permissions;
 pub mod template;
 
@@ -64,6 +65,10 @@ pub(crate) async fn inspect_release(
     found.add_result("cluster-permissions", check_permissions(platform).await);
     found.add_result("cluster-image", check_image(platform, &set).await);
     found.add_result("cluster-automation", check_automation(platform).await);
+    found.add_all(
+        "cluster-owner",
+        platform.check_owner().await.map(Vec::from_iter),
+    );
     found.add_result("cluster-network", check_network(platform).await);
     found.add_result("cluster-backup-jobs", check_backup_jobs(platform).await);
     found.add_result("cluster-audit-space", check_audit_space(platform).await);

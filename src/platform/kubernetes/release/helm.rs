@@ -41,6 +41,11 @@ const CLIENT_SIDE: &str = "--server-side=false";
 /// Removes no revision: a rollback needs the one from before the run.
 const KEEP_HISTORY: &str = "--history-max=0";
 
+/// The description of the revisions that baoctl makes.
+const OURS: &str = "Upgrade by baoctl";
+/// The beginning of the description of a rollback.
+const ROLLBACK: &str = "Rollback to ";
+
 /// The program `helm` for one release.
 #[derive(Debug, Clone)]
 pub(crate) struct Helm {
@@ -93,6 +98,21 @@ impl History {
             .collect()
     }
 
+    /// True if baoctl has made one of them.
+    pub(crate) fn has_ours(&self) -> bool {
+        self.0.iter().any(|it| it.description == OURS)
+    }
+
+    /// Returns the last installation or upgrade by another tool that took effect.
+    pub(crate) fn find_last_of_other(&self) -> Option<u64> {
+        let applied = self.list_applied();
+        let others = self
+            .0
+            .iter()
+            .filter(|it| it.description != OURS && !it.description.starts_with(ROLLBACK));
+        others.map(|it| it.number).rfind(|it| applied.contains(it))
+    }
+
     /// Returns the number of the revision in force.
     pub(crate) fn deployed(&self) -> Option<u64> {
         let deployed = self.0.iter().rev().find(|it| it.status == "deployed");
@@ -129,7 +149,7 @@ impl History {
             if at.number == revision {
                 return true;
             }
-            let to = at.description.strip_prefix("Rollback to ");
+            let to = at.description.strip_prefix(ROLLBACK);
             let Some(to) = to.and_then(|it| it.trim().parse::<u64>().ok()) else {
                 return false;
             };
@@ -345,6 +365,7 @@ impl Helm {
             .arg(file);
         // The dry run has validated these objects. Again, that would be over half of helm's time.
         command.args((name == "upgrade").then_some("--disable-openapi-validation"));
+        command.args(["--description", OURS]);
         if let Some(patches) = &patches {
             patches.add_to(&mut command, self.is_helm_4().await?);
         }
@@ -416,10 +437,11 @@ impl Helm {
         format!("helm history {} {flags}", self.release)
     }
 
-    /// Returns the command that prints the own values of a revision.
-    pub(crate) fn values_command(&self, revision: u64) -> String {
+    /// Returns the command that prints the own values of a revision, by default of the one in force.
+    pub(crate) fn values_command(&self, revision: Option<u64>) -> String {
         let (release, flags) = (&self.release, self.describe_flags(false));
-        format!("helm get values {release} --revision {revision} -o yaml {flags}")
+        let revision = revision.map_or_else(String::new, |it| format!(" --revision {it}"));
+        format!("helm get values {release}{revision} -o yaml {flags}")
     }
 
     async fn query<T: DeserializeOwned>(&self, name: &str, options: &[&str]) -> Result<T> {

@@ -30,7 +30,30 @@ pub(crate) struct RevisionOnRaft {
     pub(crate) replicas: u32,
 }
 
+/// What another tool than baoctl has applied last.
+pub(crate) struct AppliedByOther {
+    /// True if the release has those values.
+    pub(crate) is_current: bool,
+    /// The server's configuration, unless helm has removed that revision.
+    pub(crate) config: Option<String>,
+}
+
 impl KubernetesPlatform {
+    /// Finds what another tool has applied last; `None` if no revision has the mark of baoctl.
+    pub(crate) async fn find_applied_by_other(&self) -> Result<Option<AppliedByOther>> {
+        let history = self.helm.history().await?;
+        if !history.has_ours() {
+            return Ok(None);
+        }
+        let (mut is_current, mut config) = (false, None);
+        if let Some(last) = history.find_last_of_other() {
+            let now = self.read_values(self.deployed_revision().await?).await?;
+            is_current = self.read_values(last).await?.own == now.own;
+            config = Some(self.release_in(&self.read_objects(last).await?)?.config);
+        }
+        Ok(Some(AppliedByOther { is_current, config }))
+    }
+
     /// Returns the namespace with the records.
     pub(super) fn records(&self) -> Cluster {
         self.cluster.in_namespace(self.helm.namespace())

@@ -272,7 +272,7 @@ impl ClusterRelease for KubernetesPlatform {
     }
 
     async fn read_storage_path(&self) -> Result<Option<String>> {
-        crate::platform::external::read_path(&self.config_text().await?)
+        crate::platform::Platform::read_storage_option(self, "path").await
     }
 
     async fn try_route(&self, service: &str, to: &str) -> Result<()> {

@@ -18,7 +18,7 @@ use crate::platform::kubernetes::api::labels::{MANAGED_BY, OURS, labels};
 use crate::platform::kubernetes::api::objects::DELETE_TIMEOUT;
 use crate::platform::kubernetes::api::wait::Observed;
 use crate::platform::kubernetes::pods::status::{START_TIMEOUT, await_pod, check_start};
-use crate::platform::{Error, Result, bail, refused};
+use crate::platform::{Error, Result, SourceDirectory, bail, refused};
 
 /// Programs that the scripts need beside a POSIX shell.
 const PROGRAMS: [&str; 9] = [
@@ -60,6 +60,9 @@ pub(crate) struct VolumeAccess {
     cluster: Cluster,
     statefulset: String,
     options: Options,
+    /// The directory in today's storage stanza.
+    data: Mutex<String>,
+    pub(super) source: SourceDirectory,
     /// Members' containers by identity; true for those with the programs.
     known: Mutex<HashMap<String, bool>>,
 }
@@ -95,6 +98,8 @@ impl VolumeAccess {
         Self {
             cluster: cluster.clone(),
             statefulset: statefulset.to_owned(),
+            data: Mutex::new(options.data.clone()),
+            source: SourceDirectory::default(),
             options,
             known: Mutex::default(),
         }
@@ -112,6 +117,32 @@ impl VolumeAccess {
     pub(crate) async fn open(&self, member: &str) -> Result<Option<DataDirectory>> {
         // Pods are large, and so is a future that holds some.
         Box::pin(self.open_shell(member, false)).await
+    }
+
+    /// Opens a shell like [`Self::open`], for the directory with the files of the source.
+    pub(super) async fn open_source(&self, member: &str) -> Result<Option<DataDirectory>> {
+        let (data, path) = (self.open(member).await?, self.source_path());
+        Ok(data.map(|it| DataDirectory { path, ..it }))
+    }
+
+    /// Returns the directory of the storage stanza.
+    pub(super) fn data_path(&self) -> String {
+        self.data
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone()
+    }
+
+    /// Follows a storage stanza that names another directory on the same volume.
+    pub(crate) fn set_data_path(&self, path: String) {
+        *self.data.lock().unwrap_or_else(PoisonError::into_inner) = path;
+    }
+
+    /// Returns the directory with the files of the source.
+    pub(super) fn source_path(&self) -> String {
+        self.source
+            .get()
+            .map_or_else(|| self.data_path(), |it| it.display().to_string())
     }
 
     /// Opens a shell in the member's helper pod, which has a work directory.
@@ -247,7 +278,7 @@ impl VolumeAccess {
     fn directory(&self, pod: &str, container: &RunningContainer) -> DataDirectory {
         DataDirectory {
             shell: Shell::new(&self.cluster, pod, &container.name),
-            path: self.options.data.clone(),
+            path: self.data_path(),
         }
     }
 

@@ -153,6 +153,7 @@ impl KubernetesPlatform {
             node: server.and_then(|server| server.spec?.node_name).as_deref(),
             label,
             on_pebbledb,
+            source: &self.volumes.source_path(),
         }
         .build(labels(&self.options.release))
     }

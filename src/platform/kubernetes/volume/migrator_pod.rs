@@ -27,7 +27,7 @@ pub(crate) const FINISH: &str = "finish";
 pub(crate) const DIRECTORY: &str = ".baoctl-migrate";
 
 const LINK_DATA: &str = concat!(
-    "directory=$2 config=$3\n",
+    "data=$1 directory=$2 config=$3\nset -- \"$4\"\n",
     include_str!("scripts/list_top.sh"),
     "set -eu\n",
     include_str!("scripts/link_data.sh")
@@ -65,6 +65,8 @@ pub(crate) struct MigrationPod<'a> {
     pub label: &'a str,
     /// True if the data is in a `pebbledb` store, not in files.
     pub on_pebbledb: bool,
+    /// The directory with the source's files.
+    pub source: &'a str,
 }
 
 impl MigrationPod<'_> {
@@ -89,7 +91,16 @@ impl MigrationPod<'_> {
         let container = helper_pod::first_container(&pod);
         let script = |name: &str, script: &str, args: [&str; 2]| Container {
             name: name.to_owned(),
-            command: command(&["sh", "-c", script, "sh", data, args[0], args[1]]),
+            command: command(&[
+                "sh",
+                "-c",
+                script,
+                "sh",
+                data,
+                args[0],
+                args[1],
+                self.source,
+            ]),
             ..container.clone()
         };
         let file = format!("-config={data}/{directory}/config.hcl");
@@ -195,7 +206,7 @@ mod tests {
         let directory = ".baoctl-migrate/run";
         let text = "path = \"x\"\n";
         let path = data.to_str().unwrap();
-        assert!(run(LINK_DATA, &[path, directory, text]));
+        assert!(run(LINK_DATA, &[path, directory, text, path]));
         let made = data.join(directory);
         let source = made.join("source");
         for linked in [
@@ -222,7 +233,7 @@ mod tests {
             ));
             assert!(!data.join(DIRECTORY).exists() && data.join("core/_keyring").exists());
         }
-        assert!(run(LINK_DATA, &[path, directory, text]));
+        assert!(run(LINK_DATA, &[path, directory, text, path]));
 
         // Without new Raft files nothing is moved.
         assert!(!run(MOVE_RAFT_IN, &[path, "run", directory]));
@@ -304,6 +315,7 @@ mod tests {
             node: Some("n1"),
             label: "run",
             on_pebbledb: false,
+            source: "/d",
         };
         let ours = BTreeMap::from([("ours".to_owned(), "yes".to_owned())]);
         let pod = serde_json::to_value(migration.build(ours).unwrap()).unwrap();

@@ -11,6 +11,7 @@ pub mod migrator_pod;
 pub mod pebbledb;
 mod raft_store;
 mod staged_data;
+mod stores;
 pub mod tar_stream;
 pub(super) mod written_store;
 
@@ -150,7 +151,7 @@ impl Volumes for KubernetesPlatform {
 
     async fn read_entry(&self, member: &str, key: &str) -> Result<Option<Vec<u8>>> {
         let path = self.entry_path(member, key).await?;
-        read_file(&self.volumes, member, &path).await
+        read_file(self.volumes.open_source(member).await?, &path).await
     }
 
     async fn write_entry(&self, member: &str, key: &str, file: &[u8], armed: &Armed) -> Result<()> {
@@ -158,7 +159,7 @@ impl Volumes for KubernetesPlatform {
             return self.run_on_storage(StorageTask::Lock).await;
         }
         let path = self.entry_path(member, key).await?;
-        let data = require_data(member, self.volumes.open(member).await?)?;
+        let data = require_data(member, self.volumes.open_source(member).await?)?;
         let length = file.len().to_string();
         data.change(WRITE_ENTRY, &[&path, &length], file, armed)
             .await
@@ -169,7 +170,10 @@ impl Volumes for KubernetesPlatform {
             return self.run_on_storage(StorageTask::Unlock).await;
         }
         let path = self.entry_path(member, key).await?;
-        change_data(&self.volumes, member, REMOVE_ENTRY, &path, armed).await
+        match self.volumes.open_source(member).await? {
+            Some(data) => data.change(REMOVE_ENTRY, &[&path], b"", armed).await,
+            None => Ok(()),
+        }
     }
 
     async fn move_raft_aside(&self, member: &str, label: &str, armed: &Armed) -> Result<()> {
@@ -237,7 +241,7 @@ impl Volumes for KubernetesPlatform {
         let template = self.stateful_set().await?.spec.unwrap_or_default().template;
         let mut id = member.to_owned();
         if !server_in(&template).is_some_and(|it| has_env(it, &NODE_ID))
-            && let Some(own) = read_file(&self.volumes, member, "node-id").await?
+            && let Some(own) = read_file(self.volumes.open(member).await?, "node-id").await?
         {
             String::from_utf8_lossy(&own).trim().clone_into(&mut id);
         }
@@ -294,7 +298,7 @@ impl Volumes for KubernetesPlatform {
     ) -> Result<BTreeMap<String, Digest>> {
         self.layout.ordinal(member)?;
         let hash = async {
-            let Some(data) = self.volumes.open(member).await? else {
+            let Some(data) = self.volumes.open_source(member).await? else {
                 return Ok(BTreeMap::new());
             };
             let (out, exit) = list_files(&data, FILES, meter).await?;
@@ -312,7 +316,7 @@ impl Volumes for KubernetesPlatform {
         armed: &Armed,
     ) -> Result<()> {
         self.layout.ordinal(member)?;
-        let removed = match self.volumes.open(member).await {
+        let removed = match self.volumes.open_source(member).await {
             Ok(Some(data)) => remove_files(&data, paths, armed).await,
             other => other.map(drop),
         };
@@ -326,7 +330,10 @@ async fn read_volume(volumes: &VolumeAccess, member: &str) -> Result<Volume> {
     let Some(data) = volumes.open(member).await? else {
         return Ok(Volume::default());
     };
-    let output = data.shell.run(OBSERVE, &[&data.path]).await?;
+    let output = data
+        .shell
+        .run(OBSERVE, &[&data.path, &volumes.source_path()])
+        .await?;
     parse_volume(&String::from_utf8_lossy(&output))
 }
 
@@ -444,8 +451,8 @@ async fn convert_store(
 }
 
 /// Reads a file in the data directory; `None` if it does not exist.
-async fn read_file(volumes: &VolumeAccess, member: &str, path: &str) -> Result<Option<Vec<u8>>> {
-    let Some(data) = volumes.open(member).await? else {
+async fn read_file(data: Option<DataDirectory>, path: &str) -> Result<Option<Vec<u8>>> {
+    let Some(data) = data else {
         return Ok(None);
     };
     let args = [&data.path, path];

@@ -16,8 +16,11 @@ impl KubernetesPlatform {
     ///
     /// Once the release is on Raft, the migration lock in the store shows it.
     pub(crate) async fn is_on_pebbledb(&self, member: &str) -> Result<bool> {
+        if self.volumes.source.get().is_some() {
+            return Ok(false);
+        }
         let read = || async {
-            let lock = read_file(&self.volumes, member, PEBBLEDB_LOCK).await;
+            let lock = read_file(self.volumes.open(member).await?, PEBBLEDB_LOCK).await;
             lock.map(|lock| lock.is_some())
         };
         self.source_on_pebbledb.get_or_try_init(read).await.copied()
@@ -31,7 +34,7 @@ impl KubernetesPlatform {
         } else if self.is_on_pebbledb(member).await? {
             convert_store(&self.volumes, member, meter).await
         } else {
-            require_data(member, self.volumes.open(member).await?)
+            require_data(member, self.volumes.open_source(member).await?)
         }
     }
 

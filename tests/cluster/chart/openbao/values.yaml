@@ -58,6 +58,7 @@ server:
   extraEnvironmentVars: {}
   # Entries of {envName, secretName, secretKey}.
   extraSecretEnvironmentVars: []
+  extraContainers: null
   volumes: []
   volumeMounts: []
 

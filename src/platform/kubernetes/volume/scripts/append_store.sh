@@ -3,6 +3,7 @@
 # store has, $3: the length of the input.
 set -eu
 umask 077
+mkdir -p "$1"
 cd "$1"
 if [ "$2" = 0 ]; then
     rm -rf .baoctl-migrate

@@ -1,4 +1,4 @@
-# Lists what a volume holds. $1: the data directory.
+# Lists what a volume holds. $1: the data directory, $2: that of the source, if it is another.
 for it in "$1" "$1/core"; do
     if [ -d "$it" ] && ! { [ -r "$it" ] && [ -x "$it" ]; }; then
         echo "$it cannot be read as user $(id -u)" >&2
@@ -11,7 +11,7 @@ done
 for it in "$1"/raft-aside-*; do
     if [ -d "$it" ]; then printf 'aside %s\n' "${it##*/}"; fi
 done
-for it in "$1"/core/_*; do
+for it in "${2:-$1}"/core/_*; do
     [ -e "$it" ] || continue
     case ${it##*/} in
     _lock | _migration) ;;

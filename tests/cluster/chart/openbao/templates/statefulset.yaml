@@ -232,6 +232,9 @@ spec:
             {{- with $server.volumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
+        {{- with $server.extraContainers }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
   volumeClaimTemplates:
     {{- if $server.dataStorage.enabled }}
     {{- include "openbao.claim" (dict "name" "data" "storage" $server.dataStorage) | nindent 4 }}

@@ -1,0 +1,102 @@
+//! Stores on the first volume that the release is not configured for.
+
+use std::path::PathBuf;
+
+use serde::{Deserialize, Serialize};
+
+use super::internal::{Context, Result};
+use super::{Source, fact};
+use crate::journal::State;
+use crate::model::StorageKind;
+use crate::platform::{FoundStore, Platform};
+
+/// A data directory that the release has left for a `pebbledb` store, in it or one level below.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct LeftBehind {
+    pub(crate) files: PathBuf,
+    pub(crate) store: PathBuf,
+}
+
+impl LeftBehind {
+    /// Lets a platform read the source that the checks of a run have chosen.
+    pub(crate) fn give_to(platform: &dyn Platform, state: &State) {
+        let other = fact::<Source>(state).and_then(|it| it.other_cluster);
+        if let Some((stores, left)) = platform.stores().zip(other.and(fact::<Self>(state))) {
+            stores.source_directory().set(Some(left.files));
+        }
+    }
+}
+
+/// The stores without a migration lock on the first member's volume.
+#[derive(Debug, Default)]
+pub(crate) struct VolumeStores {
+    /// The store of the storage stanza, which may not exist.
+    configured: Option<FoundStore>,
+    pub(crate) has_configured: bool,
+    pub(crate) others: Vec<FoundStore>,
+}
+
+impl VolumeStores {
+    pub(crate) async fn observe(ctx: &Context) -> Result<Self> {
+        let Some(stores) = ctx.platform.stores() else {
+            return Ok(Self::default());
+        };
+        let first = ctx.first()?;
+        let own = FoundStore {
+            storage: ctx.platform.release().await?.storage,
+            directory: stores.locate_storage(&first).await?,
+        };
+        let mut others = stores.list_stores(&first).await?;
+        let has_configured = others.contains(&own);
+        // Raft files in that directory have checks of their own. A server that was empty before a
+        // restore or a join leaves its `pebbledb` store there.
+        let is_known = |it: &FoundStore| match it.storage {
+            StorageKind::Raft => it.directory == own.directory,
+            StorageKind::Pebbledb => ctx.arguments.history.is_moved,
+            StorageKind::File => false,
+        };
+        others.retain(|it| *it != own && !is_known(it));
+        Ok(Self {
+            configured: Some(own),
+            has_configured,
+            others,
+        })
+    }
+
+    /// Finds a data directory in whose place the release has a `pebbledb` store.
+    pub(crate) fn find_left_behind(&self) -> Option<LeftBehind> {
+        let own = self
+            .configured
+            .as_ref()
+            .filter(|it| it.storage == StorageKind::Pebbledb)?;
+        let has_files = |at: &&std::path::Path| {
+            self.others
+                .iter()
+                .any(|it| it.storage == StorageKind::File && it.directory == *at)
+        };
+        Some(LeftBehind {
+            files: own
+                .directory
+                .ancestors()
+                .take(2)
+                .find(has_files)?
+                .to_owned(),
+            store: own.directory.clone(),
+        })
+    }
+
+    /// Takes the source of a rescue from the others. Without a directory, that is the configured one.
+    pub(crate) fn remove_source(&mut self, directory: Option<PathBuf>) {
+        let directory = directory.or(self.configured.clone().map(|it| it.directory));
+        self.others.retain(|it| {
+            it.storage != StorageKind::File || Some(&it.directory) != directory.as_ref()
+        });
+    }
+}
+
+impl Context {
+    /// Returns both directories if the other cluster of this run is a server on `pebbledb`.
+    pub(crate) fn left_behind(&self) -> Option<LeftBehind> {
+        self.other_cluster().and(self.find())
+    }
+}

@@ -1,0 +1,266 @@
+//! A data directory and a `pebbledb` store on one volume.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::PathBuf;
+
+use baoctl::bao::Node;
+use baoctl::platform::prelude::*;
+use secrecy::ExposeSecret;
+use serde_json::{Value, json};
+
+use crate::behaviour::armed;
+use crate::pebbledb::bao;
+use crate::target::{
+    MIGRATE, RESUME, ROLLBACK, SIGKILL, TestTarget, assert_compared_on, baoctl, files, wait,
+};
+
+const FIRST: &str = "openbao-0";
+const DIRECT: [&str; 2] = ["--voters=1", "--runbook=migrate-raft-direct"];
+
+fn data(target: &TestTarget) -> PathBuf {
+    target.work().join("nodes/openbao-0/data")
+}
+
+/// Changes the release by hand, and restarts nothing.
+fn configure(target: &TestTarget, storage: [&str; 2], program: &std::path::Path) {
+    let file = target.work().join("local.json");
+    let mut release: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
+    release["bao"] = json!(program);
+    let [from, to] = storage.map(|it| format!(r#""storage":"{it}""#));
+    fs::write(&file, release.to_string().replace(&from, &to)).unwrap();
+}
+
+fn update() -> TestTarget {
+    let target = TestTarget::with_source(&["--entries", "50"]);
+    configure(&target, ["file", "pebbledb"], &bao());
+    target
+}
+
+fn restart(target: &TestTarget) {
+    wait(target.platform().restart_server(FIRST, &armed())).unwrap();
+}
+
+fn put(target: &TestTarget, path: &str, token: &str, body: &Value) -> Value {
+    let (status, answer) = target.ask("PUT", FIRST, path, token, body);
+    assert!((200..300).contains(&status), "{path}: {answer}");
+    answer
+}
+
+fn unseal(target: &TestTarget) {
+    let keys = target.keys(baoctl::platform::SecretName::Unseal).unwrap();
+    put(
+        target,
+        "sys/unseal",
+        "",
+        &json!({"key": keys.shares[0].expose_secret()}),
+    );
+}
+
+fn write_new_secret(target: &TestTarget, token: &str) {
+    put(target, "sys/mounts/new", token, &json!({"type": "kv"}));
+    put(target, "new/secret", token, &json!({"value": "kept"}));
+}
+
+#[track_caller]
+fn assert_has_new_secret(target: &TestTarget, token: &str) {
+    let (_, answer) = target.ask("GET", FIRST, "new/secret", token, &json!({}));
+    assert_eq!(answer["data"]["value"], "kept");
+}
+
+fn migrate_by_hand(target: &TestTarget, config: &str) {
+    wait(target.platform().kill_now(FIRST)).unwrap();
+    fs::write(target.path("migrate.hcl"), config).unwrap();
+    let mut command = std::process::Command::new(bao());
+    command
+        .args(["operator", "migrate", "-config"])
+        .arg(target.path("migrate.hcl"));
+    let output = command.current_dir(data(target)).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+}
+
+#[test]
+fn data_beside_an_empty_pebbledb_store_is_named_and_comes_back() {
+    let target = update();
+    target
+        .run(&["check"])
+        .expect_code(5)
+        .expect_words(&["still runs on file storage", "do not restart it"]);
+    restart(&target);
+    target
+        .run(&["status"])
+        .expect_words(&["also has data of file storage"]);
+    target
+        .run(&["check"])
+        .expect_code(0)
+        .expect_words(&["is intact", "which is empty"]);
+    let output = target.run(&[&MIGRATE[..], &["--json", "--voters=1"]].concat());
+    assert_compared_on(&output.expect_code(0).summary(), 1);
+    target.assert_data(FIRST);
+}
+
+#[test]
+fn full_initialised_store_is_kept_through_kills_and_rollbacks() {
+    let target = update();
+    let old = format!("--keys-file={}", target.keys_file(&target.token()));
+    restart(&target);
+    let init = put(
+        &target,
+        "sys/init",
+        "",
+        &json!({"secret_shares": 1, "secret_threshold": 1}),
+    );
+    let secret = json!({"unseal-key": init["keys_base64"][0], "root-token": init["root_token"]});
+    fs::write(
+        target.work().join("secrets/openbao-unseal.json"),
+        secret.to_string(),
+    )
+    .unwrap();
+    unseal(&target);
+    let token = target.token();
+    write_new_secret(&target, &token);
+    target
+        .run(&MIGRATE)
+        .expect_code(5)
+        .expect_words(&["initialised anew", "not the key of the old data"]);
+
+    let before = files(&data(&target).join("logical"));
+    let migrate = [&MIGRATE[..], &DIRECT, &[&old]].concat();
+    let kill_in = |args: &[&str], step: &str, action: &str| {
+        let mut run = target.start(args);
+        run.until_action(step, action);
+        std::thread::sleep(std::time::Duration::from_millis(150));
+        run.signal(SIGKILL);
+        run.end();
+    };
+    let roll_back = || {
+        target
+            .run(&[&ROLLBACK[..], &["--lose-writes", &old]].concat())
+            .expect_code(0);
+        assert_has_new_secret(&target, &token);
+        assert_eq!(files(&data(&target).join("logical")), before);
+    };
+    for action in ["stop-other-cluster", "copy-sealed-data"] {
+        kill_in(&migrate, "switch", action);
+        roll_back();
+    }
+    let resume = [&RESUME[..], &[&old]].concat();
+    kill_in(&migrate, "switch", "stop-other-cluster");
+    kill_in(&resume, "migrate", "write-store");
+    target.run(&resume).expect_code(0);
+    target.assert_data(FIRST);
+    let state = baoctl::journal::read(&target.journal()).unwrap();
+    let saved = state.fact("stopped-cluster").unwrap()["snapshot"]
+        .as_str()
+        .unwrap();
+    let keys = target.path("new.json");
+    fs::write(&keys, init.to_string()).unwrap();
+    baoctl(&[
+        "snapshot",
+        "get",
+        saved,
+        "new/secret",
+        "--keys-file",
+        keys.to_str().unwrap(),
+    ])
+    .expect_code(0)
+    .expect_words(&["kept"]);
+    roll_back();
+}
+
+#[test]
+fn full_store_that_got_the_data_by_hand_moves_and_the_old_files_are_named() {
+    let target = update();
+    migrate_by_hand(
+        &target,
+        "storage_source \"file\" { path = \".\" }\nstorage_destination \"pebbledb\" { path = \"../moved\" }",
+    );
+    fs::rename(
+        data(&target).join("../moved"),
+        data(&target).join("pebbledb"),
+    )
+    .unwrap();
+    restart(&target);
+    unseal(&target);
+    write_new_secret(&target, &target.token());
+    let named = ["data-other-store: warn: the volume also has data of file storage"];
+    target
+        .run(&[&MIGRATE[..], &DIRECT].concat())
+        .expect_code(0)
+        .expect_words(&named);
+    assert_has_new_secret(&target, &target.token());
+    target.run(&["check"]).expect_code(0).expect_words(&named);
+}
+
+#[test]
+fn full_store_is_named_after_the_return_to_file_storage() {
+    let target = update();
+    restart(&target);
+    configure(
+        &target,
+        ["pebbledb", "file"],
+        &bao().with_file_name("../2.6.2/bao"),
+    );
+    restart(&target);
+    unseal(&target);
+    target
+        .run(&[&MIGRATE[..], &DIRECT].concat())
+        .expect_code(0)
+        .expect_words(&["also has data of pebbledb storage"]);
+    target.assert_data(FIRST);
+}
+
+/// No released version lacks that backend, so a script gives the program's answer to an unknown one.
+#[test]
+fn full_program_without_file_storage_is_refused_and_its_raft_store_restores() {
+    let real = bao();
+    let target = TestTarget::with_source(&[
+        "--source=pebbledb",
+        "--entries=50",
+        "--bao",
+        real.to_str().unwrap(),
+    ]);
+    let program = target.path("bao");
+    let script = format!(
+        r#"#!/bin/sh
+        [ "$2" = migrate ] || exec {0} "$@"
+        /bin/sed -i 's/"file"/"gone"/' config.hcl; {0} "$@" 2>&1 | /bin/sed s/gone/file/ >&2; exit 2"#,
+        real.display()
+    );
+    fs::write(&program, script).unwrap();
+    fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
+    configure(&target, ["", ""], &program);
+    write_new_secret(&target, &target.token());
+    let refused = target.run(&MIGRATE);
+    assert_ne!(
+        refused
+            .expect_words(&["has no file storage", "baoctl docs other-storages"])
+            .code,
+        0
+    );
+    assert!(!wait(target.node(FIRST).seal_status()).unwrap().sealed);
+
+    let guide = include_str!("../../docs/guide/other-storages.md");
+    let config = guide
+        .split("```hcl\n")
+        .find(|it| it.contains("storage_destination \"raft\""))
+        .unwrap();
+    let store = target.path("raft");
+    let config = config
+        .split("```")
+        .next()
+        .unwrap()
+        .replace("/var/tmp/raft", store.to_str().unwrap());
+    migrate_by_hand(&target, &config.replace("/openbao/data/", ""));
+    fs::rename(data(&target), target.path("old")).unwrap();
+    target
+        .run(
+            &[
+                &["restore", store.to_str().unwrap(), "--voters=1"],
+                &MIGRATE[1..],
+            ]
+            .concat(),
+        )
+        .expect_code(0);
+    target.assert_data(FIRST);
+}
