@@ -81,6 +81,7 @@ pub const SHARED: &[Case] = cases![
     new_chart::full_defaults_of_chart_0_30_start_empty_and_the_secrets_come_back,
     new_chart::full_secrets_come_back_after_a_job_has_initialised_the_store_of_chart_0_30,
     new_chart::full_moved_release_that_gets_the_defaults_of_chart_0_30_is_repaired,
+    new_chart::full_data_with_auto_unseal_comes_back_from_beside_an_initialised_store,
     helmfile::full_helmfile_keeps_three_voters_after_the_printed_way,
     namespaces::full_child_namespaces_survive_the_migration,
     other_systems::full_application_resumes_without_its_annotations,

@@ -152,9 +152,11 @@ pub fn full_secrets_come_back_after_a_job_has_initialised_the_store_of_chart_0_3
     let first = [&OFFLINE[..], &[&old, "--until=migrate"]].concat();
     release.run(&release.with_consent(&first)).expect(0);
     assert_eq!(release.api("openbao-0").get("secret/app/1").0, 200);
-    release
+    let said = release
         .run(&release.with_consent(&["rollback", "--lose-writes", &old]))
-        .expect(0);
+        .expect(0)
+        .text;
+    assert!(!said.contains("has no leader"), "{said}");
     let mut api = release.api("openbao-0");
     api.set_token(new["root_token"].as_str().unwrap());
     assert_eq!(api.get("new/secret").1["data"]["value"], "kept");
@@ -196,5 +198,37 @@ pub fn full_moved_release_that_gets_the_defaults_of_chart_0_30_is_repaired() -> 
     release.run(&release.with_consent(&["repair"])).expect(0);
     release.verify();
     expect_words(&release, &["check"], 0, "would return to pebbledb storage");
+    Figures::default()
+}
+
+/// The same seal opens both stores, so no key tells them apart.
+pub fn full_data_with_auto_unseal_comes_back_from_beside_an_initialised_store() -> Figures {
+    let overlays = &["no-hook", "seal-static"];
+    let release = Release::install("chart-030-seal", Kind { overlays, ..PLAIN });
+    let script = format!(
+        r#"sed 's/"file"/"pebbledb"/; s|/openbao/data|&/pebbledb|' {} |
+        helm upgrade openbao {} -n {} --reuse-values --set server.image.tag=2.7.2 -f -"#,
+        cluster().values("seal-static").display(),
+        cluster().chart.display(),
+        release.namespace
+    );
+    expect_success(&cluster().shell(&script).output().unwrap(), &script);
+    restart_empty(&release);
+    release.api("openbao-0").put(
+        "sys/init",
+        &json!({"recovery_shares": 1, "recovery_threshold": 1}),
+    );
+    wait_for("the new server", || {
+        release.health_status("openbao-0") == Some(200)
+    });
+    expect_words(
+        &release,
+        &release.with_consent(&["migrate-raft", "--voters=1"]),
+        0,
+        "initialised anew",
+    );
+    let api = release.api("openbao-0");
+    assert_eq!(api.seal_status()["storage_type"], "raft");
+    assert_eq!(api.get("secret/app/1").0, 200);
     Figures::default()
 }

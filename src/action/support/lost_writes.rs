@@ -32,7 +32,15 @@ async fn find_leader(ctx: &Context) -> Result<String> {
     );
     let source: Source = ctx.fact()?;
     let unsealed = list_unsealed_members(ctx).await?;
-    if unsealed.len() > ctx.platform.members().len() / 2 {
+    // Before the others join, the first member leads alone.
+    let is_alone = async || {
+        ctx.platform
+            .release()
+            .await
+            .is_ok_and(|it| it.replicas == 1)
+    };
+    if unsealed.len() > ctx.platform.members().len() / 2 || unsealed.len() == 1 && is_alone().await
+    {
         let leader = await_active_member(ctx).await?;
         let status = ctx.node(&leader)?.seal_status().await?;
         let is_expected = ctx.has_stored_keys() || status.cluster_id == Some(source.cluster_id);
