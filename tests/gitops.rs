@@ -9,6 +9,8 @@ mod hazards;
 mod installers;
 #[path = "gitops/monitoring.rs"]
 mod monitoring;
+#[path = "gitops/owners.rs"]
+mod owners;
 
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
@@ -332,7 +334,8 @@ fn other_clusters_are_named_that_use_a_changed_file() {
     let note = "openbao/release.yml is for clusters/edge too, which would start an empty server";
     let output = repository.land(&PROD);
     let text = String::from_utf8(output.stderr).unwrap();
-    assert!(!text.contains("clusters/edge"), "{text}");
+    let clients = "clients/all.yml is for clusters/edge too, which would send its clients";
+    assert!(text.contains(clients) && !text.contains(note), "{text}");
     repository.change(flux, "./clients", "./openbao");
     repository.expect(&PROD, 0, &[note]);
 }

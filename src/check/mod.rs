@@ -53,7 +53,7 @@ pub use released::{
     add_missing_requirement, compare_unseal_key, find_existing_data, find_source_reconcilers,
     run_checks, split_source_reconcilers, wanted_release,
 };
-pub(crate) use repository::{list_key_writers, plan_repository, wanted_update};
+pub(crate) use repository::{list_key_writers, plan_repository, read_live, wanted_update};
 pub(crate) use snapshot_contents::DECRYPTS;
 pub(crate) use snapshot_file::SnapshotFile;
 pub(crate) use snapshot_keys::{KEYS_SNAPSHOT, RETIRED_KEY, SealedSums, open_keyring_of};

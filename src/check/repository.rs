@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::Findings;
 use crate::context::internal::{Context, Error, Result, blocking};
 use crate::context::{FormerShares, Request, RunArguments, Source, UNSEAL_KEY, fact, name_image};
-use crate::gitops::{self, GitPlan, Release, UnsealField, Update};
+use crate::gitops::{self, GitPlan, LiveRelease, Release, UnsealField, Update};
 use crate::journal::State;
 use crate::model::RESOLVE_HAZARD;
 use crate::platform::standbys::ConsistentReads;
@@ -53,6 +53,19 @@ pub(crate) async fn wanted_update(
     Ok(Update { servers, key })
 }
 
+/// Reads the release as it runs; `None` outside of Kubernetes.
+pub(crate) async fn read_live(platform: &dyn Platform) -> platform::Result<Option<LiveRelease>> {
+    let Some(release) = platform.in_cluster() else {
+        return Ok(None);
+    };
+    let installed = release.read_installed().await?;
+    Ok(installed.map(|(set, config, values)| LiveRelease {
+        set,
+        config,
+        values,
+    }))
+}
+
 /// Returns what Git is to get of the run so far; `None` without a repository.
 pub(crate) async fn plan_repository(ctx: &Context) -> Result<Option<GitPlan>> {
     let Some(path) = ctx.repository.as_ref().map(|it| it.path.clone()) else {
@@ -63,6 +76,8 @@ pub(crate) async fn plan_repository(ctx: &Context) -> Result<Option<GitPlan>> {
     plan.reads = ConsistentReads::of(ctx.platform.as_ref()).cloned();
     if let Some(request) = &ctx.request {
         plan.update = Some(wanted_update(ctx.platform.as_ref(), request, &ctx.state).await?);
+    } else if !ctx.state.is_rolling_back() {
+        plan.live = read_live(ctx.platform.as_ref()).await?;
     }
     Ok(Some(plan))
 }

@@ -9,10 +9,10 @@ use super::target::DEFAULT_VOTERS;
 use serde_json::json;
 use uuid::Uuid;
 
-use crate::check::wanted_update;
+use crate::check::{read_live, wanted_update};
 use crate::context::{RepositorySource, Source};
 use crate::engine::fact;
-use crate::gitops::{self, Branch, Change, GitPlan, Release, Update};
+use crate::gitops::{self, Branch, Change, GitPlan, LiveRelease, Release, Update};
 use crate::journal::{self, State};
 use crate::platform::standbys::ConsistentReads;
 use crate::session::{
@@ -20,8 +20,8 @@ use crate::session::{
 };
 use crate::ui;
 
-const MERGE_IT: &str =
-    "\nmerge it, then pull and repeat the command: Flux or Argo CD then manages the release again";
+/// The time that a dry run waits for the cluster.
+const LIVE_LIMIT: Duration = Duration::from_secs(20);
 const STILL_IN_GIT: &str =
     "the run was rolled back, but Git has its change, which Flux or Argo CD would apply again";
 
@@ -138,7 +138,7 @@ async fn land_in_git(args: &Args) -> Result<bool> {
         gitops::check_is_current(&args.repo).or_exit(Exit::Usage, &[])?;
     }
     let shown = ui::Progress::new("render the repository as Flux does, and compare");
-    let plan = GitPlan {
+    let mut plan = GitPlan {
         update,
         tried: state.as_ref().and_then(fact),
         reads: state
@@ -158,10 +158,20 @@ async fn land_in_git(args: &Args) -> Result<bool> {
             return Ok(false);
         }
     }
+    let mut doubt = None;
+    if plan.update.is_none() && !args.network_only && args.run.target.context.is_some() {
+        (plan.live, doubt) = find_live(args).await?;
+    }
     // On a thread of its own, so that a signal stops the command.
     let (change, plan) = crate::model::spawn_blocking(move || (plan.prepare(), plan)).await?;
     drop(shown);
-    let change = change.or_exit(Exit::Usage, &[])?;
+    let with_doubt = |why| {
+        doubt
+            .iter()
+            .fold(format!("{why}"), |all, it| format!("{all}\n{it}"))
+    };
+    let mut change = change.map_err(with_doubt).or_exit(Exit::Usage, &[])?;
+    change.notes.extend(doubt);
     if change.is_empty() {
         let result = if args.network_only {
             "found nothing to change for the network of the release"
@@ -178,6 +188,33 @@ async fn land_in_git(args: &Args) -> Result<bool> {
     let branch = plan.name_branch(&change, run);
     publish(args, &change, branch).await?;
     Ok(true)
+}
+
+/// Reads the release as it runs. A dry run needs no cluster, and gets a note instead.
+async fn find_live(args: &Args) -> Result<(Option<LiveRelease>, Option<String>)> {
+    let read = Box::pin(async {
+        let (target, _) = args.run.target.open_run(true, |_| true).await?;
+        read_live(target.platform.as_ref())
+            .await
+            .or_exit(Exit::Failed, &[])
+    });
+    if !args.dry_run {
+        return Ok((read.await?, None));
+    }
+    let note =
+        "not compared with the running release, which baoctl cannot read: `baoctl status` says why";
+    Ok(match tokio::time::timeout(LIVE_LIMIT, read).await {
+        Ok(Ok(live)) => (live, None),
+        _ => (None, Some(note.to_owned())),
+    })
+}
+
+/// Says what follows a commit, on a line of its own.
+fn describe_merge(change: &Change) -> String {
+    match change.name_tool() {
+        Some(tool) => format!("\nmerge it before {tool} applies the release again"),
+        None => "\nmerge it, then pull and repeat the command: Flux or Argo CD then manages the release again".to_owned(),
+    }
 }
 
 /// Prepares the undo of a run that is rolled back; `None` if the checkout does not have its change.
@@ -209,7 +246,7 @@ fn publish_return(args: &Args, change: &Change, mut branch: Branch) -> Result<()
     (branch.push, branch.pull_request) = (args.push, args.pull_request);
     let commit = || gitops::commit(&args.repo, change, &branch).or_exit(Exit::Failed, &[]);
     if args.push || args.pull_request {
-        return print_change(args, change, &commit()?, MERGE_IT);
+        return print_change(args, change, &commit()?, &describe_merge(change));
     }
     if !gitops::has_branch(&args.repo, &branch.name).or_exit(Exit::Usage, &[])? {
         commit()?;
@@ -241,7 +278,11 @@ async fn publish(args: &Args, change: &Change, mut branch: Branch) -> Result<()>
         }
     }
     let result = gitops::commit(&args.repo, change, &branch).or_exit(Exit::Failed, &[])?;
-    let next = if args.network_only { "" } else { MERGE_IT };
+    let next = if args.network_only {
+        ""
+    } else {
+        &describe_merge(change)
+    };
     print_change(args, change, &result, next)
 }
 
@@ -303,10 +344,8 @@ fn print_change(args: &Args, change: &Change, result: &str, next: &str) -> Resul
             ui::print_note(&format!("- {title}"));
         }
     }
-    for note in &change.notes {
-        let is_hazard = change.hazards.contains(note);
-        let mark = if is_hazard { " (hazard)" } else { "" };
-        ui::print_note(&format!("to do by hand: {note}{mark}"));
+    for task in change.list_tasks() {
+        ui::print_note(&task);
     }
     ui::print_note(result);
     Ok(())

@@ -2,7 +2,7 @@
 
 use regex::{Captures, Regex};
 
-use crate::platform::config::is_reference;
+use crate::platform::config::{hide_credentials, is_reference, remove_initialize};
 
 /// An option in HCL or JSON: all before its value, its name, and the value.
 const OPTION: &str = r#"(\b(\w*(?:pass|password|secret|token|(?:access|current|previous|private|secret)_key)|pin)(?: *=|" *:) *")([^"\n]+)"#;
@@ -41,4 +41,11 @@ pub(super) fn hide(text: &str) -> String {
     variable
         .replace_all(&option.replace_all(text, hide), "${1}(hidden)${3}")
         .into_owned()
+}
+
+/// True if a server's configuration has a credential, or cannot be searched for one.
+pub(super) fn has_any(config: &str) -> bool {
+    // The move removes that stanza.
+    let config = &*remove_initialize(config).unwrap_or_else(|_| config.to_owned());
+    hide(config) != config || hide_credentials(config) != config
 }

@@ -6,6 +6,7 @@
 //!
 //! Each directory imports only those after it: `publish`, `render`, `edit`, `find`, `text`.
 
+mod by_hand;
 mod credentials;
 mod edit;
 mod find;
@@ -16,6 +17,7 @@ mod render;
 mod text;
 mod undo;
 mod update;
+mod verify;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -24,14 +26,15 @@ use itertools::Itertools;
 use serde_json::Value;
 
 use self::edit::{
-    budget, certificate, clients, firewall, first_member, jobs, members, monitoring, network,
-    obstacles, raft, replicas, scripts,
+    budget, certificate, clients, firewall, first_member, include, jobs, members, monitoring,
+    network, obstacles, raft, replicas, scripts,
 };
 use self::find::checkout::Checkout;
 use self::find::choice;
 use self::find::document::{Document, Edit};
-use self::find::installer::Rank;
-use self::find::values::Values;
+pub(crate) use self::find::live::LiveRelease;
+use self::find::tool::Tool;
+use self::find::values::{ConfigOrigin, Values};
 pub(crate) use self::plan::GitPlan;
 pub(crate) use self::publish::branch::is_merged;
 pub use self::publish::branch::{
@@ -41,7 +44,7 @@ pub use self::publish::commit::commit;
 pub use self::render::compare::compare_maker;
 pub use self::render::secrets::compare_secret;
 pub(crate) use self::render::secrets::{has_same_file, try_secret};
-use self::render::{compare, flux, helm};
+use self::render::{compare, flux};
 pub(crate) use self::undo::prepare_return;
 pub(crate) use self::update::{UnsealField, Update};
 use crate::model::StorageKind;
@@ -108,6 +111,8 @@ struct Part {
     notes: Vec<String>,
     /// True if no note is a hazard.
     is_advice: bool,
+    /// True if its edits suit a single server too, so that other clusters may get them.
+    is_harmless: bool,
     /// Files that other clusters may use, each with what its change does to them.
     for_others: Vec<(PathBuf, String)>,
 }
@@ -115,6 +120,11 @@ struct Part {
 impl Part {
     const fn into_advice(mut self) -> Self {
         self.is_advice = true;
+        self
+    }
+
+    const fn into_harmless(mut self) -> Self {
+        self.is_harmless = true;
         self
     }
 
@@ -148,6 +158,8 @@ pub struct Change {
     maker: Option<Document>,
     /// False if the values were not found and do not matter, so that there is no maker to compare.
     needs_maker: bool,
+    /// What applies the values, unless a controller does.
+    tool: Option<Tool>,
     /// What it means if it is empty.
     when_empty: &'static str,
     /// The `spec` of the `HelmRelease` after the change, as Flux gets it.
@@ -165,6 +177,23 @@ impl Change {
     /// Says what an empty change means.
     pub(crate) const fn describe_empty(&self) -> &'static str {
         self.when_empty
+    }
+
+    /// Names what applies the values; `None` for Flux and Argo CD.
+    pub(crate) fn name_tool(&self) -> Option<&'static str> {
+        self.tool.map(Tool::name)
+    }
+
+    /// Iterates over the notes as the operator reads them.
+    pub(crate) fn list_tasks(&self) -> impl Iterator<Item = String> {
+        self.notes.iter().map(|note| {
+            let mark = if self.hazards.contains(note) {
+                " (hazard)"
+            } else {
+                ""
+            };
+            format!("to do by hand: {note}{mark}")
+        })
     }
 
     /// Ends a result with the `next` step, or else with the number of open hazards.
@@ -199,15 +228,18 @@ pub(crate) fn has_undone_change(plan: &GitPlan, now: &platform::Release) -> Resu
     let mut checkout = Checkout::open(&plan.root, &plan.release)?;
     checkout.rendered_paths = flux::render_paths(&checkout)?;
     let found = choice::find(&checkout, &plan.release)?;
+    let is_unknown = found.origin == ConfigOrigin::Unknown && found.installer.tool.is_none();
+    ensure!(!is_unknown, "{}", found.describe_obstacle());
     Ok(found.is_on_raft()
         && (now.storage != StorageKind::Raft || found.count_members() > Some(now.replicas)))
 }
 
 /// Prepares the move to Raft, or to more members.
 fn prepare_move(plan: &GitPlan) -> Result<Change> {
-    let (release, network_only, chart) = (&plan.release, plan.network_only, plan.chart.as_deref());
+    let (release, is_whole) = (&plan.release, !plan.network_only);
     let mut checkout = Checkout::open(&plan.root, release)?;
     checkout.rendered_paths = flux::render_paths(&checkout)?;
+    checkout.live.clone_from(&plan.live);
     let mut found = choice::find(&checkout, release).map_err(|error| match error {
         Error::Refused(why) if plan.reads.is_some() => Error::Refused(format!(
             "{}\nValues that you set by hand also need those of `baoctl docs consistent-reads`",
@@ -215,39 +247,40 @@ fn prepare_move(plan: &GitPlan) -> Result<Change> {
         )),
         error => error,
     })?;
+    found.check_live()?;
     found.server_name = plan.tried.clone().and_then(|it| it.server_name);
-    let has_followers = release.replicas > 1;
-    let mut parts = Vec::new();
-    if !network_only {
-        parts.push(obstacles::check(&found)?);
-        parts.push(raft::change(&found, plan.reads.as_ref())?.into_advice());
-        parts.push(scripts::retry_unseal(&found)?);
-        parts.push(replicas::set_variable(&found)?);
-    }
-    if !network_only && has_followers {
-        if found.lacks_members() || !found.is_on_raft() {
-            parts.push(members::check(&found));
-        }
-        parts.push(replicas::end_exemption(&checkout, release)?.into_advice());
-        parts.push(budget::keep_majority(&found)?);
-    }
-    if has_followers {
-        parts.push(network::open_policies(&found)?);
-        parts.push(firewall::open_firewalls(&found)?);
-    }
-    if !network_only {
-        parts.push(first_member::use_first_member(&found)?);
-        parts.push(clients::use_leader(&found)?);
-        if !found.is_on_raft() {
-            parts.push(certificate::add_names(&found)?);
-        }
-        parts.push(jobs::replace_changed(&checkout, &parts)?);
-        parts.push(monitoring::watch_audit_volumes(&found).into_advice());
-    }
+    let mut parts = list_parts(&found, plan)?;
     let files = checkout.change(parts.iter().flat_map(|it| &it.edits))?;
-    let compared = compare::compare(&found, &files, !network_only)?;
-    let effects = |part| compared.name_effects(&checkout, part);
-    let mut notes: Vec<String> = parts.iter().flat_map(effects).collect();
+    let (tool, has_values) = (
+        found.installer.tool,
+        files.contains_key(&found.location.document.file),
+    );
+    let is_by_hand = has_values
+        && (found.origin == ConfigOrigin::Unknown || found.needs_include && tool.is_none());
+    let compared = if is_by_hand {
+        compare::Comparison::default()
+    } else {
+        compare::compare(&found, &files, is_whole)?
+    };
+    let mut when_empty = "Git already has the release on Raft";
+    if is_whole && !is_by_hand {
+        let doubts = verify::verify(
+            &checkout.with_texts(&files),
+            &found,
+            plan.chart.as_deref(),
+            compared.shows_raft,
+        )?;
+        if doubts.iter().any(|it| !it.notes.is_empty()) {
+            when_empty = "found nothing to change in the values of the release; not verified";
+        }
+        parts.extend(doubts);
+    }
+    let steps = include::list_steps(&found, has_values);
+    if is_whole && !steps.notes.is_empty() {
+        when_empty = "Git has the values for Raft, but the release does not get them yet";
+        parts.insert(0, steps);
+    }
+    let mut notes = compared.name_effects(&found, &parts)?;
     notes.extend(parts.iter().flat_map(|it| &it.notes).unique().cloned());
     let advice = || parts.iter().filter(|it| it.is_advice);
     let is_advice = |note: &String| advice().any(|it| it.notes.contains(note));
@@ -257,61 +290,59 @@ fn prepare_move(plan: &GitPlan) -> Result<Change> {
         let why = "it is larger than the limit of 16 MiB, and was not read";
         notes.push(format!("check {}: {why}", file.display()));
     }
-    let mut doubt = None;
-    if !network_only {
-        let changed = checkout.with_texts(&files);
-        doubt = verify(&changed, &found, chart, compared.shows_raft)?;
-    }
-    let when_empty = match doubt {
-        None => "Git already has the release on Raft",
-        Some(_) => "found nothing to change in the values of the release; not verified",
-    };
-    notes.extend(doubt);
     parts.retain(|it| !it.edits.is_empty());
-    Ok(Change {
+    let change = Change {
         diff: checkout.diff(&files),
         maker: compared.maker,
         needs_maker: true,
+        tool,
         when_empty,
         helm_release: compared.helm_release,
         files,
-        titles: parts.into_iter().map(|it| it.title).collect(),
+        titles: parts.iter().map(|it| it.title.clone()).collect(),
         notes,
         hazards,
-    })
+    };
+    if is_by_hand {
+        return Err(by_hand::refuse(&found, &change, &parts));
+    }
+    Ok(change)
 }
 
-/// Refuses a changed checkout that is not on Raft. Returns a note if no rendering shows that it is.
-fn verify(
-    changed: &Checkout,
-    before: &Values<'_>,
-    chart: Option<&str>,
-    is_rendered: bool,
-) -> Result<Option<String>> {
-    let place = &before.installer.place;
-    let after = choice::find(changed, before.release)?;
-    ensure!(
-        after.is_on_raft(),
-        "after the change of {}, {place} would still give the release its old storage: set its values by hand",
-        before.location.place()
-    );
-    let is_guessed = !is_rendered && matches!(before.installer.rank, Rank::Guessed | Rank::Chart);
-    let doubt = match before.installer.unread.join(", ") {
-        unread if !unread.is_empty() => {
-            format!("it also has values that baoctl cannot read: {unread}")
+/// Computes the parts of that move.
+fn list_parts(found: &Values<'_>, plan: &GitPlan) -> Result<Vec<Part>> {
+    let (checkout, release, network_only) = (found.checkout, &plan.release, plan.network_only);
+    let has_followers = release.replicas > 1;
+    let mut parts = Vec::new();
+    if !network_only {
+        parts.push(obstacles::check(found)?);
+        parts.push(raft::change(found, plan.reads.as_ref())?.into_advice());
+        parts.push(scripts::retry_unseal(found)?.into_harmless());
+        parts.push(replicas::set_variable(found)?);
+    }
+    if !network_only && has_followers {
+        if found.lacks_members() || !found.is_on_raft() {
+            parts.push(members::check(found));
         }
-        _ if is_rendered && chart.is_none() => return Ok(None),
-        _ => match helm::check_chart(&after, chart)? {
-            None if is_guessed => {
-                "it cannot tell what installs these values, although the chart makes Raft of them"
-                    .to_owned()
-            }
-            Some(_) if is_guessed => "it cannot tell what installs these values".to_owned(),
-            None => return Ok(None),
-            Some(why) => format!("{why}. `baoctl land --render-chart CHART` renders it"),
-        },
-    };
-    Ok(Some(format!(
-        "not verified: before you merge, render the release of {place} and check that it has Raft storage. baoctl could not, because {doubt}"
-    )))
+        parts.push(replicas::end_exemption(checkout, release)?.into_advice());
+        parts.push(budget::keep_majority(found)?);
+    }
+    if has_followers {
+        parts.push(network::open_policies(found)?.into_harmless());
+        parts.push(firewall::open_firewalls(found)?.into_harmless());
+    }
+    if !network_only {
+        parts.push(first_member::use_first_member(found)?);
+        parts.push(clients::use_leader(found)?);
+        if !found.is_on_raft() {
+            parts.push(certificate::add_names(found)?);
+            parts.push(include::list_advice(found));
+        }
+        parts.push(jobs::replace_changed(checkout, &parts)?);
+        parts.push(monitoring::watch_audit_volumes(found).into_advice());
+    }
+    Ok(parts)
 }
+
+#[cfg(test)]
+mod tests;

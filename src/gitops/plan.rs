@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use uuid::Uuid;
 
 use super::update::prepare_update;
-use super::{Branch, Change, Release, Result, Update, prepare_move};
+use super::{Branch, Change, LiveRelease, Release, Result, Update, prepare_move};
 use crate::platform::TriedTarget;
 use crate::platform::standbys::ConsistentReads;
 
@@ -22,6 +22,8 @@ pub(crate) struct GitPlan {
     pub(crate) reads: Option<ConsistentReads>,
     /// The server's chart, to render the changed values with.
     pub(crate) chart: Option<String>,
+    /// The release as it runs, if its cluster was asked.
+    pub(crate) live: Option<LiveRelease>,
     /// Keeps to the part that is harmless before the move.
     pub(crate) network_only: bool,
 }
@@ -36,6 +38,7 @@ impl GitPlan {
             tried: None,
             reads: None,
             chart: None,
+            live: None,
             network_only: false,
         }
     }

@@ -12,6 +12,8 @@ use super::edit::{clients, jobs};
 use super::find::checkout::Checkout;
 use super::find::choice;
 use super::find::document::{Document, split};
+use super::find::readers::{Readers, open_whole};
+use super::find::tool::{NO_VALUES, is_included};
 use super::program::git;
 use super::render::flux;
 use super::text::undo::undo_lines;
@@ -59,7 +61,8 @@ impl RunCommit {
                 "diff",
                 "--name-only",
                 "--relative",
-                "--diff-filter=M",
+                "--no-renames",
+                "--diff-filter=AM",
                 "-z",
                 &parent,
                 &id,
@@ -67,12 +70,20 @@ impl RunCommit {
             ],
         )?;
         let read = |commit: &str| -> Result<Texts> {
-            let texts = files.split_terminator('\0').map(|file| {
-                let text = git(
-                    root,
-                    &["cat-file", "--filters", &format!("{commit}:./{file}")],
-                )?;
-                Ok((file.into(), text.replace("\r\n", "\n")))
+            let texts = files.split_terminator('\0').filter_map(|file| {
+                let read = |commit| {
+                    git(
+                        root,
+                        &["cat-file", "--filters", &format!("{commit}:./{file}")],
+                    )
+                };
+                let text = match read(&*parent) {
+                    // A file to include stays without values, so that each list which names it still works.
+                    Err(_) if !is_included(Path::new(file)) => return None,
+                    Err(_) if commit == parent => Ok(NO_VALUES.to_owned()),
+                    _ => read(commit),
+                };
+                Some(text.map(|it| (file.into(), it.replace("\r\n", "\n"))))
             });
             texts.collect()
         };
@@ -160,14 +171,19 @@ pub(crate) fn prepare_return(plan: &GitPlan, run: Uuid) -> Result<(Change, Branc
 
 /// Warns of values that clusters may share which still run on Raft.
 fn name_other_clusters(checkout: &Checkout, plan: &GitPlan) -> Result<Option<String>> {
-    let file = &choice::find_unchecked(checkout, &plan.release)?
-        .location
-        .document
-        .file;
-    let is_shared = !checkout.clusters.others.is_empty() && !checkout.clusters.is_own(file);
+    let found = choice::find_unchecked(checkout, &plan.release)?;
+    let (file, whole) = (&found.location.document.file, open_whole(&found)?);
+    let readers = Readers::new(&found, whole.as_ref().unwrap_or(checkout));
+    let names = readers
+        .name_others([file].into_iter())
+        .remove(file)
+        .map(|it| format!(" ({})", it.0));
+    let is_shared =
+        names.is_some() || !checkout.clusters.others.is_empty() && !checkout.clusters.is_own(file);
     Ok(is_shared.then(|| format!(
-        "other clusters may use {}: roll each of them back before the merge, or their servers do not start",
-        file.display()
+        "other clusters may use {}{}: roll each of them back before the merge, or their servers do not start",
+        file.display(),
+        names.unwrap_or_default()
     )))
 }
 

@@ -7,6 +7,7 @@ use secrecy::SecretString;
 use super::edit::new_seal::list_start_obstacles;
 use super::edit::settings;
 use super::find::checkout::Checkout;
+use super::find::values::Values;
 use super::find::{choice, foreign};
 use super::render::compare::compare;
 use super::render::secrets::EncryptedField;
@@ -63,7 +64,8 @@ fn change_settings(
     release: &Release,
     wanted: &ServerChange,
 ) -> Result<Change> {
-    let found = choice::find_unchecked(checkout, release).map_err(|error| match error {
+    let found = choice::find_unchecked(checkout, release).and_then(Values::check_editable);
+    let found = found.map_err(|error| match error {
         Error::Refused(why) => Error::Refused(format!(
             "{}. After the run, {}. Once Flux or Argo CD has that, resume them by hand",
             foreign::without_advice(&why),
@@ -94,12 +96,17 @@ fn change_settings(
     let mut change = Change {
         maker: compared.maker.clone(),
         needs_maker: true,
+        tool: found.installer.tool,
         ..Change::default()
     };
     if files.is_empty() {
         return Ok(change);
     }
-    change.notes = [compared.name_effects(checkout, &part), part.notes].concat();
+    change.notes = [
+        compared.name_effects(&found, std::slice::from_ref(&part))?,
+        part.notes,
+    ]
+    .concat();
     change.hazards.clone_from(&change.notes);
     change.notes.extend(compared.notes);
     // The merge does not harm the cluster that runs.

@@ -243,6 +243,11 @@ pub trait ClusterRelease: Send + Sync {
             "this platform cannot read the storage stanza"
         ))
     }
+    /// Returns the name of the StatefulSet, the servers' configuration, and helm's values or null.
+    #[doc(hidden)]
+    async fn read_installed(&self) -> Result<Option<(String, String, serde_json::Value)>> {
+        Ok(None)
+    }
     /// Tries [`ReleaseControl::route_clients`] without changing anything.
     async fn try_route(&self, service: &str, to: &str) -> Result<()>;
     /// Lists the reconcilers that apply the unseal Secret, each with the commit that it has fetched.

@@ -135,7 +135,7 @@ fn refusal_has_the_true_reason_and_a_way_that_fits_the_release() {
         (
             "values-partly-missing",
             "vault",
-            ["\"/vault/data\"", "//vault-0.vault-internal"],
+            ["../private/values.yaml", "helm get values vault -n vault"],
         ),
         (
             "hashicorp-vault",

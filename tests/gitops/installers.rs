@@ -5,7 +5,8 @@ use std::process::Command;
 
 use super::Repository;
 
-const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/chart/openbao");
+pub const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/chart/openbao");
+const EXPORT: &str = "helm get values openbao -n vault";
 const UNKNOWN_INSTALLER: &str = "it cannot tell what installs these values";
 
 impl Repository {
@@ -14,9 +15,12 @@ impl Repository {
     }
 
     /// A repository of these files alone.
-    fn of(files: &[(&str, &str)]) -> Self {
-        let repository = Self::case("operator");
-        repository.git(&["rm", "--quiet", "-r", "vault"]);
+    pub fn of(files: &[(&str, &str)]) -> Self {
+        let repository = Self {
+            directory: tempfile::tempdir().unwrap(),
+            namespace: "vault",
+        };
+        repository.git(&["init", "--quiet"]);
         for (name, text) in files {
             let path = repository.root().join(name);
             std::fs::create_dir_all(path.parent().unwrap()).unwrap();
@@ -222,34 +226,8 @@ fn release_that_cannot_be_changed_is_refused_with_its_line_and_a_way() {
         &["vault-openbao-0."],
     );
 
-    let terraform = "resource \"helm_release\" \"bao\" {\n  chart = \"openbao\"\n}\n";
-    let ansible = "- kubernetes.core.helm:\n    chart_ref: openbao/openbao\n";
     let secret = "kind: HelmRelease\nmetadata: {name: openbao}\nspec:\n  chart: {spec: {chart: openbao}}\n  valuesFrom: [{kind: Secret, name: all}]\n";
-    for (name, text, why) in [
-        (
-            "main.tf",
-            terraform,
-            "main.tf:2 installs the chart with Terraform",
-        ),
-        (
-            "play.yml",
-            ansible,
-            "play.yml:2 installs the chart with Ansible",
-        ),
-        (
-            "up.sh",
-            "helm install openbao bao/openbao -n vault\n",
-            "up.sh:1 installs the release without a file",
-        ),
-        ("release.yaml", secret, "Secret all"),
-        (
-            "helmfile.yaml.gotmpl",
-            "{{ range .Values.all }}\n- chart: bao/openbao\n{{ end }}\n",
-            "helmfile.yaml.gotmpl:2 installs the chart",
-        ),
-    ] {
-        Repository::of(&[(name, text)]).preview(&[], 2, &[why, "replicas: 3", "storage \"raft\""]);
-    }
+    Repository::of(&[("release.yaml", secret)]).preview(&[], 2, &["Secret all", EXPORT]);
 }
 
 #[test]
@@ -258,7 +236,7 @@ fn configuration_in_a_template_is_named_with_its_line_and_a_way() {
         "  config: |\n    storage \"file\" {\n      path = \"{{ .Values.path }}\"\n    }\n";
     for (kind, way) in [
         ("Deployment", "migrate-vault --vault"),
-        ("HelmRelease", "replicas: 3"),
+        ("HelmRelease", EXPORT),
     ] {
         let text = format!("{{{{- if .Values.on }}}}\nkind: {kind}\n{stanza}{{{{- end }}}}\n");
         Repository::of(&[("own/templates/all.yaml", &text)]).preview(
@@ -276,11 +254,7 @@ fn configuration_in_a_template_is_named_with_its_line_and_a_way() {
             "helm install openbao bao/openbao -f values.yaml\n",
         ),
     ];
-    Repository::of(&files).preview(
-        &[],
-        2,
-        &["error: values.yaml:4", "is a template", "replicas: 3"],
-    );
+    Repository::of(&files).preview(&[], 2, &[" values.yaml:4", "is a template", EXPORT]);
 }
 
 #[test]
@@ -318,8 +292,11 @@ fn values_without_storage_are_known_by_the_keys_of_the_chart() {
     let bare = ("up.sh", "helm install openbao bao/openbao\n");
     Repository::of(&[values, bare]).preview(
         &[],
-        2,
-        &["up.sh:1 installs the release without a file"],
+        0,
+        &[
+            "up.sh:1 installs the chart with helm",
+            "+++ b/openbao-raft.values.yaml",
+        ],
     );
 }
 
@@ -349,7 +326,7 @@ fn application_in_a_template_is_followed_to_its_files_and_never_edited() {
     with("values: {{ .Values.bao | toYaml | quote }}").preview(
         &[],
         2,
-        &["bao.yaml:", "cannot read", "replicas: 3"],
+        &["bao.yaml:", "cannot read", EXPORT],
     );
 }
 
@@ -370,26 +347,16 @@ fn defaults_of_a_vendored_subchart_stay_as_they_are() {
         &[("apps/openbao/templates/release.yaml", release)],
     ]
     .concat();
-    Repository::of(&files).preview(&[], 2, &["templates/release.yaml:3", "replicas: 3"]);
+    Repository::of(&files).preview(&[], 2, &["templates/release.yaml:3", EXPORT]);
 }
 
 #[test]
-fn values_are_named_beside_the_program_that_reads_them() {
-    let files = [
-        (
-            "tasks.yml",
-            "- kubernetes.core.helm:\n    chart_ref: openbao/openbao\n",
-        ),
-        ("values.yaml.j2", "config: |\n  storage \"file\" {}\n"),
-    ];
-    Repository::of(&files).preview(&[], 2, &["tasks.yml:2", "values are in values.yaml.j2:2"]);
+fn values_are_found_beside_the_program_that_reads_them() {
+    let values = "server:\n  standalone:\n    config: storage \"file\" { path = \"/own\" }\n";
     for name in ["$config/apps/bao.yaml", "${path.module}/../apps/bao.yaml"] {
         let terraform = format!("chart = \"openbao\"\nfiles = [\"{name}\"]\n");
-        let files = [
-            ("infra/main.tf", &*terraform),
-            ("apps/bao.yaml", "ui: {}\nserver: {}\n"),
-        ];
-        Repository::of(&files).preview(&[], 2, &["main.tf:1", "values are in apps/bao.yaml:2"]);
+        let files = [("infra/main.tf", &*terraform), ("apps/bao.yaml", values)];
+        Repository::of(&files).preview(&[], 0, &["main.tf:1", "apps/bao.yaml:3", "\"/own\""]);
     }
 }
 

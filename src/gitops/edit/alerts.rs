@@ -18,7 +18,8 @@ fn write_alerts(found: &Values<'_>, edit: &MonitoringEdit) -> Option<Vec<Change>
     let rules_in = |it: &Location<'_>| it.content["serverTelemetry"]["prometheusRules"].clone();
     // Helm merges no lists: one place would replace the rules of the other.
     let mut others = found.others().map(rules_in);
-    if others.any(|it| !it["rules"].is_null() || it["enabled"] == false) {
+    let is_open = found.needs_include && !found.installer.unread.is_empty();
+    if is_open || others.any(|it| !it["rules"].is_null() || it["enabled"] == false) {
         return None;
     }
     let (document, server) = found.location.server();

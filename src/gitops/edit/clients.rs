@@ -82,6 +82,15 @@ pub fn use_leader(found: &Values<'_>) -> Result<Part> {
         }
     }
     part.notes.extend(describe_extra_objects(found));
+    part.notes.extend(describe_installer(found));
+    let effect = format!(
+        "would send its clients to {to}, which exists only on Raft. Migrate that cluster first, or take this out of the commit"
+    );
+    part.for_others = part
+        .edits
+        .iter()
+        .map(|it| (it.file.clone(), effect.clone()))
+        .collect();
     for file in checkout.other_files_with("operator unseal") {
         if has_followers && names_first(&checkout.read(&file).unwrap_or_default()) {
             part.notes.push(unseals_first(&file.to_string_lossy()));
@@ -120,6 +129,23 @@ pub fn leave_leader(found: &Values<'_>, texts: &BTreeMap<PathBuf, String>) -> Pa
     part.with_notes(places.into_iter().map(describe).collect())
 }
 
+/// Names an address in the program that has the release's values, which may have clients too.
+fn describe_installer(found: &Values<'_>) -> Option<String> {
+    let file = &found.installer.file;
+    (found.is_overridden(file) && !found.is_on_raft()).then_some(())?;
+    let changes = find_hosts(&found.checkout.read(file)?, false, found, leader).into_iter();
+    let places: Vec<String> = changes
+        .map(|it| found.checkout.place_of(&Edit::new(file, it)))
+        .collect();
+    (!places.is_empty()).then(|| {
+        format!(
+            "{}: this Service reaches sealed members too. If a client has that address, use {}",
+            places.join(", "),
+            leader(&found.fullname)
+        )
+    })
+}
+
 /// Names the address for clients among the release's own objects. Helm cannot change a Job that exists.
 fn describe_extra_objects(found: &Values<'_>) -> Option<String> {
     let text = serde_saphyr::to_string(&found.merged["extraObjects"]).ok()?;
@@ -148,7 +174,10 @@ pub fn change_scripts(found: &Values<'_>, to: Host) -> Vec<(PathBuf, Use, Vec<Ed
         (!edits.is_empty()).then(|| (file, Use::of(&text), edits))
     };
     let files = found.checkout.other_files_with(&host).into_iter();
-    files.filter_map(change).collect()
+    files
+        .filter(|it| !found.is_overridden(it))
+        .filter_map(change)
+        .collect()
 }
 
 /// True if an object has a name as a word.
@@ -159,7 +188,9 @@ pub fn names(document: &Document, name: &str) -> bool {
 
 pub fn clients<'a>(found: &Values<'a>) -> impl Iterator<Item = &'a Document> {
     let all = found.checkout.documents.iter();
-    all.filter(|it| !found.is_in(it) && !NO_CLIENTS.contains(&it.kind()))
+    all.filter(|it| {
+        !found.is_in(it) && !found.is_overridden(&it.file) && !NO_CLIENTS.contains(&it.kind())
+    })
 }
 
 /// Finds out what an object does, also by a script from a `ConfigMap`.

@@ -17,6 +17,11 @@ pub fn check(found: &Values<'_>) -> Part {
     let volumes = ["data", "audit"].map(|it| check_volumes(found, it));
     notes.extend(volumes.into_iter().flatten().chain(check_trust(found)));
     notes.extend(check_claims(found));
+    // The move removes it. More members on Raft leave the configuration as it is.
+    if found.is_on_raft() && found.config.has_initialize() {
+        let place = found.place_of_stanza("initialize");
+        notes.push(format!("{place}: remove `initialize`, by which each new member would become a cluster of its own"));
+    }
     if found.config.needs_client_certificate && !found.config_text.contains("leader_client_cert") {
         let place = found.place_of_stanza("tls_require_and_verify_client_cert");
         notes.push(format!(

@@ -3,6 +3,7 @@
 //! | File | Changes |
 //! |---|---|
 //! | `raft` | the release's values: Raft in place of the old storage |
+//! | `include` | nothing: it says how Terraform, helmfile and other tools get those values |
 //! | `settings` | the values of a release on Raft: another version or seal |
 //! | `reads` | the values of `--consistent-reads` |
 //! | `obstacles` | nothing: it refuses or names values that suit a single server only |
@@ -26,6 +27,7 @@ pub mod clients;
 pub mod firewall;
 pub mod first_member;
 pub mod hook;
+pub mod include;
 pub mod jobs;
 pub mod members;
 pub mod monitoring;

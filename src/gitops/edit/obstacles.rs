@@ -5,7 +5,7 @@ use std::path::Path;
 use serde_json::Value;
 
 use crate::gitops::credentials;
-use crate::gitops::find::values::Values;
+use crate::gitops::find::values::{ConfigOrigin, Values};
 use crate::gitops::text::shell::matches;
 use crate::gitops::text::value::items_of;
 use crate::gitops::text::yaml::Key;
@@ -48,6 +48,7 @@ pub fn check(found: &Values<'_>) -> Result<Part> {
     }
     let ha = &found.server()["ha"];
     if is_on(&ha["enabled"])
+        && found.origin == ConfigOrigin::Repository
         && ha["replicas"] != 1
         && found.config.storage == StorageKind::File.name()
     {
@@ -64,6 +65,7 @@ pub fn check(found: &Values<'_>) -> Result<Part> {
         part.notes.extend(note_on_node(found));
     }
     if !found.is_on_raft() {
+        part.notes.extend(found.describe_extra_config());
         part.notes.extend(note_on_service(found, release.replicas));
         part.notes
             .extend(note_on_ui(found).filter(|_| release.replicas > 1));

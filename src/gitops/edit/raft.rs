@@ -6,8 +6,8 @@ use super::alerts::add_alerts;
 use super::budget;
 use super::outdated;
 use super::reads;
-use super::scripts::retry_hook;
-use crate::gitops::find::values::Values;
+use super::scripts::{copy_hook, retry_hook};
+use crate::gitops::find::values::{ConfigOrigin, Values};
 use crate::gitops::find::variables::without_variables;
 use crate::gitops::text::value::fields_of;
 use crate::gitops::text::yaml::{Change, Key, Node, Yaml, below};
@@ -20,6 +20,7 @@ use crate::platform::kubernetes::{MonitoringEdit, named_host};
 use crate::platform::standbys::ConsistentReads;
 use crate::platform::{self, RaftSwitch};
 
+const PROBE: &str = "livenessProbe.path";
 /// The path of the chart's liveness probe, unless the values name another.
 const LIVENESS: &str = "/v1/sys/health?standbyok=true";
 
@@ -61,6 +62,8 @@ pub fn change(found: &Values<'_>, reads: Option<&ConsistentReads>) -> Result<Par
         };
         own.push((*path, node));
     }
+    own.extend(keep_probe(found, &edit));
+    own.extend(copy_hook(found).map(|it| ("postStart", Node::List(it))));
     let has_more_members = is_raft && !own.is_empty();
     if let Some(reads) = reads.filter(|_| is_raft) {
         own.extend(reads::list_missing(found, reads, &edit));
@@ -101,7 +104,7 @@ pub fn change(found: &Values<'_>, reads: Option<&ConsistentReads>) -> Result<Par
         notes.extend(monitoring.notes);
     }
     let mut part = Part::new(title, found.location.edit(changes)?);
-    if found.config.has_initialize() {
+    if found.config.has_initialize() && !is_raft {
         part.notes.push(format!(
             "{}: `initialize` is removed, because each empty member would become a cluster of its own by it. What it \
              made stays in the data",
@@ -110,18 +113,35 @@ pub fn change(found: &Values<'_>, reads: Option<&ConsistentReads>) -> Result<Par
     }
     part.notes.extend(notes);
     let file = found.location.document.file.clone();
-    if !is_raft {
-        let effect = "would start an empty server after the merge. Migrate that cluster first, or move these values to \
-                      the directory of this one";
-        part.for_others.push((file, effect.to_owned()));
-    } else if let Some(version) = version {
-        let effect = format!(
+    part.for_others
+        .extend(describe_effect(found, version).map(|it| (file, it)));
+    Ok(part)
+}
+
+/// Returns the liveness probe that the run has changed already: the repository may have the old one.
+fn keep_probe(found: &Values<'_>, edit: &ReleaseEdit) -> Option<(&'static str, Node)> {
+    let probe = &found.server()["livenessProbe"];
+    let is_live = found.origin == ConfigOrigin::Live && is_on(&probe["enabled"]);
+    (is_live && edit.values.iter().all(|it| it.0 != PROBE))
+        .then(|| (PROBE, Node::Plain(probe["path"].to_string())))
+}
+
+/// Says what the changed values do to another cluster. `version` is a new one.
+fn describe_effect(found: &Values<'_>, version: Option<&String>) -> Option<String> {
+    if found.is_on_raft() {
+        return version.map(|version| format!(
             "would also get OpenBao {version}. That breaks a Raft cluster that has run 2.7: set server.image.tag only for the \
              migrated cluster"
-        );
-        part.for_others.push((file, effect));
+        ));
     }
-    Ok(part)
+    let way = if found.needs_include {
+        "include the file only for"
+    } else {
+        "move these values to the directory of"
+    };
+    Some(format!(
+        "would start an empty server after the merge. Migrate that cluster first, or {way} this one"
+    ))
 }
 
 /// Computes the change of the release as the repository has it.
@@ -147,7 +167,10 @@ fn compute_change(
         ca_file: variable(["BAO_CACERT", "VAULT_CACERT"]),
         server_name: found.server_name.clone().or(host),
         has_leader_service: true,
-        is_rolling: server[STRATEGY] == "RollingUpdate",
+        is_rolling: server[STRATEGY]
+            .as_str()
+            .is_some_and(|it| it == "RollingUpdate" || found.is_computed(it))
+            || found.origin == ConfigOrigin::Live,
         liveness_path: is_on(&probe["enabled"]).then(|| probe["path"].as_str().unwrap_or(LIVENESS)),
         budget: match budget::find(found) {
             Some(_) => Budget::Own,

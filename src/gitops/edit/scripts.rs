@@ -6,6 +6,7 @@ use super::hook::{self, Hook};
 use crate::gitops::find::checkout::GeneratedFile;
 use crate::gitops::find::document::Edit;
 use crate::gitops::find::location::Location;
+use crate::gitops::find::tool::is_included;
 use crate::gitops::find::values::Values;
 use crate::gitops::text::value::texts_of;
 use crate::gitops::text::yaml::{Change, Node};
@@ -23,9 +24,23 @@ pub fn retry_unseal(found: &Values<'_>) -> Result<Part> {
     }
     for other in found.others() {
         names.extend(scripts_of(other));
+        if other.document.is_masked {
+            continue;
+        }
         let (changes, is_unclear) = retry_hook(other)?;
         part.edits.extend(other.edit(changes)?);
         unclear.extend(is_unclear.then(|| other.place_of_hook()));
+    }
+    // A hook that only a template or the running release shows cannot be edited.
+    if find_hook(found).is_none_or(|it| it.document.is_masked) && copy_hook(found).is_none() {
+        let words: Vec<&str> = texts_of(&found.server()["postStart"]).collect();
+        if is_bare(&words)
+            || words
+                .iter()
+                .any(|it| !matches!(hook::retry(it), Hook::Fine))
+        {
+            unclear.push(found.place_of(&["server".into(), "postStart".into()]));
+        }
     }
     let mut missing = names.clone();
     let maps = checkout.objects("ConfigMap");
@@ -94,7 +109,39 @@ pub fn retry_hook(location: &Location<'_>) -> Result<(Vec<Change>, bool)> {
             Hook::Unclear => is_unclear = true,
         }
     }
-    // A command without a shell runs once.
-    is_unclear |= words.windows(2).any(|it| it == ["operator", "unseal"]);
-    Ok((changes, is_unclear))
+    Ok((changes, is_unclear || is_bare(&words)))
+}
+
+/// True for a command without a shell, which runs once.
+fn is_bare(words: &[&str]) -> bool {
+    words.windows(2).any(|it| it == ["operator", "unseal"])
+}
+
+/// Returns a hook that retries for the file to include, if a template has one that does not.
+pub fn copy_hook(found: &Values<'_>) -> Option<Vec<String>> {
+    let last = find_hook(found)?;
+    let hook = &last.content["server"]["postStart"];
+    let is_fixed = !found.is_computed(&hook.to_string())
+        && !last
+            .document
+            .has_condition_on(|it| Some(it["server"]["postStart"].clone()));
+    (last.document.is_masked
+        && is_fixed
+        && found.installer.tool.is_some()
+        && is_included(&found.location.document.file)
+        && !found.is_on_raft())
+    .then_some(())?;
+    let retry = |script| match hook::retry(script) {
+        Hook::Fine => Some(script.to_owned()),
+        Hook::Repeats(new) => Some(new),
+        Hook::Unclear => None,
+    };
+    let words: Vec<String> = texts_of(hook).map(retry).collect::<Option<_>>()?;
+    words.iter().ne(texts_of(hook)).then_some(words)
+}
+
+/// Returns the place of the hook that counts.
+fn find_hook<'a>(found: &'a Values<'a>) -> Option<&'a Location<'a>> {
+    let mut all = found.installer.locations();
+    all.rfind(|it| !it.content["server"]["postStart"].is_null())
 }

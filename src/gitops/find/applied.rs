@@ -3,12 +3,17 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use itertools::Itertools;
+
 use super::checkout::{Checkout, files_generated_by};
 use super::document::{Document, normalize};
 use super::location::list_sources;
-use crate::gitops::text::value::items_of;
+use crate::gitops::text::shell::matches;
+use crate::gitops::text::value::{items_of, walk};
 use crate::gitops::text::yaml::get;
 
+/// The names of kustomize's own file.
+const FILES: [&str; 2] = ["kustomization.yaml", "kustomization.yml"];
 /// Fields of a kustomization that name files or directories, alone or in `path`.
 const LISTS: [&str; 6] = [
     "resources",
@@ -22,37 +27,80 @@ const LISTS: [&str; 6] = [
 /// Returns the files that are applied with a directory, also by the Kustomizations and Applications
 /// among them.
 pub fn find_applied(checkout: &Checkout, start: &Path) -> BTreeSet<PathBuf> {
-    let (mut seen, mut files) = (BTreeSet::new(), BTreeSet::new());
-    let mut pending = vec![start.to_owned()];
-    while let Some(path) = pending.pop() {
-        if !seen.insert(path.clone()) {
-            continue;
-        }
-        let own = |directory: &Path| {
-            let read = |name| checkout.document(&directory.join(name));
-            read("kustomization.yaml").or_else(|| read("kustomization.yml"))
-        };
-        if let Some(kustomization) = own(&path) {
-            let lists = LISTS.iter().map(|it| &kustomization.value[it]);
-            let items = lists.flat_map(items_of);
-            let paths = items.filter_map(|it| it.as_str().or(it["path"].as_str()));
-            pending.extend(paths.map(|it| normalize(&path.join(it))));
-            files.extend(files_generated_by(kustomization).map(|it| it.file));
-            files.insert(kustomization.file.clone());
-            continue;
-        }
-        for document in checkout.documents_in(&path) {
-            let above = document.file.ancestors().skip(1);
-            let between = above.take_while(|it| it.starts_with(&path));
-            if let Some(directory) = between.filter(|it| own(it).is_some()).last() {
-                pending.push(directory.to_owned());
-            } else {
-                files.insert(document.file.clone());
-                pending.extend(find_directories(checkout, document));
-            }
+    let (mut pending, mut files) = (list_entries(checkout, start), BTreeSet::new());
+    while let Some(file) = pending.pop() {
+        if files.insert(file.clone()) {
+            pending.extend(
+                checkout
+                    .documents_of(&file)
+                    .flat_map(|it| list_direct(checkout, it)),
+            );
         }
     }
     files
+}
+
+/// True for kustomize's own file.
+pub fn is_kustomization(document: &Document) -> bool {
+    FILES.iter().any(|it| document.file.ends_with(it)) && document.value["spec"].is_null()
+}
+
+/// Returns the files that a document applies itself. A kustomization stands for its directory.
+pub fn list_direct(checkout: &Checkout, document: &Document) -> BTreeSet<PathBuf> {
+    let mut paths = find_directories(checkout, document);
+    if is_kustomization(document) {
+        let items = LISTS.iter().flat_map(|it| items_of(&document.value[it]));
+        let named = items.filter_map(|it| it.as_str().or(it["path"].as_str()));
+        paths.extend(named.map(|it| normalize(&document.directory().join(it))));
+    }
+    let files = paths.iter().flat_map(|it| list_entries(checkout, it));
+    files
+        .chain(files_generated_by(document).map(|it| it.file))
+        .collect()
+}
+
+/// Returns the files that are applied with a path, without those below a kustomization.
+fn list_entries(checkout: &Checkout, path: &Path) -> Vec<PathBuf> {
+    let own = |directory: &Path| {
+        let mut files = FILES.iter().map(|it| directory.join(it));
+        files.find(|it| checkout.files_in(it).next().is_some())
+    };
+    if let Some(file) = own(path) {
+        return vec![file];
+    }
+    let entry = |file: &PathBuf| {
+        let between = file
+            .ancestors()
+            .skip(1)
+            .take_while(|it| it.starts_with(path));
+        between
+            .filter_map(own)
+            .last()
+            .unwrap_or_else(|| file.clone())
+    };
+    checkout.files_in(path).map(entry).collect()
+}
+
+/// Returns the directories that the Git generators of an `ApplicationSet` find.
+fn list_generated(checkout: &Checkout, set: &Document) -> Vec<PathBuf> {
+    let mut patterns = Vec::new();
+    walk(
+        &set.value["spec"]["generators"],
+        &mut Vec::new(),
+        &mut |_, it| {
+            let included = items_of(&it["directories"]).filter(|it| it["exclude"] != true);
+            patterns.extend(included.filter_map(|it| it["path"].as_str().map(regex::escape)));
+        },
+    );
+    let pattern = format!("^(?:{})$", patterns.join("|").replace(r"\*", "[^/]*"));
+    let all = checkout
+        .texts()
+        .filter(|_| !patterns.is_empty())
+        .filter_map(|it| it.0.parent())
+        .dedup();
+    all.filter(|it| matches(&pattern, &it.to_string_lossy()))
+        .map(Path::to_owned)
+        .collect()
 }
 
 /// Returns the directories of this repository that a Kustomization of Flux or an Application applies.
@@ -61,7 +109,7 @@ pub fn find_directories(checkout: &Checkout, document: &Document) -> Vec<PathBuf
         let path = normalize(Path::new(path.trim_start_matches('/')));
         // The top may be that of any repository. Flux may see a part of this one alone.
         let above = document.file.ancestors().skip(1).map(|it| it.join(&path));
-        let found = above.filter(|it| checkout.documents_in(it).next().is_some());
+        let found = above.filter(|it| checkout.files_in(it).next().is_some());
         found.last().filter(|_| path != Path::new(""))
     };
     let path_of = |source: &Vec<_>| find(get(&document.value, source)["path"].as_str()?);
@@ -71,7 +119,14 @@ pub fn find_directories(checkout: &Checkout, document: &Document) -> Vec<PathBuf
         ("Kustomization", None) => {
             Vec::from_iter(document.value["spec"]["path"].as_str().and_then(find))
         }
-        ("Application", _) => list_sources(document).iter().filter_map(path_of).collect(),
+        ("Application" | "ApplicationSet", _) => {
+            let named = list_sources(document);
+            named
+                .iter()
+                .filter_map(path_of)
+                .chain(list_generated(checkout, document))
+                .collect()
+        }
         _ => Vec::new(),
     }
 }

@@ -1,5 +1,6 @@
 //! The YAML files of a Git checkout, and changes to them.
 
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::Metadata;
 use std::path::{Path, PathBuf};
@@ -9,7 +10,9 @@ use similar::TextDiff;
 
 use super::cluster::Clusters;
 use super::document::{Document, Edit, normalize, split};
+use super::live::LiveRelease;
 use super::namespaces::add_namespaces;
+use super::tool::{NO_VALUES, is_included};
 use super::variables::Variables;
 use crate::files::{self, file_error};
 use crate::gitops::program::git;
@@ -30,7 +33,7 @@ const MAX_FILE_BYTES: u64 = 16 << 20;
 pub struct Checkout {
     root: PathBuf,
     files: BTreeMap<PathBuf, String>,
-    /// The names of all, also of those of other clusters.
+    /// The names of all tracked files, also of those of other clusters.
     names: BTreeSet<PathBuf>,
     /// Files that are too large to be read.
     pub unread: Vec<PathBuf>,
@@ -46,7 +49,14 @@ pub struct Checkout {
     pub rendered_paths: BTreeMap<String, String>,
     /// The variables of Flux.
     pub variables: Variables,
+    /// The release as it runs, if its cluster was asked.
+    pub live: Option<LiveRelease>,
+    derived: DerivedDocuments,
 }
+
+/// Documents that are made of programs and templates. The list grows while they are borrowed.
+#[derive(Clone, Default)]
+struct DerivedDocuments(OnceCell<Box<(Document, Self)>>);
 
 /// A file that kustomize puts into a `ConfigMap`.
 pub struct GeneratedFile<'a> {
@@ -64,12 +74,19 @@ impl Checkout {
     /// Reads a checkout.
     pub fn open(root: &Path, release: &Release) -> Result<Self> {
         ensure!(root.is_dir(), "{} is no directory", root.display());
-        let listed = git(root, &["ls-files", "-z", "*.yaml", "*.yml", "*.gotmpl"])?;
-        let names: Vec<&Path> = listed.split_terminator('\0').map(Path::new).collect();
+        let listed = git(root, &["ls-files", "-z"])?;
+        let all = listed.split_terminator('\0');
+        let yaml = all.clone().filter(|it| {
+            [".yaml", ".yml", ".gotmpl"]
+                .iter()
+                .any(|end| it.ends_with(end))
+        });
+        let names: Vec<&Path> = yaml.map(Path::new).collect();
+        let tracked: Vec<&Path> = all.map(Path::new).collect();
         let mut checkout = Self {
             root: root.to_owned(),
-            names: names.iter().map(PathBuf::from).collect(),
-            clusters: Clusters::find(root, &names, release)?,
+            names: tracked.iter().map(PathBuf::from).collect(),
+            clusters: Clusters::find(root, &tracked, release)?,
             ..Self::default()
         };
         let mut documents = Vec::new();
@@ -104,7 +121,11 @@ impl Checkout {
         for document in &mut documents {
             document.value = document.written.clone();
         }
-        for (file, text) in texts.iter().filter(|it| self.files.contains_key(it.0)) {
+        for (file, text) in texts
+            .iter()
+            .filter(|it| self.files.contains_key(it.0) || is_included(it.0))
+        {
+            changed.names.insert(file.clone());
             let text = text.replace("\r\n", "\n");
             documents.extend(split(file, &text));
             changed.files.insert(file.clone(), text);
@@ -127,6 +148,47 @@ impl Checkout {
         (self.encrypted, self.documents) = documents.into_iter().partition(is_encrypted);
     }
 
+    /// Keeps a document that no YAML file has. Equal ones are kept once.
+    pub fn keep(&self, document: &Document) -> &Document {
+        let mut rest = &self.derived;
+        loop {
+            let (kept, next) = &**rest
+                .0
+                .get_or_init(|| Box::new((document.clone(), DerivedDocuments::default())));
+            if kept.is_like(document) {
+                return kept;
+            }
+            rest = next;
+        }
+    }
+
+    /// Iterates over the names of all tracked files.
+    pub fn tracked(&self) -> impl Iterator<Item = &Path> {
+        self.names.iter().map(PathBuf::as_path)
+    }
+
+    /// Iterates over the YAML files with their texts.
+    pub fn texts(&self) -> impl Iterator<Item = (&Path, &str)> {
+        self.files.iter().map(|(file, text)| (&**file, &**text))
+    }
+
+    /// Returns the YAML files in a directory and below, or that file itself.
+    pub fn files_in(&self, path: &Path) -> impl Iterator<Item = &PathBuf> {
+        let from = self.files.range(path.to_owned()..).map(|it| it.0);
+        from.take_while(move |it| it.starts_with(path))
+    }
+
+    /// Returns file and line of an edit.
+    pub fn place_of(&self, edit: &Edit) -> String {
+        let text = self.read(&edit.file).unwrap_or_default();
+        let before = text.get(..edit.change.range.start).unwrap_or_default();
+        format!(
+            "{}:{}",
+            edit.file.display(),
+            before.matches('\n').count() + 1
+        )
+    }
+
     /// Iterates over the objects of a kind.
     pub fn objects(&self, kind: &'static str) -> impl Iterator<Item = &Document> {
         self.documents.iter().filter(move |it| it.kind() == kind)
@@ -138,19 +200,23 @@ impl Checkout {
         all.filter(move |it| it.kind() == kind && it.name() == name)
     }
 
-    /// Iterates over the documents in a file, or in a directory and below.
-    pub fn documents_in(&self, path: &Path) -> impl Iterator<Item = &Document> {
-        let all = self.documents.iter();
-        all.filter(move |it| it.file.starts_with(path))
+    /// Iterates over the documents of a file. All are sorted by the bytes of that name, as Git lists them.
+    pub fn documents_of(&self, file: &Path) -> impl Iterator<Item = &Document> + use<'_> {
+        let name = self.files.get_key_value(file).map(|it| it.0.as_os_str());
+        let start = self
+            .documents
+            .partition_point(|it| Some(it.file.as_os_str()) < name);
+        self.documents[start..]
+            .iter()
+            .take_while(move |it| Some(it.file.as_os_str()) == name)
     }
 
     /// Returns the first document of a file.
     pub fn document(&self, file: &Path) -> Option<&Document> {
-        self.files.get(file)?;
-        self.documents.iter().find(|it| it.file == file)
+        self.documents_of(file).next()
     }
 
-    /// Finds a YAML file that is named from a directory or from one above it.
+    /// Finds a tracked file that is named from a directory or from one above it.
     ///
     /// The name may begin with a variable for a directory, or with the path of the checkout in its
     /// repository.
@@ -206,6 +272,9 @@ impl Checkout {
 
     /// Reads a file of the checkout that may be no YAML, such as a script. Its lines end with `\n`.
     pub fn read(&self, file: &Path) -> Option<String> {
+        if is_included(file) && !self.files.contains_key(file) {
+            return Some(NO_VALUES.to_owned());
+        }
         let read = || Some(self.read_as_is(file)?.replace("\r\n", "\n"));
         self.files.get(file).cloned().or_else(read)
     }
@@ -278,8 +347,13 @@ impl Checkout {
             let old = self.read_as_is(file).unwrap_or_default();
             let (old, text) = (credentials::hide(&old), credentials::hide(text));
             let diff = TextDiff::from_lines(&old, &text);
-            let file = file.display();
-            let (old, new) = (format!("a/{file}"), format!("b/{file}"));
+            let (is_new, file) = (old.is_empty() && !self.names.contains(file), file.display());
+            let old = if is_new {
+                "/dev/null".to_owned()
+            } else {
+                format!("a/{file}")
+            };
+            let new = format!("b/{file}");
             diff.unified_diff().header(&old, &new).to_string()
         };
         new.iter().map(of_file).collect()
@@ -318,7 +392,7 @@ pub fn files_generated_by(by: &Document) -> impl Iterator<Item = GeneratedFile<'
 
 /// Gives the lines of a changed text the ends that they have in its file.
 fn keep_line_ends(as_is: &str, old: &str, new: &str) -> String {
-    if as_is == old {
+    if !as_is.contains('\r') {
         return new.to_owned();
     }
     let lines: Vec<&str> = as_is.split_inclusive('\n').collect();

@@ -12,8 +12,9 @@ use super::checkout::Checkout;
 use super::document::Document;
 use super::installer::{Installer, Rank};
 use super::location::{Location, is_of};
+use super::tool::is_included;
 use super::values::Values;
-use super::{declared, foreign, prefer, scripted};
+use super::{ansible, declared, foreign, prefer, programs, scripted, terraform};
 use crate::gitops::text::shell::matches;
 use crate::gitops::text::value::{fields_of, str_of};
 use crate::gitops::{Error, Release, Result};
@@ -43,81 +44,173 @@ pub fn find<'a>(checkout: &'a Checkout, release: &'a Release) -> Result<Values<'
 
 /// Finds those values, also if they could not be changed to Raft.
 pub fn find_unchecked<'a>(checkout: &'a Checkout, release: &'a Release) -> Result<Values<'a>> {
-    let found = find_candidates(checkout, release)?;
+    let (all, serverless): (Vec<_>, Vec<_>) = list_installers(checkout, release)
+        .into_iter()
+        .partition(|it| makes_server(&it.merge(it.overlays.iter())));
+    let mut own = find_own(checkout, release, &all)?;
+    if own.is_empty()
+        && let Some(it) = serverless.first()
+    {
+        return Err(foreign::refuse_serverless(&it.place));
+    }
+    if own.is_empty() {
+        own.push(
+            programs::find_mention(checkout)
+                .ok_or_else(|| foreign::refuse_empty(checkout, release))?,
+        );
+    }
     let applied = checkout.clusters.own.as_ref();
     let applied = applied.map(|it| find_applied(checkout, it));
-    let applied = applied.filter(|files| found.iter().any(|it| files.contains(&it.0.file)));
-    let (installer, location) = choose(checkout, release, found, applied.as_ref())?;
-    if location.document.is_masked {
-        let why = format!(
-            "{} has the release's values in a template of a chart, which baoctl does not change",
-            location.place()
-        );
-        let why = foreign::ask_for_values(&why, release, Some(&installer));
-        return Err(Error::Refused(why));
+    let applied = applied.filter(|files| own.iter().any(|it| files.contains(&it.file)));
+    let mut found = Vec::new();
+    for installer in &mut own {
+        // A patch or a `ConfigMap` counts only where it is applied.
+        let counts = |it: &Location<'_>| {
+            it.document.kind().is_empty()
+                || applied
+                    .as_ref()
+                    .is_none_or(|files| files.contains(&it.document.file))
+        };
+        prefer(&mut installer.overlays, counts);
+        installer
+            .overlays
+            .retain(|it| counts(it) || it.document.kind() != "HelmRelease");
+        let mut places = list_places(checkout, installer);
+        if places.is_empty() {
+            places.extend(installer.locate_included(checkout, release));
+        }
+        found.extend(places.into_iter().map(|it| (installer.clone(), it)));
     }
-    Values::new(checkout, release, (installer, location), applied)
+    let chosen = choose(checkout, release, found, applied.as_ref())?;
+    if let Some(place) = &chosen.0.invalid {
+        return Err(foreign::refuse_invalid(place));
+    }
+    let mut values = Values::new(checkout, release, chosen, applied)?;
+    let is_rival = |it: &&Installer<'_>| {
+        it.tool.is_some()
+            && it.rank.is_sure()
+            && it.installs(release)
+            && it.place != values.installer.place
+            && !it.locations().any(|it| it.is(&values.location))
+    };
+    let rivals = all
+        .iter()
+        .filter(is_rival)
+        .map(|it| it.place.clone())
+        .collect();
+    values.rivals = rivals;
+    Ok(values)
 }
 
-/// Returns the places of the surest installers of the release, or else guesses. It refuses none.
-fn find_candidates<'a>(checkout: &'a Checkout, release: &Release) -> Result<Vec<Candidate<'a>>> {
+/// Lists what installs the chart in the checkout, under any name.
+pub fn list_installers<'a>(checkout: &'a Checkout, release: &Release) -> Vec<Installer<'a>> {
     let mut all = declared::find_all(checkout);
-    let is_declared = |it: &Installer<'_>| it.rank == Rank::Declared && it.installs(release);
-    if !all.iter().any(is_declared) {
+    let managed = [terraform::find_all(checkout), ansible::find_all(checkout)].concat();
+    // Vault's chart is the release's only by its name.
+    all.extend(managed.into_iter().filter(|it| {
+        it.name.is_some() || [&release.name, &Chart::upstream().name].contains(&&it.chart.name)
+    }));
+    if !all
+        .iter()
+        .any(|it| it.rank == Rank::Declared && it.installs(release))
+    {
         all.extend(scripted::find_all(checkout));
+        let mut others = programs::find_all(checkout);
+        others.retain(|it| {
+            all.iter().all(|read| {
+                read.file != it.file && (read.rank != Rank::Managed || read.tool != it.tool)
+            })
+        });
+        all.extend(others);
     }
     all.retain(|it| !is_of_tests(&it.file));
-    all.retain(|it| !it.is_of_other && makes_server(&it.merge(it.overlays.iter())));
+    all.retain(|it| !it.is_of_other);
+    all
+}
+
+/// Returns the surest installers of the release, or else guesses.
+fn find_own<'a>(
+    checkout: &'a Checkout,
+    release: &Release,
+    all: &[Installer<'a>],
+) -> Result<Vec<Installer<'a>>> {
     // What installs a chart or a file under another name says that it is not this release's.
-    let is_other = |it: &&Installer<'_>| it.rank <= Rank::Templated && !it.installs(release);
-    let taken = || all.iter().filter(is_other).flat_map(|it| &it.layers);
-    let is_taken = |location: &Location<'_>| taken().any(|it| it.is(location));
-    let is_own = |it: &&Installer<'_>| {
-        it.installs(release) && !(it.rank == Rank::Chart && it.layers.iter().any(is_taken))
+    let others = || {
+        all.iter()
+            .filter(|it| it.rank.is_sure() && !it.installs(release))
     };
-    let mut own: Vec<&Installer<'a>> = all.iter().filter(is_own).collect();
+    let is_taken =
+        |location: &Location<'_>| others().flat_map(|it| &it.layers).any(|it| it.is(location));
+    // It also counts more than any guess.
+    let has_other = others().any(|it| it.chart.name == Chart::upstream().name);
+    let is_own = |it: &&Installer<'_>| {
+        it.installs(release)
+            && (it.rank.is_sure()
+                || !it.layers.iter().any(is_taken) && (!has_other || it.rank == Rank::Chart))
+    };
+    let own = all
+        .iter()
+        .filter(is_own)
+        .cloned()
+        .sorted_by_key(|it| it.rank);
     // A script may name its files in a way that baoctl cannot follow.
-    own.retain(|it| it.rank <= Rank::Templated || !list_candidates(it).is_empty());
-    let rank = own.iter().map(|it| it.rank).min();
+    let is_followed = |it: &Installer<'_>| {
+        !matches!(it.rank, Rank::Scripted | Rank::Documented)
+            || it.invalid.is_some()
+            || it.locations().any(|it| !is_included(&it.document.file))
+    };
+    let (mut own, mut calls): (Vec<_>, Vec<_>) = own.partition(is_followed);
+    prefer(&mut calls, |it| {
+        !is_on(&it.merge([].iter())["server"]["dev"]["enabled"])
+    });
+    prefer(&mut calls, |it| checkout.clusters.is_own(&it.file));
+    own.retain(|it| it.rank != Rank::Programmed || !calls.iter().any(|it| it.rank.is_sure()));
+    let rank = own.first().map(|it| it.rank);
     own.retain(|it| Some(it.rank) == rank);
+    if rank.is_none_or(|it| it > Rank::Managed)
+        && let Some(place) = foreign::find_invalid(checkout, release).first()
+    {
+        return Err(foreign::refuse_invalid(place));
+    }
     // It would override a chart's values, and says more than the documentation.
-    if rank.is_none_or(|it| it >= Rank::Chart)
-        && let Some(why) = foreign::find_storage_in_template(checkout, release)
+    if rank.is_none_or(|it| !it.is_sure())
+        && let Some(why) = foreign::find_storage_in_template(checkout)
     {
         return Err(Error::Refused(why));
     }
-    let guess = |is_it: fn(&Location<'_>) -> bool| -> Vec<Candidate<'a>> {
-        let found = checkout.documents.iter();
-        let found = found.flat_map(|it| search(checkout, it, release, is_it));
-        let is_free = |it: &Candidate<'_>| !is_taken(&it.1) && !is_of_tests(&it.0.file);
-        found.filter(is_free).collect()
-    };
-    let found = if own.is_empty() {
-        guess(has_config)
-    } else {
-        own.iter().flat_map(|it| list_candidates(it)).collect()
-    };
-    if !found.is_empty() {
-        return Ok(found);
+    let is_whole =
+        |it: &&Installer<'_>| it.rank.is_sure() && (it.unread.is_empty() || !it.layers.is_empty());
+    if rank.is_none_or(|it| it > Rank::Chart)
+        && let Some(call) = calls.iter().find(is_whole)
+    {
+        return Ok(vec![call.clone()]);
     }
-    if let Some(installer) = own.first() {
-        return Err(foreign::refuse_installer(installer, release));
+    let guess = |is_it: fn(&Location<'_>) -> bool| {
+        let found = checkout
+            .documents
+            .iter()
+            .filter(|it| !is_included(&it.file) && !is_of_tests(&it.file));
+        let found = found.flat_map(move |it| search(checkout, it, release, is_it));
+        found.filter(|it| !is_taken(&it.1)).map(|it| it.0)
+    };
+    if own.is_empty() && !has_other {
+        own.extend(guess(has_config));
+    }
+    if !own.is_empty() {
+        return Ok(own);
     }
     // Whatever else is known about the release counts more than the name of a file.
-    let reason = foreign::find_reason(checkout, release, &all);
-    let calls: Vec<&Installer<'a>> = all.iter().filter(is_own).collect();
-    let has_no_file = |it: &&Installer<'_>| it.rank != Rank::Documented && it.unread.is_empty();
-    if reason.is_none() && !calls.iter().any(has_no_file) {
-        let found = guess(is_named_after_chart);
-        if !found.is_empty() {
-            return Ok(found);
+    match foreign::find_reason(checkout, release, all) {
+        Some(reason) if calls.first().is_none_or(|it| !it.rank.is_sure()) => {
+            return Err(Error::Refused(reason));
         }
+        Some(_) => {}
+        None => own.extend(guess(is_named_after_chart)),
     }
-    Err(match (calls.first(), reason) {
-        (Some(call), _) => foreign::refuse_installer(call, release),
-        (None, Some(reason)) => Error::Refused(reason),
-        (None, None) => foreign::refuse_empty(checkout, release),
-    })
+    if own.is_empty() {
+        own.extend(calls.into_iter().next());
+    }
+    Ok(own)
 }
 
 /// Returns the values in a rendered object that have a server's configuration.
@@ -142,7 +235,10 @@ fn makes_server(values: &Value) -> bool {
     let is_off = |value: &Value| value == false || value == "false";
     let server = &values["server"];
     let keys = ["externalBaoAddr", "externalVaultAddr"];
-    let is_internal = |part| keys.iter().all(|it| str_of(&values[part][it]).is_empty());
+    let is_internal = |part| {
+        keys.iter()
+            .all(|it| matches(r"^$|\$\{", str_of(&values[part][it])))
+    };
     let has_mode = ["ha", "dev"].iter().any(|it| is_on(&server[it]["enabled"]));
     !is_off(&server["enabled"])
         && (has_mode || !is_off(&server["standalone"]["enabled"]))
@@ -150,9 +246,26 @@ fn makes_server(values: &Value) -> bool {
 }
 
 /// Returns the places of an installer that the change may belong to.
-fn list_candidates<'a>(installer: &Installer<'a>) -> Vec<Candidate<'a>> {
+fn list_places<'a>(checkout: &Checkout, installer: &Installer<'a>) -> Vec<Location<'a>> {
+    if let Some(last) = installer
+        .layers
+        .last()
+        .filter(|it| is_included(&it.document.file))
+    {
+        return vec![last.clone()];
+    }
+    if let [only] = &installer.overlays[..]
+        && installer.is_overridden_by(only)
+    {
+        return vec![only.clone()];
+    }
     let mut found: Vec<&Location<'a>> = installer.overlays.iter().collect();
-    found.retain(|it| has_config(it));
+    let is_own = |it: &Location<'_>| {
+        it.document.kind().is_empty() && checkout.clusters.is_own(&it.document.file)
+    };
+    found.retain(|it| is_own(it) || has_config(it));
+    prefer(&mut found, |it| is_own(it));
+    prefer(&mut found, |it| has_config(it));
     // A copy of the chart has its defaults first.
     let is_copy = installer.chart.directory.is_some() && installer.chart.key.is_none();
     let layers = &installer.layers[usize::from(is_copy && installer.layers.len() > 1)..];
@@ -164,8 +277,7 @@ fn list_candidates<'a>(installer: &Installer<'a>) -> Vec<Candidate<'a>> {
         let last = last.or(writable().next_back()).or(layers.last());
         found.extend(last.or(installer.empty.as_ref()));
     }
-    let candidate = |it: &Location<'a>| (installer.clone(), it.clone());
-    found.into_iter().map(candidate).collect()
+    found.into_iter().cloned().collect()
 }
 
 fn has_config(location: &Location<'_>) -> bool {
@@ -219,7 +331,13 @@ fn choose<'a>(
     prefer(&mut found, |it| {
         it.0.name.is_some() || it.0.chart.name == Chart::upstream().name
     });
-    let places = found.iter().map(|it| it.1.place_of(&["server".into()]));
+    let places = found.iter().map(|it| {
+        if is_included(&it.1.document.file) {
+            it.0.place.clone()
+        } else {
+            it.1.place_of(&["server".into()])
+        }
+    });
     let places = places.sorted().dedup().join(", ");
     match found.pop() {
         Some(last) if found.iter().all(|it| it.1.is(&last.1)) => Ok(last),

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use itertools::Itertools;
 
+use crate::gitops::text::shell::matches;
 use crate::gitops::{Release, Result, ensure};
 
 /// Directories beside those of clusters that have what clusters share.
@@ -19,6 +20,24 @@ const SHARED: [&str; 8] = [
     "modules",
 ];
 
+/// The names of directories that have one for each cluster or environment.
+const PARENTS: [&str; 7] = [
+    "clusters",
+    "envs",
+    "environments",
+    "overlays",
+    "sites",
+    "stages",
+    "profiles",
+];
+
+/// Returns the directory of the cluster or environment that has a file, if its path shows one.
+pub fn find_environment(file: &Path) -> Option<&Path> {
+    let is_it =
+        |it: &&Path| !has_name(it, &SHARED) && it.parent().is_some_and(|it| has_name(it, &PARENTS));
+    file.ancestors().skip(1).filter(is_it).last()
+}
+
 /// The directories of a repository with several clusters.
 #[derive(Debug, Clone, Default)]
 pub struct Clusters {
@@ -31,8 +50,11 @@ pub struct Clusters {
 impl Clusters {
     /// Finds the directory that the release names, or that has the name of its context.
     pub fn find(root: &Path, files: &[&Path], release: &Release) -> Result<Self> {
-        let own = match &release.cluster {
-            Some(given) => Some(relative(root, files, given)?),
+        let given = release.cluster.as_ref().map(|it| relative(root, files, it));
+        let is_yaml = |it: &&Path| matches(r"\.(ya?ml|gotmpl)$", &it.to_string_lossy());
+        let files = &files.iter().copied().filter(is_yaml).collect_vec();
+        let own = match given {
+            Some(given) => Some(given?),
             None => named_after(files, &release.context),
         };
         let Some(own) = own else {
@@ -85,7 +107,7 @@ fn relative(root: &Path, files: &[&Path], given: &Path) -> Result<PathBuf> {
     let directory: PathBuf = given.iter().filter(|it| *it != ".").collect();
     ensure!(
         files.iter().any(|it| it.starts_with(&directory)),
-        "--cluster-dir {}: the repository has no such directory with YAML files",
+        "--cluster-dir {}: the repository has no such directory",
         given.display()
     );
     Ok(directory)

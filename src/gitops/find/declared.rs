@@ -2,14 +2,21 @@
 
 use std::path::Path;
 
+use itertools::Itertools;
 use serde_json::Value;
 
+use super::applied::{find_applied, find_directories};
 use super::chart::Chart;
 use super::checkout::Checkout;
-use super::document::{Document, normalize};
+use super::document::{Document, INSTALLER, normalize};
 use super::installer::{Installer, Rank};
 use super::location::{Location, application, list_sources};
-use crate::gitops::text::value::{fields_of, items_of, list_paths, str_of, texts_of, to_text};
+use super::tool::Tool;
+use crate::gitops::text::shell::{matches, replace_matches};
+use crate::gitops::text::template::COMPUTED;
+use crate::gitops::text::value::{
+    fields_of, items_of, list_paths, str_of, texts_of, to_text, walk,
+};
 use crate::gitops::text::yaml::{Key, below, get, keys};
 use crate::platform::kubernetes::change::find_config;
 
@@ -31,7 +38,44 @@ pub fn find_all(checkout: &Checkout) -> Vec<Installer<'_>> {
             }
         }
     }
+    for document in checkout.documents.iter().filter(|it| it.value.is_null()) {
+        if found.iter().all(|it| it.file != document.file) {
+            found.extend(Declaration { checkout, document }.unreadable());
+        }
+    }
     found
+}
+
+/// Names the clusters or environments to which an `ApplicationSet` gives the same files.
+pub fn name_generated(set: &Document) -> Option<String> {
+    let spec = &set.value["spec"];
+    let to = &spec["template"]["spec"]["destination"];
+    let is_filled = |key| matches(r"\{\{|\$\{", str_of(&to[key]));
+    let (mut elements, mut is_open) = (Vec::new(), false);
+    walk(&spec["generators"], &mut Vec::new(), &mut |_, it| {
+        elements.extend(items_of(&it["elements"]));
+        is_open |= it.get("clusters").or(it.get("files")).is_some();
+    });
+    let is_one_chart = !is_open && !spec["template"].to_string().contains("path");
+    let differs =
+        is_filled("server") || is_filled("name") || is_filled("namespace") && is_one_chart;
+    let names = elements.iter().filter_map(|it| {
+        ["cluster", "env", "environment", "name"]
+            .iter()
+            .find_map(|key| it[key].as_str())
+    });
+    let names = names.unique().join(", ");
+    let names = if names.is_empty() {
+        names
+    } else {
+        format!(" ({names})")
+    };
+    (differs && (is_open || elements.len() != 1)).then(|| {
+        format!(
+            "the destinations of the ApplicationSet in {}{names}",
+            set.place_of(&keys("spec.generators"))
+        )
+    })
 }
 
 #[derive(Clone, Copy)]
@@ -60,6 +104,24 @@ impl<'a> Declaration<'a> {
             found.rank = Rank::Templated;
         }
         found
+    }
+
+    /// Recognises an installer with file storage in a template that cannot be read.
+    fn unreadable(self) -> Option<Installer<'a>> {
+        let (document, file) = (self.document, &self.document.file);
+        let at = document
+            .text
+            .find("storage \"file\"")
+            .filter(|_| matches(INSTALLER, &document.text))?;
+        let mut found = Installer::new(self.checkout, Chart::upstream(), file, document.place(at));
+        let is_named = file.to_string_lossy().contains("openbao");
+        found.rank = if is_named {
+            Rank::Templated
+        } else {
+            Rank::Programmed
+        };
+        found.unread.push(file.display().to_string());
+        Some(found)
     }
 
     fn helm_release(self) -> Option<Installer<'a>> {
@@ -107,11 +169,19 @@ impl<'a> Declaration<'a> {
     /// Adds an item of `valuesFrom`.
     fn add_reference(self, found: &mut Installer<'a>, from: &'a Value) {
         let (checkout, name) = (self.checkout, from["name"].as_str().unwrap_or_default());
-        if let Some(path) = from["targetPath"].as_str() {
-            return found.set(path, "");
-        }
         let kind = from["kind"].as_str().unwrap_or_default();
         let key = from["valuesKey"].as_str().unwrap_or("values.yaml");
+        found.has_secrets |= kind == "Secret";
+        if let Some(path) = from["targetPath"].as_str() {
+            let text = self.read_key(name, key).filter(|_| kind == "ConfigMap");
+            // Flux reads it as helm reads `--set`.
+            let text = text.filter(|it| from["literal"] == true || !matches(r#"^["']|\\"#, it));
+            return found.set(
+                path,
+                text.as_deref().unwrap_or(COMPUTED),
+                &self.document.place_of(&keys("spec.valuesFrom")),
+            );
+        }
         let maps = checkout.named("ConfigMap", name);
         let maps = maps.map(|it| (it, vec![Key::from("data"), Key::from(key)]));
         let files = checkout.generated_files();
@@ -120,12 +190,41 @@ impl<'a> Declaration<'a> {
         let all = maps.chain(files).filter(|_| kind == "ConfigMap");
         let all = all.filter_map(|(document, path)| found.locate(document, path));
         let mut all: Vec<Location<'a>> = all.filter(Location::exists).collect();
+        if all.len() > 1 {
+            let directories = checkout
+                .objects("Kustomization")
+                .flat_map(|it| find_directories(checkout, it));
+            let applied: Vec<_> = directories
+                .unique()
+                .map(|it| find_applied(checkout, &it))
+                .collect();
+            found
+                .alternatives
+                .extend(all.iter().map(|it| it.document.file.display().to_string()));
+            super::prefer(&mut all, |it| {
+                applied
+                    .iter()
+                    .any(|files| files.contains(&it.document.file))
+            });
+        }
         match all.len() {
             0 if from["optional"] == true => {}
             0 => found.unread.push(format!("{kind} {name}")),
             1 => found.layers.append(&mut all),
             _ => found.overlays.append(&mut all),
         }
+    }
+
+    /// Returns a text of a `ConfigMap`, if the repository has exactly one.
+    fn read_key(self, name: &str, key: &str) -> Option<String> {
+        let maps = self.checkout.named("ConfigMap", name);
+        let maps = maps.filter_map(|it| it.written["data"][key].as_str().map(str::to_owned));
+        let files = self
+            .checkout
+            .generated_files()
+            .filter(|it| it.map == name && it.key == key);
+        let files = files.filter_map(|it| self.checkout.read(&it.file));
+        maps.chain(files).dedup().exactly_one().ok()
     }
 
     /// Reads one source of an Application.
@@ -167,7 +266,10 @@ impl<'a> Declaration<'a> {
         let is_text = !str_of(&helm["values"]).trim().is_empty() && helm["valuesObject"].is_null();
         let field = if is_text { "values" } else { "valuesObject" };
         found.add(document, below(&below(path, "helm"), field));
-        found.add_parameters(&helm["parameters"]);
+        for list in ["helm.parameters", "helm.fileParameters"] {
+            found.add_parameters(checkout, document, &below(path, list), inside.as_deref());
+        }
+        found.environments = name_generated(document);
         Some(found)
     }
 
@@ -204,16 +306,73 @@ impl<'a> Declaration<'a> {
         let chart = Chart::find(checkout, item["chart"].as_str()?, self.document.directory())?;
         let found = self.install(chart, path);
         let mut found = found.named(item["name"].as_str(), item["namespace"].as_str());
-        for values in list_paths(&self.document.value, &below(path, "values")) {
-            match get(&self.document.value, &values).as_str() {
-                Some(file) => found.add_file(checkout, file, self.document.directory()),
-                None => found.add(self.document, values),
-            }
+        let (document, directory) = (self.document, self.document.directory());
+        (found.rank, found.tool) = (Rank::Declared, Some(Tool::Helmfile));
+        let lists =
+            ["valuesTemplate", "values"].map(|it| list_paths(&document.value, &below(path, it)));
+        for values in lists.concat() {
+            let Some(file) = get(&document.value, &values).as_str() else {
+                found.add(document, values);
+                continue;
+            };
+            let file = replace_matches(
+                r"(?:\{\{`)?\{\{ *\.Release\.Name *\}\}(?:`\}\})?",
+                file,
+                str_of(&item["name"]),
+            );
+            found.add_file(checkout, &file, directory);
         }
-        let encrypted = texts_of(&item["secrets"]).map(str::to_owned);
-        found.unread.extend(encrypted);
-        found.add_parameters(&item["set"]);
+        found.has_secrets |= !item["secrets"].is_null();
+        found
+            .unread
+            .extend(texts_of(&item["secrets"]).map(str::to_owned));
+        let given = |all: &Value| {
+            let own = items_of(&all["releases"]).find(|it| it["name"] == item["name"])?;
+            Some([own["values"].clone(), own["set"].clone()])
+        };
+        let gives_values = |it: &Value| {
+            let template = &document.value["templates"][str_of(&it["template"])];
+            template.is_null()
+                || fields_of(template).any(|it| matches("^(values|set|secrets|inherit)", it.0))
+        };
+        if document.has_condition_on(given)
+            || item["values"].is_string()
+            || items_of(&item["inherit"]).any(gives_values)
+        {
+            found.unread.push(found.place.clone());
+        }
+        for list in ["set", "setString", "setTemplate"] {
+            found.add_parameters(checkout, document, &below(path, list), Some(directory));
+        }
+        found.environments = self.name_environments();
         (item["installed"] != false).then_some(found)
+    }
+
+    /// Names the environments of a helmfile, of its bases or of one above it, if there are several.
+    fn name_environments(self) -> Option<String> {
+        let all = || {
+            self.checkout
+                .documents
+                .iter()
+                .chain(&self.checkout.templates)
+        };
+        let is_own = |it: &&Document| {
+            it.file == self.document.file
+                || it.value["helmfiles"].is_array()
+                    && self.document.file.starts_with(it.directory())
+        };
+        let bases = all().filter(is_own).flat_map(|it| {
+            texts_of(&it.value["bases"]).map(|base| normalize(&it.directory().join(base)))
+        });
+        let bases: Vec<_> = bases.collect();
+        let own = all().filter(|it| is_own(it) || bases.contains(&it.file));
+        let names: Vec<&String> = own
+            .flat_map(|it| fields_of(&it.value["environments"]))
+            .map(|it| it.0)
+            .unique()
+            .collect();
+        (names.len() > 1)
+            .then(|| format!("the environments {} of helmfile", names.iter().join(", ")))
     }
 
     /// Reads a `HelmChart` of k3s or RKE2. That of Flux has no values.
@@ -225,10 +384,17 @@ impl<'a> Declaration<'a> {
         let found = self.install(chart, &["kind".into()]);
         let mut found = found.named(Some(document.name()), namespace);
         found.add(document, keys("spec.valuesContent"));
+        for config in self.checkout.named("HelmChartConfig", document.name()) {
+            found.add(config, keys("spec.valuesContent"));
+        }
+        let secrets = items_of(&spec["valuesSecrets"]);
+        found
+            .unread
+            .extend(secrets.map(|it| format!("Secret {}", str_of(&it["name"]))));
         // Only a text can stand there.
         found.empty = None;
         for (name, value) in fields_of(&spec["set"]) {
-            found.set(name, &to_text(value));
+            found.set(name, &to_text(value), &document.place_of(&keys("spec.set")));
         }
         Some(found)
     }

@@ -3,18 +3,17 @@
 use std::ops::Range;
 use std::path::{Component, Path, PathBuf};
 
-use regex::Captures;
+use itertools::Itertools;
 use serde_json::Value;
 
-use crate::gitops::text::shell::{matches, replace_matches};
+use crate::gitops::text::shell::matches;
+use crate::gitops::text::template::list_variants;
 use crate::gitops::text::yaml::{Change, Key, Node, Obstacle, Yaml};
 use crate::gitops::{Error, Release, Result, credentials};
 use crate::platform::kubernetes::makes_release;
 
 /// The kind of an object that installs a chart.
-const INSTALLER: &str = r"(?m)^kind: *(?:HelmRelease|Application)";
-/// An action of a Go template that writes nothing.
-const SILENT_ACTION: &str = r"^\{\{-?\s*(?:(?:if|else|end|range|with)\b|/\*|\$\w+\s*:?=)";
+pub const INSTALLER: &str = r"(?m)^kind: *(?:HelmRelease|Application)";
 
 /// One document of a file.
 #[derive(Debug, Clone)]
@@ -35,6 +34,8 @@ pub struct Document {
     pub namespace: Option<String>,
     /// True for a template whose actions are masked. It can be read, and must not be edited.
     pub is_masked: bool,
+    /// What such a template gives under each of its conditions.
+    variants: Vec<Value>,
 }
 
 /// The change of one file, with its reason.
@@ -87,10 +88,55 @@ fn parse(file: &Path, text: &str, start: usize, first_line: usize) -> Option<Doc
         value,
         namespace,
         is_masked: false,
+        variants: Vec::new(),
     })
 }
 
+/// Returns the line at which a text stops being YAML. The parser's message may quote a secret.
+pub fn find_syntax_error(text: &str) -> Option<u64> {
+    let error = serde_saphyr::from_multiple::<Value>(text).err()?;
+    Some(error.location().map_or(1, |it| it.line()))
+}
+
 impl Document {
+    /// Reads a template that begins at a line of a file; `None` if it gives no map.
+    pub fn of_template(file: &Path, line: usize, text: &str) -> Option<Self> {
+        let all = list_variants(text.trim_start_matches('\u{feff}'));
+        let all: Vec<Option<Self>> = all.iter().map(|it| parse(file, it, 0, line)).collect();
+        // All branches at once may be no YAML.
+        let possible = all.iter().skip(usize::from(all[0].is_none()));
+        let variants = possible.map(|it| it.as_ref().map_or(Value::Null, |it| it.value.clone()));
+        let variants = variants.collect();
+        let first = all.into_iter().flatten().find(|it| it.value.is_object())?;
+        Some(Self {
+            is_masked: true,
+            variants,
+            ..first
+        })
+    }
+
+    /// Makes a document of the map that a program has at a line; `None` for another value.
+    pub fn of_value(file: &Path, line: usize, value: Value) -> Option<Self> {
+        let empty = parse(file, "{}", 0, line).filter(|_| value.is_object())?;
+        Some(Self {
+            is_masked: true,
+            written: value.clone(),
+            value,
+            ..empty
+        })
+    }
+
+    /// True if the conditions of its template decide about a part. Variants with `None` do not count.
+    pub fn has_condition_on<T: PartialEq>(&self, part: impl Fn(&Value) -> Option<T>) -> bool {
+        !self.variants.iter().filter_map(part).all_equal()
+    }
+
+    /// True if both have the same place and contents.
+    pub fn is_like(&self, other: &Self) -> bool {
+        (&self.file, self.first_line, &self.written)
+            == (&other.file, other.first_line, &other.written)
+    }
+
     /// Returns the object's kind, or an empty text.
     pub fn kind(&self) -> &str {
         self.value["kind"].as_str().unwrap_or_default()
@@ -131,23 +177,13 @@ impl Document {
         parse(&self.file, text, 0, line)
     }
 
-    /// Returns the installer that a chart's template makes, with a variable for each unknown value.
+    /// Returns the installer that a template makes, with a variable for each unknown value.
     pub fn mask_template(&self) -> Option<Self> {
-        if !self.value.is_null() || !matches(INSTALLER, &self.text) {
-            return None;
-        }
-        let mask = |action: &Captures<'_>| {
-            let lines = "\n".repeat(action[0].matches('\n').count());
-            if matches(SILENT_ACTION, &action[0]) {
-                lines
-            } else {
-                format!("${{_}}{lines}")
-            }
+        let is_installer = || {
+            matches(INSTALLER, &self.text) || matches("(?m)^(?:releases|environments):", &self.text)
         };
-        let text = replace_matches(r"(?s)\{\{.*?\}\}", &self.text, mask);
-        let mut masked = parse(&self.file, &text, self.start, self.first_line)?;
-        masked.is_masked = true;
-        Some(masked)
+        (self.value.is_null() && is_installer()).then_some(())?;
+        Self::of_template(&self.file, self.first_line, &self.text)
     }
 
     /// Returns the document for edits.

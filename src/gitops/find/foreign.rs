@@ -1,55 +1,30 @@
 //! Says why a repository has no values to change, and what to do instead.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use itertools::Itertools;
-use serde_json::Value;
 
-use super::chart::{CHART_CONFIG, Chart};
 use super::checkout::Checkout;
-use super::document::Document;
+use super::document::{Document, find_syntax_error};
 use super::installer::Installer;
-use crate::gitops::text::shell::{compile, matches};
-use crate::gitops::text::yaml::indent;
+use crate::gitops::text::shell::matches;
+use crate::gitops::text::template::ACTION;
+use crate::gitops::text::value::str_of;
 use crate::gitops::{Error, Release};
-use crate::platform::RaftSwitch;
-use crate::platform::kubernetes::change::{
-    CurrentRelease, ReleaseEdit, WantedRelease, change_release,
-};
+use crate::model::quote;
 
-/// Programs that install charts: the endings of their files, and a line that does it.
-const PROGRAMS: [(&str, &[&str], &str); 4] = [
-    (
-        "Terraform",
-        &["tf", "tofu", "hcl"],
-        r#"^\s*(?:chart|chart_name)\s*=.*openbao|resource "helm_release" ".*openbao"#,
-    ),
-    (
-        "a template of helmfile",
-        &["gotmpl"],
-        r#"^[\s-]*chart:.*openbao["']?\s*(?:#|$)"#,
-    ),
-    ("Ansible", &["yml", "yaml"], r"^\s*chart_ref:.*openbao"),
-    (
-        "a program",
-        &["ts", "js", "py", "go", "nix", "jsonnet", "libsonnet", "cue"],
-        r#"(?i)\bchart(?:_?name)?\b\s*[:=].*["'/]openbao["']"#,
-    ),
-];
 /// A line with the image of a server.
 const IMAGE: &str = r"(?m)^[\s-]*(?:image|repository):.*\bopenbao/openbao\b";
 /// The stanza of file storage, for `git grep` too.
 const FILE_STORAGE: &str = r#"^ *(storage|backend) +"file""#;
 /// A configuration in a variable, in JSON or within a line.
 const INLINE_STORAGE: &str = r#"(BAO|VAULT)_LOCAL_CONFIG|(storage|backend)[^a-z]+"file[^a-z]*[{]"#;
-/// The files in which such programs fill in values.
-const TEMPLATE: &str = r"\.(j2|tpl|tftpl|tmpl|gotmpl|tf|ya?ml)$";
 const WORKLOAD: &str = "^kind: *(Deployment|StatefulSet)";
 /// The way for a server that baoctl cannot change in place.
 const BY_COPY: &str = "Install OpenBao's chart beside it, without data. Stop the server, copy its data directory, and type \
                        `baoctl restore --from-directory COPY`: `baoctl docs rescue` has the steps";
 /// The beginning of the advice for values that baoctl cannot change.
-const BY_HAND: &str = "Migrate without --repo";
+pub const BY_HAND: &str = "Migrate without --repo";
 
 /// Returns the reason of a refusal, without its advice for the move to Raft.
 pub(in crate::gitops) fn without_advice(why: &str) -> &str {
@@ -61,24 +36,47 @@ pub(in crate::gitops) fn without_advice(why: &str) -> &str {
 pub fn refuse_empty(checkout: &Checkout, release: &Release) -> Error {
     Error::Refused(format!(
         "{} has no configuration of release {} in namespace {}: no HelmRelease, Application, chart, kustomization, \
-         helmfile or call of helm installs it, and no values file has server.standalone.config. Check \
-         --release, --namespace and --repo",
+         helmfile or call of helm installs it, no tracked file names the chart, and no values file has \
+         server.standalone.config. Check --repo and its branch",
         checkout.root().display(),
         release.name,
         release.namespace
     ))
 }
 
-/// Refuses an installer whose values baoctl cannot read or write.
-pub fn refuse_installer(installer: &Installer<'_>, release: &Release) -> Error {
-    let what = match installer.unread.join(", ") {
-        none if none.is_empty() => "without a file of values".to_owned(),
-        unread => format!(
-            "with values that baoctl cannot read, because they are missing, encrypted or a template: {unread}"
-        ),
+/// Refuses a repository whose only release of the chart has no server.
+pub fn refuse_serverless(place: &str) -> Error {
+    Error::Refused(format!(
+        "{place} installs the chart without a server: its values switch that off, or have the address of an external one \
+         (`externalBaoAddr`). Name the repository that installs the server with --repo"
+    ))
+}
+
+/// Finds the places at which files that seem to be the release's are no YAML.
+pub fn find_invalid(checkout: &Checkout, release: &Release) -> Vec<String> {
+    const INSTALLS: &str = r"(?m)^\s*(?:kind: *(?:Helm(?:Release|Chart)|Application|ConfigMap)|(?:releases|helmCharts|dependencies|chart_ref|server):)";
+    let names = format!(
+        r#"(?m)(?:chart|chart_ref|[nN]ame): *["']?(?:\S*/)?(?:openbao|{})["']?\s*(?:[,}}#]|$)|^\s*standalone:"#,
+        regex::escape(&release.name)
+    );
+    let find = |(file, text): (&Path, &str)| {
+        let name = file.to_string_lossy();
+        let is_near =
+            (matches(&names, text) || name.contains("openbao")) && matches(INSTALLS, text);
+        let line = is_near.then(|| find_syntax_error(text))??;
+        let is_template = matches(ACTION, text)
+            && (name.contains("templ") || name.ends_with("tmpl") || !text.contains('\t'));
+        (!is_template && !matches(r"(?m)^\s*\$\{", text)).then(|| format!("{name}:{line}"))
     };
-    let why = format!("{} installs the release {what}", installer.place);
-    Error::Refused(ask_for_values(&why, release, Some(installer)))
+    checkout.texts().filter_map(find).collect()
+}
+
+/// Refuses a file of the release that is no YAML.
+pub fn refuse_invalid(place: &str) -> Error {
+    Error::Refused(format!(
+        "{place} is no valid YAML, so baoctl cannot read the release. Look there for a tab, a wrong indentation or a \
+         repeated key, commit the correction, and repeat the command"
+    ))
 }
 
 /// Finds what makes a server in the repository instead.
@@ -87,24 +85,30 @@ pub fn find_reason(
     release: &Release,
     others: &[Installer<'_>],
 ) -> Option<String> {
-    find_program(checkout, release)
-        .or_else(|| name_others(release, others))
-        .or_else(|| checkout.documents.iter().find_map(describe_object))
-        .or_else(|| find_template(checkout, release, "(^|/)templates/", FILE_STORAGE))
-        .or_else(|| find_template(checkout, release, "(^|/)templates/", INLINE_STORAGE))
-        .or_else(|| find_template(checkout, release, "openbao/templates/", WORKLOAD))
+    name_others(release, others)
+        .or_else(|| {
+            checkout
+                .documents
+                .iter()
+                .find_map(|it| describe_object(checkout, it))
+        })
+        .or_else(|| find_template(checkout, "(^|/)templates/", FILE_STORAGE))
+        .or_else(|| find_template(checkout, "(^|/)templates/", INLINE_STORAGE))
+        .or_else(|| find_template(checkout, "openbao/templates/", WORKLOAD))
 }
 
 /// Finds file storage in a template that has the server's name in its path.
-pub fn find_storage_in_template(checkout: &Checkout, release: &Release) -> Option<String> {
+pub fn find_storage_in_template(checkout: &Checkout) -> Option<String> {
     let path = "openbao.*/templates/|(^|/)templates/.*openbao";
-    find_template(checkout, release, path, FILE_STORAGE)
+    find_template(checkout, path, FILE_STORAGE)
 }
 
 /// Names the releases of servers that the repository has instead.
 fn name_others(release: &Release, others: &[Installer<'_>]) -> Option<String> {
     let flags = |it: &Installer<'_>| {
-        let flag = |(flag, value): (_, &Option<_>)| Some(format!("--{flag} {}", value.as_ref()?));
+        let flag = |(flag, value): (_, &Option<String>)| {
+            Some(format!("--{flag} {}", quote(value.as_ref()?)))
+        };
         let flags = [("release", &it.name), ("namespace", &it.namespace)];
         let flags = flags.into_iter().filter_map(flag).join(" ");
         format!("`{flags}` ({})", it.place)
@@ -117,108 +121,51 @@ fn name_others(release: &Release, others: &[Installer<'_>]) -> Option<String> {
     })
 }
 
-/// Finds the first line that fits, in the files that `git grep` finds. Returns its file and its place.
-fn find_line(
-    checkout: &Checkout,
-    rough: &str,
-    is_it: impl Fn(&Path, &str) -> bool,
-) -> Option<(PathBuf, String)> {
-    checkout.files_matching(rough).into_iter().find_map(|file| {
-        let text = checkout.read(&file)?;
-        let line = text.lines().position(|it| is_it(&file, it))? + 1;
-        let place = format!("{}:{line}", file.display());
-        Some((file, place))
+/// Finds a template of one of the repository's own charts by patterns for its path and for a line.
+fn find_template(checkout: &Checkout, path: &str, pattern: &str) -> Option<String> {
+    checkout.files_matching(pattern).into_iter().find_map(|file| {
+        let name = file.to_string_lossy();
+        // Other tools have a directory `templates` too, and it may hold values of the chart.
+        (matches(path, &name) && matches(r"\.(ya?ml|tpl)$", &name)).then_some(())?;
+        let text = checkout.read(&file).filter(|it| !matches(r"(?m)^\s*standalone:|^kind: *(HelmRelease|Application)", it))?;
+        let line = text.lines().position(|it| matches(pattern, it))? + 1;
+        Some(format!(
+            "{name}:{line} has the server in a template of a chart, which baoctl does not change. {BY_COPY}. While it serves, \
+             `baoctl migrate-vault --vault NAME --release NEW` does that with a shorter outage"
+        ))
     })
 }
 
-/// Finds a program that installs the chart, and gives the values to set there.
-fn find_program(checkout: &Checkout, release: &Release) -> Option<String> {
-    let program = |file: &Path| {
-        let ending = file.extension()?.to_str()?;
-        PROGRAMS.iter().find(|it| it.1.contains(&ending))
+/// Says what the Service of a StatefulSet lacks for members to find each other, as a sentence.
+fn describe_service(checkout: &Checkout, set: &Document) -> String {
+    const NEEDS: &str = "`clusterIP: None` and `publishNotReadyAddresses: true`";
+    let name = str_of(&set.value["spec"]["serviceName"]);
+    let mut all: Vec<&Document> = checkout.named("Service", name).collect();
+    super::prefer(&mut all, |it| it.namespace == set.namespace);
+    let lack = match all
+        .first()
+        .map(|it| (it.place_of(&["kind".into()]), &it.value["spec"]))
+    {
+        _ if name.is_empty() => format!(
+            "it needs a `serviceName`, of a Service with {NEEDS}. That field cannot be changed in place: delete the StatefulSet with `--cascade=orphan`, and apply it again"
+        ),
+        None => {
+            format!("it needs the Service {name} with {NEEDS}, which the repository does not have")
+        }
+        Some((place, spec)) if spec["clusterIP"] != "None" => format!(
+            "the Service {name} ({place}) needs {NEEDS}. `clusterIP` cannot be changed in place: delete the Service, and apply it \
+             again. Clients that need its IP, node port or load balancer need a second Service"
+        ),
+        Some((place, spec)) if spec["publishNotReadyAddresses"] != true => {
+            format!("the Service {name} ({place}) needs `publishNotReadyAddresses: true`")
+        }
+        Some(_) => return String::new(),
     };
-    let installs = |file: &Path, line: &str| program(file).is_some_and(|it| matches(it.2, line));
-    let (file, place) = find_line(checkout, "(chart|helm_release).*openbao", installs)?;
-    let name = program(&file)?.0;
-    let values = find_values_of(checkout, &file);
-    let values = values.map_or_else(String::new, |it| format!(". The values are in {it}"));
-    let why = format!(
-        "{place} installs the chart with {name}, whose files baoctl does not change{values}"
-    );
-    Some(ask_for_values(&why, release, None))
-}
-
-/// Finds the file of values that a program names, or else a template with file storage.
-fn find_values_of(checkout: &Checkout, program: &Path) -> Option<String> {
-    let text = checkout.read(program)?;
-    let paths = compile(r"[\w./-]+\.ya?ml\b")?;
-    let named = paths.find_iter(&text).find_map(|it| {
-        // Its first directory may be a variable.
-        let find = |name| checkout.find_file(name, program);
-        let file = find(it.as_str()).or_else(|| find(it.as_str().split_once('/')?.1))?;
-        let values = checkout.document(&file)?;
-        values.value["server"].is_object().then_some(values)
-    });
-    let is_storage = |file: &Path, line: &str| {
-        matches(TEMPLATE, &file.to_string_lossy()) && matches(FILE_STORAGE, line)
-    };
-    let named = named.map(|it| it.place_of(&["server".into()]));
-    named.or_else(|| Some(find_line(checkout, FILE_STORAGE, is_storage)?.1))
-}
-
-/// Adds the values that put the release on Raft to the reason why baoctl does not write them.
-pub fn ask_for_values(why: &str, release: &Release, installer: Option<&Installer<'_>>) -> String {
-    let name = &release.name;
-    let chart = installer.map_or_else(Chart::upstream, |it| it.chart.clone());
-    let values = installer.map_or(Value::Null, |it| it.merge(it.overlays.iter()));
-    let set = chart.name_objects(name, &values);
-    let data = values["server"]["dataStorage"]["mountPath"].as_str();
-    let default = format!("/{}/data", chart.name);
-    let now = CurrentRelease {
-        config: &CHART_CONFIG.replace("/openbao/data", data.unwrap_or(&default)),
-        set: &set,
-        service: &format!("{set}-internal"),
-        port: 8200,
-        has_leader_service: true,
-        ..CurrentRelease::default()
-    };
-    let wanted = WantedRelease {
-        switch: &RaftSwitch::new(release.replicas, release.max_entry_size),
-        members: release.replicas,
-        reads: None,
-    };
-    let values = change_release(&now, &wanted).map_or(Value::Null, ReleaseEdit::overlay);
-    let values = indent(&serde_saphyr::to_string(&values).unwrap_or_default(), 2);
-    format!(
-        "{why}. {BY_HAND}, and then set these values there, before they are applied again. If the release has a \
-         configuration of its own, take that of `helm get values {name} -n {}` after the migration:\n{values}",
-        release.namespace
-    )
-}
-
-/// Finds a template of one of the repository's own charts by patterns for its path and for a line.
-fn find_template(
-    checkout: &Checkout,
-    release: &Release,
-    path: &str,
-    pattern: &str,
-) -> Option<String> {
-    let is_it =
-        |file: &Path, line: &str| matches(path, &file.to_string_lossy()) && matches(pattern, line);
-    let (file, place) = find_line(checkout, pattern, is_it)?;
-    let why =
-        format!("{place} has the server in a template of a chart, which baoctl does not change");
-    let text = checkout.read(&file)?;
-    if matches(r"(?m)^kind: *(HelmRelease|Application)\b", &text) {
-        return Some(ask_for_values(&why, release, None));
-    }
-    Some(format!(
-        "{why}. {BY_COPY}. While it serves, `baoctl migrate-vault --vault NAME --release NEW` does that with a shorter outage"
-    ))
+    format!("Before the migration, so that sealed members find each other, {lack}. ")
 }
 
 /// Describes an object that runs a server on file storage without the chart.
-fn describe_object(document: &Document) -> Option<String> {
+fn describe_object(checkout: &Checkout, document: &Document) -> Option<String> {
     let (kind, name) = (document.kind(), document.name());
     let runs_server = matches(IMAGE, &document.text) && document.text.contains("server");
     let api = document.api_version();
@@ -228,7 +175,8 @@ fn describe_object(document: &Document) -> Option<String> {
         ),
         "StatefulSet" if runs_server => format!(
             "the StatefulSet {name} runs the server, and baoctl changes only values of the chart in Git. \
-             {BY_HAND}, and then copy the changed StatefulSet and ConfigMap from the cluster to the repository"
+             {}{BY_HAND}, and then copy the changed StatefulSet and ConfigMap from the cluster to the repository",
+            describe_service(checkout, document)
         ),
         "HelmRelease" | "Application" if runs_server => format!(
             "the {kind} {name} runs the server with another chart than OpenBao's. {BY_COPY}"

@@ -2,15 +2,20 @@
 
 use std::path::{Path, PathBuf};
 
+use itertools::Itertools;
 use serde_json::Value;
 
 use super::chart::Chart;
 use super::checkout::Checkout;
-use super::document::Document;
+use super::document::{Document, find_syntax_error, split};
 use super::location::Location;
+use super::tool::{NO_VALUES, Tool, name_included};
 use crate::gitops::Release;
-use crate::gitops::text::value::{items_of, to_text};
-use crate::gitops::text::yaml::Key;
+use crate::gitops::text::shell::{matches, replace_matches};
+use crate::gitops::text::style::column_of;
+use crate::gitops::text::template::{ACTION, COMPUTED};
+use crate::gitops::text::value::{fields_of, list_paths, str_of, to_text};
+use crate::gitops::text::yaml::{Key, get};
 
 /// How surely an installer is what runs. The first that the repository has counts.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -20,20 +25,46 @@ pub enum Rank {
     Declared,
     /// Such an object in a template of one of the repository's charts.
     Templated,
+    /// A resource of Terraform, or a task of Ansible.
+    Managed,
     /// A call of `helm` in a script.
     Scripted,
     /// A chart of the repository that nothing is known to install.
     Chart,
+    /// A program that names the chart, and that baoctl cannot follow.
+    Programmed,
     /// A call of `helm` in the documentation.
     Documented,
     /// Nothing is known to install these values, but they have a server's configuration.
     Guessed,
 }
 
+impl Rank {
+    /// True if the repository says that these values are installed.
+    pub fn is_sure(self) -> bool {
+        self <= Self::Scripted
+    }
+}
+
+/// A single value that overrides all files, as `--set` gives it.
+#[derive(Clone)]
+pub struct Parameter {
+    pub name: String,
+    pub value: String,
+    /// File and line.
+    pub place: String,
+}
+
 /// Installs a chart that makes a server.
 #[derive(Clone, Default)]
 pub struct Installer<'a> {
     pub rank: Rank,
+    /// `None` for an object that a controller applies, and for a guess.
+    pub tool: Option<Tool>,
+    /// The clusters or environments for which it is applied, if there are several.
+    pub environments: Option<String>,
+    /// The context of its cluster, if it names one.
+    pub context: Option<String>,
     /// Its file, and that with the line.
     pub file: PathBuf,
     pub place: String,
@@ -47,10 +78,15 @@ pub struct Installer<'a> {
     pub overlays: Vec<Location<'a>>,
     /// The place for values, if it has none yet.
     pub empty: Option<Location<'a>>,
-    /// Single values that override all others, as `--set` gives them.
-    pub parameters: Vec<(String, String)>,
-    /// Values that the repository does not have, or has encrypted.
+    pub parameters: Vec<Parameter>,
+    /// Values that the repository does not have, has encrypted, or computes.
     pub unread: Vec<String>,
+    /// True if some of those are kept secret.
+    pub has_secrets: bool,
+    /// The place at which one of its files is no YAML.
+    pub invalid: Option<String>,
+    /// Files that other environments have in place of one of its layers.
+    pub alternatives: Vec<String>,
     /// True if it takes values from the directory of another cluster.
     pub is_of_other: bool,
 }
@@ -65,8 +101,8 @@ impl<'a> Installer<'a> {
             chart,
             ..Self::default()
         };
-        if let Some(document) = own.and_then(|it| checkout.document(&it)) {
-            installer.add(document, Vec::new());
+        if let Some(file) = own.filter(|it| checkout.files_in(it).next().is_some()) {
+            installer.add_tracked(checkout, &file);
         }
         installer
     }
@@ -85,14 +121,42 @@ impl<'a> Installer<'a> {
         fits(&self.name, &release.name) && fits(&self.namespace, &release.namespace)
     }
 
+    /// Returns a text that is equal for two calls which install the same release.
+    pub fn identify(&self) -> String {
+        if self.rank != Rank::Scripted {
+            return self.place.clone();
+        }
+        let files = self
+            .locations()
+            .map(|it| it.document.file.display())
+            .join(",");
+        format!("{:?} {files}", [&self.name, &self.namespace, &self.context])
+    }
+
+    /// Returns the values in the file to include, which need not exist yet.
+    pub fn locate_included(
+        &self,
+        checkout: &'a Checkout,
+        release: &Release,
+    ) -> Option<Location<'a>> {
+        let file = name_included(self.tool, &self.file, release);
+        let new = || Some(checkout.keep(split(&file, NO_VALUES).first()?));
+        self.locate(checkout.document(&file).or_else(new)?, Vec::new())
+    }
+
     /// Iterates over all places with its values. Each overrides those before it.
     pub fn locations(&self) -> impl DoubleEndedIterator<Item = &Location<'a>> {
         self.layers.iter().chain(&self.overlays)
     }
 
+    /// True for the file of an environment that would override the mode of its layers.
+    pub fn is_overridden_by(&self, overlay: &Location<'_>) -> bool {
+        self.rank.is_sure() && overlay.document.kind().is_empty() && overlay.sets_mode()
+    }
+
     /// True if the name of a parameter begins like this.
     pub fn has_parameter(&self, start: &str) -> bool {
-        self.parameters.iter().any(|it| it.0.starts_with(start))
+        self.parameters.iter().any(|it| it.name.starts_with(start))
     }
 
     /// Returns the values at a path of a document, which may have none there.
@@ -102,29 +166,131 @@ impl<'a> Installer<'a> {
 
     /// Adds the values at a path of a document, or remembers the path for new ones.
     pub fn add(&mut self, document: &'a Document, path: Vec<Key<'a>>) {
+        let at = path.clone();
         match self.locate(document, path) {
-            Some(location) if location.exists() => self.layers.push(location),
+            Some(location) if location.exists() => {
+                let is_open =
+                    |it: &Value| it.is_string() || fields_of(it).any(|it| it.0.contains(COMPUTED));
+                if is_open(&location.content) || is_open(&location.content["server"]) {
+                    self.unread.push(location.place());
+                }
+                self.layers.push(location);
+            }
             Some(location) => self.empty = Some(location),
-            None => self.unread.push(document.place(0)),
+            None => {
+                let (text, place) = (str_of(get(&document.written, &at)), document.place_of(&at));
+                if !matches(r"[{$]\{", text) && find_syntax_error(text).is_some() {
+                    self.invalid = Some(place.clone());
+                }
+                self.unread.push(place);
+            }
         }
     }
 
     /// Adds a file of values, named from a directory of the checkout.
     pub fn add_file(&mut self, checkout: &'a Checkout, name: &str, from: &Path) {
         let Some(file) = checkout.find_file(name, from) else {
-            let found = checkout.find_templated(name, from);
+            let mut found = checkout.find_templated(name, from);
+            // A variable of a program may stand for any file, also for one outside of Git.
+            found.retain(|_| self.tool.is_none() || !matches(r"^[./]*(?:\$\{[^}]*\}/?)+$", name));
             if found.is_empty() {
                 self.unread.push(name.to_owned());
             }
-            return self.add_overlays(found);
+            for it in found {
+                let masked = it
+                    .value
+                    .is_null()
+                    .then(|| Document::of_template(&it.file, 1, &it.text));
+                match masked {
+                    Some(None) => self.unread.push(it.place(0)),
+                    Some(Some(masked)) => self.add_overlays([checkout.keep(&masked)]),
+                    None => self.add_overlays([it]),
+                }
+            }
+            return;
         };
         self.is_of_other |= checkout.clusters.is_of_other(&file);
+        let is_template = file.extension().is_some_and(|it| it == "gotmpl");
+        match checkout.read(&file).filter(|_| is_template) {
+            Some(text) => self.add_template(checkout, &file, &text),
+            None => self.add_tracked(checkout, &file),
+        }
+    }
+
+    fn add_tracked(&mut self, checkout: &'a Checkout, file: &Path) {
+        let name = file.display().to_string();
         let is_encrypted = checkout.encrypted.iter().any(|it| it.file == file);
-        match checkout.document(&file) {
-            Some(document) => self.add(document, Vec::new()),
-            None if is_encrypted => self.unread.push(file.display().to_string()),
+        self.has_secrets |= is_encrypted;
+        let Some(text) = checkout.read(file).filter(|_| !is_encrypted) else {
+            return self.unread.push(name);
+        };
+        if let Some(document) = checkout.document(file).filter(|it| it.value.is_object()) {
+            return self.add(document, Vec::new());
+        }
+        match (
+            Document::of_template(file, 1, &text),
+            find_syntax_error(&text),
+        ) {
+            (None, Some(line)) if !matches(ACTION, &text) => {
+                self.invalid = Some(format!("{name}:{line}"));
+            }
             // It is empty, or has only comments.
-            None => {}
+            (None, None) if !matches(r"(?m)^[^#\s-]", &text) => {}
+            (document, _) => self.add_masked(checkout, document, name),
+        }
+    }
+
+    /// Adds a file that its tool fills in. `text` has what is known of that.
+    pub fn add_template(&mut self, checkout: &'a Checkout, file: &Path, text: &str) {
+        let is_plain = !matches(ACTION, text) && checkout.read(file).is_some_and(|it| it == text);
+        // Later changes move no text, so they can edit a template that is YAML too.
+        let values = checkout
+            .document(file)
+            .and_then(|it| self.locate(it, Vec::new()));
+        if is_plain || values.is_some_and(|it| it.content["server"]["ha"]["enabled"] == true) {
+            return self.add_tracked(checkout, file);
+        }
+        self.add_masked(
+            checkout,
+            Document::of_template(file, 1, text),
+            file.display().to_string(),
+        );
+    }
+
+    /// Adds values that can only be read, or remembers the place of those that cannot.
+    pub fn add_masked(
+        &mut self,
+        checkout: &'a Checkout,
+        document: Option<Document>,
+        place: String,
+    ) {
+        match document {
+            Some(document) => self.add(checkout.keep(&document), Vec::new()),
+            None => self.unread.push(place),
+        }
+    }
+
+    /// Adds the values of a server that stand as YAML in the text of its program, if there is one such place.
+    pub fn add_embedded(&mut self, checkout: &'a Checkout, text: &str) {
+        const FILLED: &str = r"\$\(.*?\)|[$#]?\{\w[^}\s]*\}|\$\w+|%[sdv]|\\.";
+        let lines: Vec<&str> = text.lines().collect();
+        let read = |at: usize| {
+            let column = column_of(lines[at]);
+            let is_key =
+                |it: &str| column_of(it) == column && matches(r"^\s*(?:\w+:(?: |$)|#)", it);
+            let is_yaml = |it: &&&str| it.trim().is_empty() || column_of(it) > column || is_key(it);
+            let start = at - lines[..at].iter().rev().take_while(is_yaml).count();
+            let own = textwrap::dedent(&lines[start..].iter().take_while(is_yaml).join("\n"));
+            let masked = replace_matches(FILLED, &own, regex::NoExpand(COMPUTED));
+            let document = Document::of_template(&self.file, start + 1, &masked)?;
+            matches("standalone:|dataStorage:", &own).then_some(document)
+        };
+        let all = lines
+            .iter()
+            .positions(|it| it.trim() == "server:")
+            .filter_map(read);
+        if let [only] = &all.collect_vec()[..] {
+            self.add(checkout.keep(only), Vec::new());
         }
     }
 
@@ -135,19 +301,44 @@ impl<'a> Installer<'a> {
         }
     }
 
-    /// Adds a list of `name` and `value`.
-    pub fn add_parameters(&mut self, list: &Value) {
-        for parameter in items_of(list) {
-            let value = to_text(&parameter["value"]);
-            self.set(parameter["name"].as_str().unwrap_or_default(), &value);
+    /// Adds a list of `name` with `value`, or with a file that is named from a directory.
+    pub fn add_parameters(
+        &mut self,
+        checkout: &Checkout,
+        document: &Document,
+        list: &[Key<'_>],
+        from: Option<&Path>,
+    ) {
+        for path in list_paths(&document.value, list) {
+            let item = get(&document.value, &path);
+            let value = match item["path"].as_str().or(item["file"].as_str()) {
+                Some(file) => read_parameter(checkout, file, from),
+                None => to_text(&item["value"]),
+            };
+            self.set(str_of(&item["name"]), &value, &document.place_of(&path));
+        }
+    }
+
+    /// Adds the parameters of `--set`, or those of `--set-file` that are named `from` a directory.
+    pub fn set_all(&mut self, checkout: &Checkout, text: &str, from: Option<&Path>, place: &str) {
+        for (name, value) in text.split(',').filter_map(|it| it.split_once('=')) {
+            let read = from.map(|_| read_parameter(checkout, value, from));
+            // The shell and helm both unquote such a text.
+            let plain = if name.ends_with("config") {
+                COMPUTED
+            } else {
+                value
+            };
+            self.set(name, read.as_deref().unwrap_or(plain), place);
         }
     }
 
     /// Adds a parameter, if it is for the server's chart.
-    pub fn set(&mut self, name: &str, value: &str) {
+    pub fn set(&mut self, name: &str, value: &str, place: &str) {
         let key = self.chart.key.as_ref().map(|it| format!("{it}."));
         if let Some(name) = name.strip_prefix(key.as_deref().unwrap_or_default()) {
-            self.parameters.push((name.to_owned(), value.to_owned()));
+            let [name, value, place] = [name, value, place].map(str::to_owned);
+            self.parameters.push(Parameter { name, value, place });
         }
     }
 
@@ -157,7 +348,10 @@ impl<'a> Installer<'a> {
         for location in self.layers.iter().chain(overlays) {
             merge(&mut merged, &location.content);
         }
-        for (name, text) in &self.parameters {
+        for Parameter {
+            name, value: text, ..
+        } in &self.parameters
+        {
             let value = serde_json::from_str(text).unwrap_or_else(|_| Value::from(text.as_str()));
             let nest = |inner: Value, key: &str| Value::from_iter([(key, inner)]);
             merge(&mut merged, &name.rsplit('.').fold(value, nest));
@@ -166,8 +360,15 @@ impl<'a> Installer<'a> {
     }
 }
 
+/// Returns the text of a parameter that comes from a file.
+fn read_parameter(checkout: &Checkout, name: &str, from: Option<&Path>) -> String {
+    let from = from.or(name.starts_with('$').then_some(Path::new("")));
+    let text = from.and_then(|it| checkout.read(&checkout.find_file(name, it)?));
+    text.unwrap_or_else(|| COMPUTED.to_owned())
+}
+
 /// Lays values over others, as helm does.
-fn merge(below: &mut Value, above: &Value) {
+pub fn merge(below: &mut Value, above: &Value) {
     match (below, above) {
         (_, Value::Null) => {}
         (Value::Object(below), Value::Object(above)) => {

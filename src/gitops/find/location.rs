@@ -94,6 +94,28 @@ impl<'a> Location<'a> {
         MODES.iter().any(|it| !self.content["server"][it].is_null())
     }
 
+    /// True if a condition of their template decides about the mode, the configuration or the names.
+    pub fn has_conditional_mode(&self) -> bool {
+        self.document.has_condition_on(|all| {
+            let all = get(all, &self.path);
+            // Without the whole installer there is no release.
+            (self.path.is_empty() || !all.is_null()).then_some(())?;
+            let all = all.as_str().map_or_else(
+                || all.clone(),
+                |it| serde_saphyr::from_str(it).unwrap_or_default(),
+            );
+            let own = self.key.as_ref().map_or(&all, |it| &all[it]);
+            let deciding = [
+                "server.standalone",
+                "server.ha",
+                "server.dev",
+                "fullnameOverride",
+                "nameOverride",
+            ];
+            Some(deciding.map(|it| get(own, &keys(it)).clone()))
+        })
+    }
+
     /// Returns file and line of one of the values.
     pub fn place_of(&self, path: &[Key<'_>]) -> String {
         let (document, server) = self.server();

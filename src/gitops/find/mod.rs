@@ -1,5 +1,6 @@
 //! Finds the release in a checkout: its files, its cluster, what installs it, and its values.
 
+pub mod ansible;
 pub mod applied;
 pub mod chart;
 pub mod checkout;
@@ -9,9 +10,14 @@ pub mod declared;
 pub mod document;
 pub mod foreign;
 pub mod installer;
+pub mod live;
 pub mod location;
 pub mod namespaces;
+pub mod programs;
+pub mod readers;
 pub mod scripted;
+pub mod terraform;
+pub mod tool;
 pub mod values;
 pub mod variables;
 

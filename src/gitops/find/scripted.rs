@@ -5,14 +5,15 @@ use std::path::{Path, PathBuf};
 use super::chart::Chart;
 use super::checkout::Checkout;
 use super::installer::{Installer, Rank};
+use super::tool::Tool;
 use crate::gitops::text::dollar;
 use crate::gitops::text::shell::{matches, replace_matches};
+use crate::gitops::text::template::COMPUTED;
 
 /// Flags of `helm` with a value that says nothing about the release.
-const OTHER_FLAGS: [&str; 13] = [
+const OTHER_FLAGS: [&str; 12] = [
     "--version",
     "--timeout",
-    "--kube-context",
     "--kubeconfig",
     "--history-max",
     "--description",
@@ -30,13 +31,22 @@ pub fn find_all(checkout: &Checkout) -> Vec<Installer<'_>> {
     let mut found = Vec::new();
     for file in checkout.files_matching("(helm|HELM).* (install|upgrade) ") {
         let text = checkout.read(&file).unwrap_or_default();
-        let (mut lines, mut variables) = ((1..).zip(text.lines()), Vec::new());
+        let (mut lines, mut variables) = ((1..).zip(text.lines()).peekable(), Vec::new());
         while let Some((number, line)) = lines.next() {
             let mut call = line.trim_end().to_owned();
             while call.ends_with(['\\', '^']) || call.ends_with(" `") {
                 call.pop();
                 call += lines.next().map_or("", |it| it.1.trim_end());
             }
+            // YAML folds these lines into one.
+            while let Some((_, flags)) = lines.next_if(|it| matches(r"^\s+--?[a-z]", it.1)) {
+                call += flags;
+            }
+            let call = replace_matches(
+                r"\$?\{\{.*?\}\}|<\(.*?\)|\$\(\w+ .*?\)",
+                &call,
+                regex::NoExpand(COMPUTED),
+            );
             let call = expand(&call, &variables);
             variables.extend(read_assignment(&call));
             let commands = call.split([';', '|', '&', '`']);
@@ -80,7 +90,7 @@ fn read_call<'a>(
     };
     let mut words = words.skip_while(|it| !is_helm(it)).skip(1);
     let (mut plain, mut namespace, mut files, mut set) = (Vec::new(), None, Vec::new(), Vec::new());
-    let mut has_repository = false;
+    let (mut has_repository, mut context) = (false, None);
     while let Some(word) = words.next() {
         let mut parts = word.splitn(2, '=');
         let (flag, own) = (parts.next()?, parts.next());
@@ -89,14 +99,17 @@ fn read_call<'a>(
             "-n" | "--namespace" => namespace = value(),
             "-f" | "--values" => files.extend(value()),
             "--repo" => has_repository = value().is_some(),
+            "--kube-context" => context = value(),
             "--dry-run" => return None,
-            _ if flag.starts_with("--set") => set.extend(value()),
+            _ if flag.starts_with("--set") => {
+                set.extend(value().map(|it| (it, flag == "--set-file")));
+            }
             _ if OTHER_FLAGS.contains(&flag) => drop(value()),
             _ if flag.starts_with('-') => {}
             _ => plain.push(word),
         }
     }
-    let [verb, name, chart, ..] = &plain[..] else {
+    let [verb, name, chart, more @ ..] = &plain[..] else {
         return None;
     };
     let directory: PathBuf = file.parent()?.to_owned();
@@ -113,12 +126,23 @@ fn read_call<'a>(
         Some("md" | "rst" | "txt" | "adoc" | "mdx") => Rank::Documented,
         _ => Rank::Scripted,
     };
+    (found.tool, found.context) = (Some(Tool::Helm), context);
+    let place = found.place.clone();
     for name in files.iter().flat_map(|it| it.split(',')) {
+        let count = found.unread.len();
         found.add_file(checkout, name, &directory);
+        // The script may write that file, or give it on standard input.
+        if count == 0 && !found.unread.is_empty() {
+            found.add_embedded(checkout, &checkout.read(file)?);
+        }
     }
-    let parameters = set.iter().flat_map(|it| it.split(','));
-    for (name, value) in parameters.filter_map(|it| it.split_once('=')) {
-        found.set(name, value);
+    if more.iter().any(|it| it.starts_with('$')) {
+        found
+            .unread
+            .push(format!("the arguments in a variable at {place}"));
+    }
+    for (text, is_file) in set {
+        found.set_all(checkout, &text, is_file.then_some(&directory), &place);
     }
     Some(found)
 }

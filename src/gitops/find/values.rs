@@ -1,17 +1,17 @@
 //! The values that configure the release.
 
+mod origin;
+
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-use super::chart::CHART_CONFIG;
 use super::checkout::Checkout;
 use super::document::Document;
-use super::foreign;
 use super::installer::{Installer, Rank};
 use super::location::{Location, MODES};
-use super::variables::with_defaults;
+use super::tool::is_included;
 use crate::gitops::text::dollar;
 use crate::gitops::text::shell::matches;
 use crate::gitops::text::value::{filled_text, items_of};
@@ -19,10 +19,21 @@ use crate::gitops::text::yaml::{Key, get, keys};
 use crate::gitops::{Error, Release, Result, ensure};
 use crate::model::StorageKind;
 use crate::platform::config::ServerConfig;
-use crate::platform::kubernetes::change::{find_config, is_on};
+use crate::platform::kubernetes::change::is_on;
 
 /// Part of the name of a variable that is about the server.
 const OWN_NAME: &str = "(?i)bao|vault";
+
+/// The source of the server's configuration.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum ConfigOrigin {
+    /// The repository has it, or leaves it to the chart.
+    Repository,
+    /// The repository computes it, so it is that of the running release.
+    Live,
+    /// Neither tells it. The chart's default stands in for it, and must not be shown.
+    Unknown,
+}
 
 /// The values that configure the release.
 pub struct Values<'a> {
@@ -42,6 +53,13 @@ pub struct Values<'a> {
     pub config_text: String,
     /// That configuration, parsed.
     pub config: ServerConfig,
+    pub origin: ConfigOrigin,
+    /// True if the location is a file of its own, which the installer does not read last yet.
+    pub needs_include: bool,
+    /// The files of which each environment has its own, if there are several.
+    pub alternatives: Vec<String>,
+    /// The places of other tools that install a release of this name, without these values.
+    pub rivals: Vec<String>,
     /// The name by which the members joined in the run. Only their certificate tells it.
     pub server_name: Option<String>,
     /// The files that the release's cluster applies, if the repository shows that.
@@ -50,70 +68,7 @@ pub struct Values<'a> {
     replicas: Option<String>,
 }
 
-/// Returns the configuration that the chart gives the server; `None` if that is its default.
-fn written_config(server: &Value) -> Option<String> {
-    let ha = &server["ha"];
-    if is_on(&ha["enabled"]) && !is_on(&ha["raft"]["enabled"]) {
-        let config = ha["config"].as_str().unwrap_or("storage \"consul\" {}");
-        return Some(config.to_owned());
-    }
-    find_config(server)
-}
-
 impl<'a> Values<'a> {
-    /// Merges the values of an installer that is changed at this place.
-    pub(super) fn new(
-        checkout: &'a Checkout,
-        release: &'a Release,
-        (mut installer, location): (Installer<'a>, Location<'a>),
-        applied: Option<BTreeSet<PathBuf>>,
-    ) -> Result<Self> {
-        // Of several files for the same place one is given, but a cluster has all its patches.
-        installer.overlays.retain(|it| {
-            let file = &it.document.file;
-            let is_applied = applied.as_ref().is_none_or(|files| files.contains(file));
-            it.is(&location) || it.document.kind() == "HelmRelease" && is_applied
-        });
-        let overlays = installer.overlays.iter();
-        let merged = installer.merge(overlays.filter(|it| it.is(&location) || !it.sets_mode()));
-        let (server, chart) = (&merged["server"], &installer.chart);
-        let of_chart = CHART_CONFIG.replace("openbao", &chart.name);
-        let config_text = match written_config(server) {
-            Some(text) => text,
-            // The configuration may be there.
-            None if !installer.unread.is_empty() => {
-                return Err(foreign::refuse_installer(&installer, release));
-            }
-            None if is_on(&server["ha"]["enabled"]) => of_chart.replace("\"file\"", "\"raft\""),
-            None => of_chart,
-        };
-        let config = ServerConfig::parse(&with_defaults(&checkout.variables.resolve(&config_text)));
-        let config = config.map_err(|why| {
-            let place = location.place_of(&["server", "standalone", "config"].map(Key::from));
-            if config_text.contains("{{") {
-                let why = format!(
-                    "{place}: the server's configuration is a template that baoctl cannot read"
-                );
-                return Error::Refused(foreign::ask_for_values(&why, release, Some(&installer)));
-            }
-            Error::Refused(format!("{place}: the server's configuration: {why}"))
-        })?;
-        let fullname = chart.name_objects(&release.name, &merged);
-        Ok(Self {
-            checkout,
-            release,
-            location,
-            installer,
-            merged,
-            fullname: checkout.variables.resolve(&fullname),
-            config_text,
-            config,
-            server_name: None,
-            applied,
-            replicas: None,
-        })
-    }
-
     /// Refuses values that cannot be changed to Raft.
     pub(super) fn check(mut self) -> Result<Self> {
         self.replicas = find_variable(&self);
@@ -134,6 +89,14 @@ impl<'a> Values<'a> {
 
     /// Returns file and line of the value that counts.
     pub fn place_of(&self, path: &[Key<'_>]) -> String {
+        if let Some(it) = self
+            .installer
+            .parameters
+            .iter()
+            .rfind(|it| keys(&it.name) == path)
+        {
+            return it.place.clone();
+        }
         let mut all = self.installer.locations();
         let found = all.rfind(|it| !get(&it.content, path).is_null());
         found.map_or_else(|| self.installer.place.clone(), |it| it.place_of(path))
@@ -162,7 +125,11 @@ impl<'a> Values<'a> {
         let is_ha = is_on(&server["ha"]["enabled"]);
         let place = |key| self.place_of(&["server", key].map(Key::from));
         ensure!(
-            !is_on(&server["dev"]["enabled"]),
+            !is_on(&server["dev"]["enabled"])
+                || self
+                    .installer
+                    .locations()
+                    .any(Location::has_conditional_mode),
             "{}: {name} runs in the development mode, which stores nothing",
             place("dev")
         );
@@ -179,12 +146,21 @@ impl<'a> Values<'a> {
 
     /// True if the repository has the release on Raft already.
     pub fn is_on_raft(&self) -> bool {
-        self.config.storage == StorageKind::Raft.name()
+        self.origin == ConfigOrigin::Repository && self.config.storage == StorageKind::Raft.name()
     }
 
     /// True for a document that sets values of the release.
     pub fn is_set_by(&self, document: &Document) -> bool {
         self.is_in(document) || self.others().any(|it| std::ptr::eq(it.document, document))
+    }
+
+    /// True for a file with values of the release that stay as they are, beside a file to include.
+    pub fn is_overridden(&self, file: &Path) -> bool {
+        let stays =
+            |it: &&Location<'_>| it.document.is_masked || is_included(&self.location.document.file);
+        self.others()
+            .filter(stays)
+            .any(|it| it.document.file == file)
     }
 
     /// True for the document with the values.
@@ -242,7 +218,7 @@ impl<'a> Values<'a> {
     fn check_patches(&self) -> Result<()> {
         let refuse = |key: &str, place: String| {
             Err(Error::Refused(format!(
-                "server.{key} is set in two places: {} and {place}. Move it to one of them",
+                "server.{key} is set in two places: {} and {place}. Move it to one of them. If each environment has a file of its own, name this one's with --cluster-dir",
                 self.location.place()
             )))
         };
@@ -252,9 +228,16 @@ impl<'a> Values<'a> {
             if let Some(patch) = self.installer.overlays.iter().find(sets_it) {
                 return refuse(key, patch.place_of(&["server".into(), key.into()]));
             }
-            if self.installer.has_parameter(&format!("server.{key}.")) {
-                return refuse(key, self.installer.place.clone());
-            }
+        }
+        // A controller would apply the merge at once.
+        if let Some(it) = self
+            .list_overrides()
+            .find(|_| self.installer.tool.is_none())
+        {
+            return Err(Error::Refused(format!(
+                "{} sets {}, which would override the change. Move it to the other values of the release, and repeat the command",
+                it.place, it.name
+            )));
         }
         // Patches within a kustomization are texts.
         let documents = self.checkout.documents.iter();
@@ -286,7 +269,7 @@ fn find_variable(found: &Values<'_>) -> Option<String> {
     let paths = ["ha.replicas", "replicas", "standalone.replicas"];
     let written = paths.map(|it| get(found.server(), &keys(it)));
     let mut written = written.into_iter().filter_map(Value::as_str);
-    let written = written.find(|it| it.starts_with("${"))?;
+    let written = written.find(|it| it.starts_with("${") && !found.is_computed(it))?;
     let name = dollar::find(written).first()?.name;
     let has_it = |it: &Document| dollar::find(&it.text).iter().any(|it| it.name == name);
     let mut others = checkout.documents.iter().filter(|it| !found.is_set_by(it));

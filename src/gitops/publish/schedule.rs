@@ -85,7 +85,7 @@ impl Change {
     ) -> Result<(Self, Branch)> {
         check_is_current(root)?;
         let checkout = Checkout::open(root, release)?;
-        let found = choice::find_unchecked(&checkout, release)?;
+        let found = choice::find_unchecked(&checkout, release)?.check_editable()?;
         let name = format!("{}-raft-backup.yaml", release.name);
         let (file, mut change) = (found.installer.file.with_file_name(&name), Self::default());
         let shown = file.display();

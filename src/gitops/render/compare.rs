@@ -13,6 +13,7 @@ use crate::gitops::edit::jobs;
 use crate::gitops::find::checkout::Checkout;
 use crate::gitops::find::choice::find_in;
 use crate::gitops::find::document::{Document, split};
+use crate::gitops::find::readers::{Readers, open_whole};
 use crate::gitops::find::values::Values;
 use crate::gitops::program::git;
 use crate::gitops::text::shell::{find_match, replace_matches};
@@ -55,22 +56,69 @@ pub struct Comparison {
 }
 
 impl Comparison {
-    /// Returns the notes on what a part does to other clusters.
-    pub(in crate::gitops) fn name_effects(&self, checkout: &Checkout, part: &Part) -> Vec<String> {
-        let all = part.for_others.iter();
-        let shared = all.filter(|it| !checkout.clusters.is_own(&it.0));
-        let notes = shared.filter_map(|(file, effect)| self.note_on_others(file, effect));
-        notes.collect()
-    }
-
-    /// Returns a note on what the change of a file does to other clusters; `None` if none uses it.
-    fn note_on_others(&self, file: &Path, effect: &str) -> Option<String> {
-        let mut users: Vec<_> = self.others.iter().collect();
-        users.retain(|it| it.1.as_ref().is_none_or(|files| files.contains(file)));
-        let is_known = users.iter().all(|it| it.1.is_some());
-        let (file, names) = (file.display(), users.iter().map(|it| &it.0).join(", "));
-        let is = if is_known { "is" } else { "may be" };
-        (!names.is_empty()).then(|| format!("{file} {is} for {names} too, which {effect}"))
+    /// Returns the hazards of these parts for other clusters and environments.
+    pub(in crate::gitops) fn name_effects(
+        &self,
+        found: &Values<'_>,
+        parts: &[Part],
+    ) -> Result<Vec<String>> {
+        let mut effects: BTreeMap<&PathBuf, String> = BTreeMap::new();
+        for part in parts.iter().filter(|it| !it.is_harmless) {
+            for file in part.edits.iter().map(|it| &it.file) {
+                let own = part
+                    .for_others
+                    .iter()
+                    .find(|it| it.0 == *file)
+                    .map(|it| it.1.clone());
+                let effect =
+                    own.unwrap_or_else(|| format!("would get this change too: {}", part.title));
+                effects.entry(file).or_insert(effect);
+            }
+        }
+        if effects.is_empty() {
+            return Ok(Vec::new());
+        }
+        let whole = open_whole(found)?;
+        let readers = Readers::new(found, whole.as_ref().unwrap_or(found.checkout));
+        let by_file = readers.name_others(effects.keys().copied());
+        let (own, clusters) = (&found.location.document.file, &found.checkout.clusters);
+        let mut notes: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for (&file, effect) in &effects {
+            let others = |is_it: &dyn Fn(&Option<BTreeSet<PathBuf>>) -> bool| {
+                let names = self
+                    .others
+                    .iter()
+                    .filter(|it| is_it(&it.1))
+                    .map(|it| &it.0)
+                    .join(", ");
+                (!names.is_empty() && !clusters.is_own(file)).then_some(names)
+            };
+            // Only rendering follows a path that a patch sets.
+            let rendered = others(&|it| it.as_ref().is_some_and(|files| files.contains(file)));
+            let users = match (by_file.get(file), rendered) {
+                (Some((names, true)), Some(less)) if names.contains(&less) => {
+                    format!("is for {names} too, which")
+                }
+                (_, Some(names)) => format!("is for {names} too, which"),
+                (Some((names, true)), _) => format!("is for {names} too, which"),
+                (Some((names, false)), _) => format!("is for {names}. Each but the migrated one"),
+                _ if let Some(names) = others(&Option::is_none) => {
+                    format!("may be for {names} too, which")
+                }
+                _ => continue,
+            };
+            notes
+                .entry((file != own, users, effect))
+                .or_default()
+                .push(file.display());
+        }
+        let describe = |((_, users, effect), files): (_, Vec<_>)| {
+            let each = if files.len() > 1 { "each of " } else { "" };
+            format!("{each}{} {users} {effect}", files.iter().join(", "))
+        };
+        let mut notes: Vec<String> = notes.into_iter().map(describe).collect();
+        notes.extend(readers.doubt_choice().filter(|_| effects.contains_key(own)));
+        Ok(notes)
     }
 }
 
@@ -152,7 +200,7 @@ pub fn compare(
             }
         }
     }
-    if !is_rendered && notes.is_empty() {
+    if !is_rendered && notes.is_empty() && found.installer.tool.is_none() {
         notes.push(format!(
             "render the repository with your own tools before and after the change, and compare: baoctl \
              found no Flux Kustomization that includes {}. If each cluster has its own, name the directory of \

@@ -97,6 +97,8 @@ impl Tree {
     ) -> Result<Rendered> {
         for (file, text) in texts {
             let file = self.root.join(file);
+            let directory = file.parent().unwrap_or(&self.root);
+            std::fs::create_dir_all(directory).map_err(file_error("create", directory))?;
             std::fs::write(&file, text).map_err(file_error("write", &file))?;
         }
         let changed = split_all(texts);

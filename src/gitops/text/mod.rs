@@ -3,6 +3,7 @@
 pub mod dollar;
 pub mod shell;
 pub mod style;
+pub mod template;
 pub mod undo;
 pub mod value;
 pub mod yaml;

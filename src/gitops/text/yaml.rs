@@ -46,6 +46,8 @@ pub enum Node {
     Plain(String),
     /// A text in several lines.
     Text(String),
+    /// A list of texts.
+    List(Vec<String>),
     /// A mapping in the wanted order.
     Map(Vec<(String, Self)>),
     /// A value whose key has comment lines above it, which begin with `#`.
@@ -397,6 +399,7 @@ fn format_member(key: &str, node: &Node, column: usize, step: usize) -> String {
             comments + &format_member(key, node, column, step)
         }
         Node::Map(members) => format!("{pad}{key}:\n{}", format_members(members, column, step)),
+        Node::List(_) => format!("{pad}{key}:{}\n", format_value(node, column, step)),
         node => format!("{pad}{key}: {}\n", format_value(node, column, step)),
     }
 }
@@ -412,6 +415,22 @@ fn format_value(node: &Node, column: usize, step: usize) -> String {
     match node {
         Node::Commented(_, node) => format_value(node, column, step),
         Node::Plain(text) => text.clone(),
+        Node::List(items) => {
+            let format = |it: &String| {
+                let is_block = it.contains('\n') && !it.starts_with(char::is_whitespace);
+                let item = if is_block {
+                    Node::Text(it.clone())
+                } else {
+                    Node::Plain(Value::from(&**it).to_string())
+                };
+                format!(
+                    "\n{}- {}",
+                    " ".repeat(column + step),
+                    format_value(&item, column + step, step)
+                )
+            };
+            items.iter().map(format).join("")
+        }
         Node::Text(text) => {
             // The indicator says whether the last line ends.
             let kind = if text.ends_with('\n') { "|" } else { "|-" };

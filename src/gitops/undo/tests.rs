@@ -171,3 +171,25 @@ fn each_installer_gets_its_old_values_back_with_a_later_setting() {
     }
     assert!(count > 15, "{count}");
 }
+
+#[test]
+fn included_file_loses_its_values_and_gets_them_again_with_the_next_move() {
+    let sample = Path::new("owners/refusal-without-hazards");
+    let (repository, branch) = Repository::prepare_move(sample, "vault", "").unwrap();
+    let file = "openbao-raft.values.yaml";
+    repository.shell(&format!(
+        "git merge -q {branch}; echo '      - {file}' >>helmfile.yaml; git commit -qam include"
+    ));
+    repository.merge_return();
+    assert_eq!(
+        repository.shell(&format!("git diff old apps; cat {file}")),
+        NO_VALUES
+    );
+    let again = repository.plan.prepare().unwrap();
+    assert!(again.files[Path::new(file)].contains("retry_join"));
+    assert!(
+        !again.hazards.concat().contains(file),
+        "{:?}",
+        again.hazards
+    );
+}

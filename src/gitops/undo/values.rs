@@ -3,6 +3,7 @@
 use super::{RunCommit, Texts};
 use crate::gitops::find::checkout::Checkout;
 use crate::gitops::find::choice::find_unchecked;
+use crate::gitops::find::tool::NO_VALUES;
 use crate::gitops::find::values::Values;
 use crate::gitops::find::variables::without_variables;
 use crate::gitops::text::undo::undo_lines;
@@ -44,6 +45,18 @@ pub(super) fn undo_storage(
     let (before, after, now) = (before?, after?, now?);
     let file = &now.location.document.file;
     let written = commit.after.get(file).ok_or_else(|| refuse(&now, commit))?;
+    if commit.before[file] == NO_VALUES {
+        let (place, name) = (&now.installer.place, file.display());
+        hazards.push(format!(
+            "{name} loses its values: check that {place} still has the old configuration and parameters, and each later change of that file"
+        ));
+        return Ok([(file.clone(), NO_VALUES.to_owned())].into());
+    }
+    ensure!(
+        before.location.document.file == *file,
+        "{}",
+        refuse(&now, commit)
+    );
     // A hook that retries suits both storages. Later values of Raft suit only that.
     let target = copy_member(&after, &before, "postStart")?;
     let (text, _) = undo_lines(&target, written, &copy_member(&after, &now, "ha")?);

@@ -18,7 +18,7 @@ use self::hcl::{Block, Object, is_json};
 pub(crate) use self::metrics::MetricsAccess;
 pub(crate) use self::new_seal::{SHAMIR, change_seals, has_raw_endpoint, list_seals};
 pub(crate) use self::reads::{DISABLE_STANDBY_READS, disable_standby_reads};
-pub(crate) use self::seal::{have_same_seals, is_reference};
+pub(crate) use self::seal::{have_same_seals, hide_credentials, is_reference, remove_initialize};
 pub(crate) use self::undo::restore_storage;
 use crate::bao::AuditDevice;
 use crate::model::StorageKind;

@@ -275,6 +275,18 @@ impl ClusterRelease for KubernetesPlatform {
         crate::platform::Platform::read_storage_option(self, "path").await
     }
 
+    async fn read_installed(&self) -> Result<Option<(String, String, serde_json::Value)>> {
+        let mut values = serde_json::Value::Null;
+        if self.driver == DriverKind::Helm {
+            values = self.helm.values().await?;
+        }
+        Ok(Some((
+            self.layout.set.clone(),
+            self.config_text().await?,
+            values,
+        )))
+    }
+
     async fn try_route(&self, service: &str, to: &str) -> Result<()> {
         self.select_member(service, Some(to), None).await
     }

@@ -1,0 +1,122 @@
+//! Compares the values of a repository with a release as it runs.
+
+use serde_json::json;
+
+use super::find::chart::CHART_CONFIG;
+use super::*;
+
+const SEAL: &str = "seal \"awskms\" {\n  kms_key_id = \"one\"\n}\n";
+const COMPUTED: &str = "server: {{ .Values.all | toJson }}\n";
+
+/// Prepares the move of a helmfile with these values, whose release has moved with this configuration.
+fn prepare_beside(values: &str, set: &str, config: &str) -> std::result::Result<Change, String> {
+    let directory = tempfile::tempdir().unwrap();
+    let root = directory.path();
+    let helmfile = "releases: [{name: openbao, chart: bao/openbao, values: [v.yaml.gotmpl]}]\n";
+    std::fs::write(root.join("helmfile.yaml"), helmfile).unwrap();
+    std::fs::write(root.join("v.yaml.gotmpl"), values).unwrap();
+    program::run("sh", root, &["-ec", "git init -q; git add ."], &[]).unwrap();
+    let release = Release {
+        name: "openbao".to_owned(),
+        namespace: "vault".to_owned(),
+        replicas: 3,
+        max_entry_size: None,
+        version: None,
+        cluster: None,
+        context: "prod".to_owned(),
+    };
+    let (mut plan, config) = (
+        GitPlan::new(root.to_owned(), release),
+        config.replace("\"file\"", "\"raft\""),
+    );
+    let values = json!({"server": {
+        "ha": {"enabled": true, "replicas": 3, "raft": {"enabled": true, "config": config}},
+        "extraEnvironmentVars": {"ANY": "canary"},
+    }});
+    plan.live = Some(LiveRelease {
+        set: set.to_owned(),
+        config,
+        values,
+    });
+    plan.prepare().map_err(|it| it.to_string())
+}
+
+fn write_values(config: &str) -> String {
+    format!(
+        "server:\n  standalone:\n    config: |\n{}",
+        text::yaml::indent(config, 6)
+    )
+}
+
+#[test]
+fn values_that_do_not_give_the_running_release_are_refused() {
+    let own = format!("{CHART_CONFIG}{SEAL}");
+    let values = write_values(&own);
+    assert_eq!(
+        prepare_beside(&values, "openbao", &own).unwrap().hazards,
+        [""; 0]
+    );
+    for (set, config, difference) in [
+        ("openbao", CHART_CONFIG, "the kind of seal"),
+        (
+            "openbao",
+            &own.replace("one", "canary"),
+            "the options of the seal",
+        ),
+        (
+            "openbao",
+            &own.replace("/data", "/other"),
+            "the data directory",
+        ),
+        ("keys", &own, "the name of the StatefulSet"),
+    ] {
+        let why = prepare_beside(&values, set, config).unwrap_err();
+        assert!(why.contains(difference) && !why.contains("canary"), "{why}");
+    }
+    let more = prepare_beside(
+        &values,
+        "openbao",
+        &format!("{own}max_lease_ttl = \"1h\"\n"),
+    );
+    assert!(more.unwrap().hazards[0].contains("lose them: max_lease_ttl"));
+    // A variable may have any value.
+    prepare_beside(&values.replace("\"one", "\"${key}"), "openbao", &own).unwrap();
+}
+
+#[test]
+fn default_configuration_keeps_the_data_directory_of_the_newer_chart() {
+    let config = CHART_CONFIG.replace("/data", "/data/pebbledb");
+    let change = prepare_beside("ui: {}\n", "openbao", &config).unwrap();
+    assert!(
+        change.diff.contains("/openbao/data/pebbledb"),
+        "{}",
+        change.diff
+    );
+}
+
+#[test]
+fn computed_configuration_comes_from_the_running_release_unless_it_has_a_credential() {
+    let own = format!("{CHART_CONFIG}{SEAL}");
+    for values in [
+        COMPUTED,
+        &write_values(&own.replace("one", "{{ .Values.key }}")),
+    ] {
+        let diff = prepare_beside(values, "keys", &own).unwrap().diff;
+        let words = [
+            "b/openbao-raft.values.yaml",
+            "replicas: 3",
+            "//keys-2.",
+            "kms_key_id = \"one\"",
+        ];
+        assert!(
+            words.iter().all(|it| diff.contains(it)) && !diff.contains("canary"),
+            "{diff}"
+        );
+    }
+    let secret = own.replace("kms_key_id = \"one", "secret_key = \"canary");
+    let why = prepare_beside(COMPUTED, "keys", &secret).unwrap_err();
+    assert!(
+        why.contains("--kube-context prod") && !why.contains("canary"),
+        "{why}"
+    );
+}

@@ -1,0 +1,94 @@
+//! Tests that a changed checkout gives the release Raft, and names each reason for doubt.
+
+use itertools::Itertools;
+
+use super::find::checkout::Checkout;
+use super::find::values::{ConfigOrigin, Values};
+use super::find::{choice, foreign, programs};
+use super::render::helm;
+use super::text::shell::find_match;
+use super::{Part, Result, ensure};
+
+/// Refuses a changed checkout that is not on Raft. Returns the hazards of the move, and advice.
+pub(super) fn verify(
+    changed: &Checkout,
+    before: &Values<'_>,
+    chart: Option<&str>,
+    is_rendered: bool,
+) -> Result<[Part; 2]> {
+    let (installer, place) = (&before.installer, &before.installer.place);
+    let after = choice::find(changed, before.release)?;
+    ensure!(
+        after.is_on_raft(),
+        "after the change of {}, {place} would still give the release its old storage: set its values by hand",
+        before.location.place()
+    );
+    let describe = |doubt: String| {
+        format!(
+            "not verified: before you merge, render the release of {place} and check that it has Raft storage. baoctl could not, because {doubt}"
+        )
+    };
+    let (mut doubts, mut advice) = (Part::default(), Part::default().into_advice());
+    let unread = installer.unread.iter().unique().join(", ");
+    if !unread.is_empty() {
+        doubts.notes.push(describe(format!(
+            "it also has values that baoctl cannot read: {unread}"
+        )));
+    } else if !is_rendered || chart.is_some() {
+        let why = helm::check_chart(&after, chart)?;
+        if is_rendered || installer.rank.is_sure() {
+            advice.notes.extend(why.map(|it| {
+                describe(format!(
+                    "{it}. `baoctl land --render-chart CHART` renders it"
+                ))
+            }));
+        } else {
+            doubts.notes.push(describe(format!(
+                "it cannot tell what installs these values{}",
+                name_mention(before)
+            )));
+        }
+    }
+    doubts.is_advice = before.is_on_raft();
+    if !before.is_on_raft() {
+        let invalid = foreign::find_invalid(changed, before.release).into_iter();
+        doubts.notes.extend(invalid.map(|it| {
+            format!("{it} is no valid YAML, and may have values of the release: correct it")
+        }));
+        doubts.notes.extend(before.rivals.iter().map(|it| {
+            format!("{it} installs the chart too, without the changed values. If it does so in this cluster, it sets the release back: give it those values")
+        }));
+        doubts.notes.extend(name_lost_settings(before, &after));
+    }
+    Ok([doubts, advice])
+}
+
+/// Names the settings of the running servers that the repository's configuration lacks.
+fn name_lost_settings(before: &Values<'_>, after: &Values<'_>) -> Option<String> {
+    let live = before
+        .checkout
+        .live
+        .as_ref()
+        .filter(|_| before.origin == ConfigOrigin::Repository)?;
+    let names = live
+        .config
+        .lines()
+        .filter_map(|it| find_match(r#"^\s*[a-z_]+ +[="{]"#, it));
+    let names = names.filter_map(|it| it.split_whitespace().next());
+    // Some charts add it.
+    let known = ["disable_mlock", &before.config_text, &after.config_text];
+    let lost = names
+        .filter(|name| !known.iter().any(|it| it.contains(name)))
+        .unique()
+        .join(", ");
+    (!lost.is_empty()).then(|| format!(
+        "the running servers have settings that the values of {} lack, and would lose them: {lost}. Add them to server.ha.raft.config",
+        before.installer.place
+    ))
+}
+
+/// Names another file that may install guessed values, as a further sentence.
+fn name_mention(found: &Values<'_>) -> String {
+    let other = programs::find_mention(found.checkout).filter(|it| it.file != found.installer.file);
+    other.map_or_else(String::new, |it| format!(". {} names the chart", it.place))
+}

@@ -1,0 +1,466 @@
+//! Repositories with several clusters, and with tools that baoctl does not edit.
+
+use baoctl::gitops::{Branch, Release, prepare};
+
+use super::Repository;
+use super::installers::CHART;
+
+const FILE: &str = "openbao-raft.values.yaml";
+const CONFIG: &str = "listener \"tcp\" { tls_disable = 1 }\nstorage \"file\" { path = \"/own\" }\n";
+const VALUES: &str = "server:\n  standalone:\n    config: |\n      listener \"tcp\" { tls_disable = 1 }\n      storage \"file\" { path = \"/own\" }\n";
+const RELEASE: &str =
+    "kind: HelmRelease\nmetadata: {name: openbao}\nspec:\n  chart: {spec: {chart: openbao}}\n";
+const HELMFILE: &str = "releases:\n  - name: openbao\n    chart: bao/openbao\n";
+const STORE: &str = "kind: SecretStore\nserver: http://openbao.vault.svc:8200\n";
+const MOVED: &str = "path = \"/own\"\n";
+const UNREAD: [&str; 2] = ["helm get values openbao -n vault", "!storage \""];
+
+fn copy(name: &str) -> Repository {
+    Repository::copy(&format!("owners/{name}"), "vault")
+}
+
+/// Expects words in the difference and the hazards, or in the refusal. `!` negates one.
+#[track_caller]
+fn assert_result(repository: &Repository, cluster: Option<&str>, words: &[&str]) {
+    let release = Release {
+        namespace: "vault".to_owned(),
+        cluster: cluster.map(Into::into),
+        ..super::release_in("")
+    };
+    let text = match prepare(&repository.root(), &release, false) {
+        Ok(change) => Branch::new(&release, &change, false, None).message + &change.diff,
+        Err(why) => format!("refused: {why}"),
+    };
+    for word in words {
+        let is_there = text.contains(word.trim_start_matches('!'));
+        assert_ne!(is_there, word.starts_with('!'), "{word:?}: {text}");
+    }
+}
+
+#[track_caller]
+fn assert_files(files: &[(&str, &str)], words: &[&str]) {
+    assert_result(&Repository::of(files), None, words);
+}
+
+fn terraform(arguments: &str) -> String {
+    format!(
+        "resource \"helm_release\" \"a\" {{\n  name = \"openbao\"\n  chart = \"openbao\"\n  {arguments}\n}}\n"
+    )
+}
+
+fn application(cluster: &str, source: &str) -> String {
+    format!(
+        "kind: Application\nmetadata: {{name: openbao}}\nspec:\n  destination: {{name: {cluster}}}\n  source: {source}\n"
+    )
+}
+
+#[test]
+fn clusters_that_share_a_base_are_named_also_if_ours_is_unknown() {
+    let repository = copy("two-clusters");
+    let both = "vault/release.yaml is for clusters/prod, clusters/staging. Each but the migrated one would start an empty";
+    repository.expect(&["--dry-run"], 0, &[both, "1 open hazard"]);
+    assert_result(
+        &repository,
+        Some("clusters/prod"),
+        &["is for clusters/staging too"],
+    );
+    repository.git(&[
+        "mv",
+        "clusters/staging/vault.yaml",
+        "clusters/staging/other.yaml",
+    ]);
+    assert_result(
+        &repository,
+        Some("clusters/prod"),
+        &["is for clusters/staging too"],
+    );
+    repository.add("clusters/staging/other.yaml", STORE);
+    assert_result(
+        &repository,
+        None,
+        &["other.yaml is for clusters/staging", "!empty server"],
+    );
+}
+
+#[test]
+fn only_the_applied_profile_changes_or_the_other_is_named() {
+    let repository = copy("values-of-each-environment");
+    assert_result(
+        &repository,
+        None,
+        &["b/profiles/office/", "!b/vault/", "!factory"],
+    );
+    repository.git(&["rm", "--quiet", "flux/profile.yaml"]);
+    assert_result(
+        &repository,
+        None,
+        &["vault/release.yaml is for", "profiles/factory"],
+    );
+}
+
+#[test]
+fn environments_of_each_tool_are_named() {
+    let base = [
+        ("base/r.yaml", RELEASE),
+        ("base/kustomization.yaml", "resources: [r.yaml]\n"),
+    ];
+    let overlay = "resources: [../base]\n";
+    assert_files(
+        &[
+            base[0],
+            base[1],
+            ("east/kustomization.yaml", overlay),
+            ("west/kustomization.yaml", overlay),
+        ],
+        &["is for east, west"],
+    );
+    let values = ("m/v.yaml", VALUES);
+    let chart = "{chart: openbao, helm: {valueFiles: [$r/m/v.yaml]}}";
+    for source in [chart, "{path: base}"] {
+        let [east, west] = ["east", "west"].map(|it| application(it, source));
+        let own = if source == chart { values } else { base[0] };
+        assert_files(
+            &[own, ("apps/east.yaml", &east), ("apps/west.yaml", &west)],
+            &["apps/east.yaml:", "apps/west.yaml:", "empty server"],
+        );
+    }
+    let set = format!(
+        "kind: ApplicationSet\nspec:\n  generators: [{{clusters: {{}}}}]\n  template:\n    spec:\n      destination: {{server: '{{{{server}}}}'}}\n      source: {chart}\n"
+    );
+    assert_files(
+        &[values, ("set.yaml", &set)],
+        &["the ApplicationSet in set.yaml:3"],
+    );
+    let helmfile =
+        format!("environments:\n  east:\n  west:\n---\n{HELMFILE}    values: [m/v.yaml]\n");
+    assert_files(
+        &[values, ("helmfile.yaml", &helmfile)],
+        &["east, west of helmfile"],
+    );
+    let (module, call) = (
+        terraform("values = [file(\"v.yaml\")]"),
+        "module \"a\" {\n  source = \"../m\"\n}\n",
+    );
+    assert_files(
+        &[
+            values,
+            ("m/a.tf", &module),
+            ("east/a.tf", call),
+            ("west/a.tf", call),
+        ],
+        &["east/a.tf:2, west/a.tf:2"],
+    );
+    let script = ["east", "west"]
+        .map(|it| format!("helm upgrade openbao bao/openbao -f m/v.yaml --kube-context {it}\n"));
+    assert_files(
+        &[values, ("up.sh", &script.concat())],
+        &["up.sh:1", "up.sh:2", "empty server"],
+    );
+    assert_files(
+        &[values, ("a/up.sh", &script[0]), ("b/up.sh", &script[0])],
+        &[MOVED, "!hazards"],
+    );
+}
+
+#[test]
+fn values_of_one_environment_are_a_hazard_until_the_operator_names_them() {
+    let helmfile = format!("{HELMFILE}    values:\n      - env-{{{{ .Environment.Name }}}}.yaml\n");
+    let repository = Repository::of(&[
+        ("helmfile.yaml", &helmfile),
+        ("env-a.yaml", VALUES),
+        ("env-b.yaml", "server:\n  logLevel: info\n"),
+    ]);
+    assert_result(
+        &repository,
+        None,
+        &["env-a.yaml is for one of several", "--cluster-dir"],
+    );
+    assert_result(
+        &repository,
+        Some("env-b.yaml"),
+        &["b/env-b.yaml", "!env-a", "!hazards"],
+    );
+    repository.add("env-a.yaml", "server:\n  ha: {enabled: false}\n");
+    repository.add("all.yaml", VALUES);
+    repository.change("helmfile.yaml", "values:", "values:\n      - all.yaml");
+    assert_result(
+        &repository,
+        None,
+        &["refused", "env-a.yaml:2", "--cluster-dir"],
+    );
+}
+
+#[test]
+fn terraform_is_named_with_its_next_apply() {
+    let words = [
+        "+++ b/infra/values.yaml",
+        "infra/secrets.tf:5",
+        "the next `terraform apply`",
+        "nothing was changed\n",
+    ];
+    copy("next-apply").preview(&[], 0, &words);
+}
+
+#[test]
+fn installer_counts_more_than_a_guess_and_a_guess_is_a_hazard() {
+    let repository = copy("guess-before-installer");
+    assert_result(
+        &repository,
+        None,
+        &[
+            "refused",
+            "--release openbao-main",
+            "argocd/secrets.yaml:11",
+        ],
+    );
+    repository.git(&["rm", "--quiet", "-r", "argocd"]);
+    assert_result(
+        &repository,
+        None,
+        &["cannot tell what installs these values"],
+    );
+    repository.add("a.tf", &terraform(""));
+    assert_result(&repository, None, &["a.tf:3", FILE, "!notes/values.yaml"]);
+}
+
+#[test]
+fn file_to_include_is_open_until_it_is_included_and_nothing_overrides_it() {
+    let (repository, file) = (copy("terraform-sets-the-mode"), "infra/secrets.tf");
+    let (call, set) = (
+        format!("file(\"${{path.module}}/{FILE}\")"),
+        "infra/secrets.tf:8 sets server.ha.enabled",
+    );
+    let diff = repository.preview(&[], 0, &[&call, set, "3 open hazards"]);
+    assert!(!diff.contains("b/infra/values.yaml"), "{diff}");
+    repository.apply(&diff);
+    repository.preview(&[], 0, &[&call, "does not get them yet"]);
+    repository.change(file, "\")]", &format!("\"), {call}]"));
+    assert_result(&repository, None, &[set, "!last item", "!+++"]);
+    repository.change(file, "{ name", "# { name");
+    repository.preview(
+        &["--render-chart", CHART],
+        0,
+        &["Git already has the release on Raft"],
+    );
+}
+
+#[test]
+fn configuration_from_a_file_moves_with_each_installer() {
+    assert_result(
+        &copy("config-in-its-own-file"),
+        None,
+        &["b/secrets/values.yaml", "+          seal \"awskms\""],
+    );
+    let name = "server.standalone.config";
+    let map = "configMapGenerator: [{name: c, files: [c.hcl]}]\n";
+    for (file, text) in [
+        (
+            "up.sh",
+            format!("helm install openbao bao/openbao --set-file {name}=c.hcl\n"),
+        ),
+        (
+            "helmfile.yaml",
+            format!("{HELMFILE}    set: [{{name: {name}, file: c.hcl}}]\n"),
+        ),
+        (
+            "a.tf",
+            terraform(&format!(
+                "set {{\n name = \"{name}\"\n value = file(\"c.hcl\")\n }}"
+            )),
+        ),
+        (
+            "r.yaml",
+            format!(
+                "{RELEASE}  valuesFrom: [{{kind: ConfigMap, name: c, valuesKey: c.hcl, targetPath: {name}}}]\n"
+            ),
+        ),
+    ] {
+        let repository = Repository::of(&[
+            (file, &text),
+            ("c.hcl", CONFIG),
+            ("kustomization.yaml", map),
+        ]);
+        assert_result(&repository, None, &[MOVED, "!refused"]);
+        repository.git(&["rm", "--quiet", "c.hcl"]);
+        assert_result(&repository, None, &UNREAD);
+    }
+    let mounted =
+        format!("{RELEASE}  values:\n    server:\n      extraArgs: -config=/more/c.hcl\n");
+    assert_files(&[("r.yaml", &mounted)], &["r.yaml:7: server.extraArgs"]);
+}
+
+#[test]
+fn values_for_terraform_have_the_seal_the_path_and_the_names_of_the_release() {
+    let repository = copy("printed-values");
+    let call =
+        format!("templatefile(\"${{path.module}}/{FILE}\", {{ var = {{ key = var.key }} }})");
+    repository.apply(&repository.preview(
+        &[],
+        0,
+        &[
+            &call,
+            "kms_key_id = \"${var.key}\"",
+            "/data/store",
+            "//keys-0.keys-internal",
+        ],
+    ));
+    repository.change("infra/secrets.tf", "\n  ]", &format!("\n  , {call}]"));
+    assert_result(&repository, None, &["!hazards", "!+++", "!refused"]);
+
+    let encoded = terraform("values = [yamlencode(local.all)]");
+    let local = format!(
+        "locals {{\n all = {{ server = {{ standalone = {{ config = <<-A\n{CONFIG}A  \n}} }} }}\n}}\n"
+    );
+    assert_files(&[("a.tf", &encoded), ("b.tf", &local)], &[MOVED]);
+    let template = VALUES.replace("/own", "${path}");
+    let filled = |value| {
+        terraform(&format!(
+            "values = [templatefile(\"v.tftpl\", {{ path = {value} }})]"
+        ))
+    };
+    assert_files(
+        &[("a.tf", &filled("\"/own\"")), ("v.tftpl", &template)],
+        &[MOVED],
+    );
+    assert_files(
+        &[("a.tf", &filled("lower(var.a)")), ("v.tftpl", &template)],
+        &UNREAD,
+    );
+    for arguments in [
+        "values = var.all",
+        "values = [yamlencode({ fullnameOverride = var.a })]",
+        "values = [",
+    ] {
+        assert_files(&[("a.tf", &terraform(arguments))], &UNREAD);
+    }
+}
+
+#[test]
+fn task_of_ansible_gets_a_file_unless_a_condition_decides_its_configuration() {
+    let (repository, task) = (copy("ansible-template"), "roles/openbao/tasks/main.yml");
+    let more = format!("| combine(lookup('file', '{FILE}') | from_yaml, recursive=true)");
+    let diff = repository.preview(
+        &[],
+        0,
+        &["tasks/main.yml:5 installs the chart with Ansible", &more],
+    );
+    let seal = "{% if kms %}\n      seal \"awskms\" {}\n{% endif %}\n  dataStorage";
+    repository.change(
+        "roles/openbao/templates/values.yaml.j2",
+        "  dataStorage",
+        seal,
+    );
+    assert_result(&repository, None, &UNREAD);
+    repository.apply(&diff);
+    repository.change(task, "from_yaml", &format!("from_yaml {more}"));
+    assert_result(&repository, None, &["!hazards", "!+++", "!refused"]);
+}
+
+#[test]
+fn values_for_helmfile_and_a_refusal_both_come_with_hazards_and_clients() {
+    let repository = copy("refusal-without-hazards");
+    let sidecar = "server.yaml.gotmpl:5: server.extraContainers initialises";
+    assert_result(
+        &repository,
+        None,
+        &[
+            sidecar,
+            "`- openbao-raft.values.yaml`",
+            "+      server: http://openbao-active.",
+        ],
+    );
+    repository.change(
+        "helmfile.yaml",
+        "    values:",
+        "    secrets: [hidden.yaml]\n    values:",
+    );
+    assert_result(
+        &repository,
+        None,
+        &[
+            sidecar,
+            "openbao-active: apps/store.yaml:8",
+            UNREAD[0],
+            UNREAD[1],
+        ],
+    );
+}
+
+#[test]
+fn hook_in_a_template_retries_in_the_file_to_include_and_keeps_its_address() {
+    let values = "server:\n  logLevel: {{ .Values.a }}\n  extraEnvironmentVars: {A: 'http://openbao.vault.svc:8200'}\n  postStart:\n    - sh\n    - -c\n    - bao operator unseal $(cat /key)\n";
+    let helmfile = format!("{HELMFILE}    values: [v.yaml.gotmpl]\n");
+    assert_files(
+        &[("helmfile.yaml", &helmfile), ("v.yaml.gotmpl", values)],
+        &["+  postStart:\n+    - \"sh\"", "!v.yaml.gotmpl"],
+    );
+}
+
+#[test]
+fn service_of_an_own_stateful_set_is_named_with_what_it_needs() {
+    let repository = copy("own-stateful-set");
+    assert_result(
+        &repository,
+        None,
+        &[
+            "vault/service.yaml:2",
+            "`clusterIP` cannot be changed in place",
+        ],
+    );
+    repository.change(
+        "vault/service.yaml",
+        "spec:",
+        "spec:\n  clusterIP: None\n  publishNotReadyAddresses: true",
+    );
+    assert_result(&repository, None, &["Migrate without --repo", "!Service"]);
+}
+
+#[test]
+fn file_that_names_the_chart_is_named_whatever_the_tool() {
+    assert_result(&copy("program-not-found"), None, &["deploy.py:17", FILE]);
+    for (file, text) in [
+        (
+            "index.ts",
+            "new Release('a', { chart: 'openbao', values })\n",
+        ),
+        ("bundle.toml", "chart = \"openbao\"\n"),
+        (
+            "helmfile.test.yaml.gotmpl",
+            "- chart: bao/openbao\n{{ template \"rest\" }}\n",
+        ),
+    ] {
+        assert_files(
+            &[(file, text)],
+            &[&format!("{file}:1"), UNREAD[0], UNREAD[1]],
+        );
+    }
+    let call = ("up.sh", "helm install openbao bao/openbao -f gone.yaml\n");
+    assert_files(
+        &[call, ("list.ts", "values = [{ chart: 'openbao' }]\n")],
+        &["up.sh:1", "!list.ts"],
+    );
+    let injector = terraform("values = [yamlencode({ global = { externalBaoAddr = \"a\" } })]");
+    assert_files(
+        &[("a.tf", &injector)],
+        &["a.tf:3 installs the chart without a server"],
+    );
+}
+
+#[test]
+fn file_of_the_release_that_is_no_yaml_is_named_with_its_line() {
+    assert_result(
+        &copy("invalid-yaml"),
+        None,
+        &["vault/release.yaml:7 is no valid YAML"],
+    );
+    let helmfile = format!("{HELMFILE}    values: [v.yaml]\n");
+    assert_files(
+        &[
+            ("helmfile.yaml", &helmfile),
+            ("v.yaml", "server:\n\tcanary: 1\n"),
+        ],
+        &["v.yaml:2 is no valid YAML", "!canary"],
+    );
+    let inner = application("a", "{chart: openbao, helm: {values: 'server: [a'}}");
+    assert_files(&[("a.yaml", &inner)], &["a.yaml:5 is no valid YAML"]);
+}
