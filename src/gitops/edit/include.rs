@@ -22,7 +22,7 @@ pub fn list_steps(found: &Values<'_>, is_changed: bool) -> Part {
     let is_needed = is_changed || found.location.sets_mode();
     if found.needs_include && is_needed && found.origin != ConfigOrigin::Unknown {
         notes.push(format!(
-            "{} installs the chart with {}, whose files baoctl does not change. The new values are in {}: in the same branch, {}",
+            "{} installs the chart with {}, and baoctl does not change its values there. The new ones are in {}: in the same branch, {}",
             installer.place,
             tool.name(),
             found.location.document.file.display(),

@@ -21,6 +21,9 @@ const INSTALLS: &str = concat!(
     r#"(?i)chart(?:_?name|_ref)?["']?\s*[:=].*\bopenbao(?:["']|\s*(?:#|$))"#,
     r#"|helm.*["'](?:\w+|oci://\S+)/openbao["']|"helm_release" "openbao""#
 );
+/// Tells an installer from a list of versions, which names charts too.
+const MORE_THAN_A_LIST: &str =
+    r"(?im)namespace|values|\.ya?ml|install|upgrade|helm_release|^\s*chart\s*=";
 /// A line with the chart's repository, or with its usual name.
 const MENTIONS: &str =
     r#"openbao-helm|charts/openbao\b|["' ]openbao/openbao(?:["' ]|$)|(?i:helm).*\bopenbao\b"#;
@@ -29,11 +32,10 @@ const MENTIONS: &str =
 pub fn find_all(checkout: &Checkout) -> Vec<Installer<'_>> {
     let mut files = checkout.files_matching("openbao");
     files.retain(|it| matches(PROGRAM, &it.to_string_lossy()));
-    // A list of versions names charts too.
     files.retain(|it| {
         checkout
             .read(it)
-            .is_some_and(|it| matches(r"(?i)namespace|values|\.ya?ml|install|upgrade", &it))
+            .is_some_and(|it| matches(MORE_THAN_A_LIST, &it))
     });
     let read = |file: &Path| read_program(checkout, file, INSTALLS);
     files.iter().filter_map(|it| read(it)).collect()
