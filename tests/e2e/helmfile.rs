@@ -23,14 +23,15 @@ pub fn full_helmfile_keeps_three_voters_after_the_printed_way() -> Figures {
         expect_success(&command.output().unwrap(), &script)
     };
     shell(&format!(
-        "cp {} values.yaml; cat >helmfile.yaml <<END
+        "(cat {}; echo 'fullnameOverride: {{{{ .Release.Name }}}}') >values.yaml.gotmpl; cat >helmfile.yaml <<END
 releases:
   - name: openbao
     namespace: {}
     chart: {}
     values:
-      - values.yaml
+      - values.yaml.gotmpl
 END
+git init -q; git config user.name test; git config user.email test@example.invalid; git add .; git commit -qm one
 helmfile sync",
         cluster().values("standalone-file").display(),
         release.namespace,
@@ -57,13 +58,19 @@ helmfile sync",
 
     let list_pods = || release.kubectl(&["get", "pods", "-o=jsonpath={.items[*].metadata.uid}"]);
     let pods = list_pods();
+    let said = release
+        .run(&["land", "--yes", "--repo", repository.to_str().unwrap()])
+        .text;
+    assert!(said.contains("openbao-raft.values.yaml"), "{said}");
+    let by_land = "git switch $(git branch --list 'baoctl/*'); echo '      - openbao-raft.values.yaml' >>helmfile.yaml";
     let printed = after["hint"].as_str().unwrap().split('`').nth(1).unwrap();
-    shell(&format!(
-        "{printed} >raft.yaml; echo '      - raft.yaml' >>helmfile.yaml; helmfile sync"
-    ));
-    assert_eq!(find("raft-owner")["status"], "pass");
-    release.verify();
+    shell(&format!("{printed} >../printed.yaml"));
+    for way in [by_land, "cp ../printed.yaml openbao-raft.values.yaml"] {
+        shell(&format!("{way}; helmfile sync"));
+        assert_eq!(find("raft-owner")["status"], "pass");
+        release.verify();
+        assert_eq!(list_pods(), pods);
+    }
     release.expect_helm_agrees();
-    assert_eq!(list_pods(), pods);
     Figures::default()
 }
