@@ -444,6 +444,10 @@ fn file_that_names_the_chart_is_named_whatever_the_tool() {
         &[("a.tf", &injector)],
         &["a.tf:3 installs the chart without a server"],
     );
+    assert_files(
+        &[("a.tf", &injector.replace("global", "injector"))],
+        &[FILE, "!refused"],
+    );
 }
 
 #[test]

@@ -242,7 +242,9 @@ fn makes_server(values: &Value) -> bool {
     let has_mode = ["ha", "dev"].iter().any(|it| is_on(&server[it]["enabled"]));
     !is_off(&server["enabled"])
         && (has_mode || !is_off(&server["standalone"]["enabled"]))
-        && ["global", "injector"].into_iter().all(is_internal)
+        && is_internal("global")
+        // Chart 0.29 keeps its server beside the injector's address. That of Vault does not.
+        && (server.is_object() || str_of(&values["injector"]["externalVaultAddr"]).is_empty())
 }
 
 /// Returns the places of an installer that the change may belong to.

@@ -48,7 +48,7 @@ pub fn refuse_empty(checkout: &Checkout, release: &Release) -> Error {
 pub fn refuse_serverless(place: &str) -> Error {
     Error::Refused(format!(
         "{place} installs the chart without a server: its values switch that off, or have the address of an external one \
-         (`externalBaoAddr`). Name the repository that installs the server with --repo"
+         (`global.externalBaoAddr`). Name the repository that installs the server with --repo"
     ))
 }
 
