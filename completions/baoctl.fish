@@ -728,7 +728,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l json -d 'P
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -s q -l quiet -d 'Print only failures and the summary'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -s v -l verbose -d 'Print each call and more details'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l to -d 'Version of OpenBao, for example 2.7.2' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l to -d 'Version of OpenBao in three numbers, best its newest patch' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l image -d 'Image of that version, with its tag, if its name does not follow from the present one' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l platform -d 'Platform of the server' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
