@@ -46,6 +46,13 @@ pub(super) async fn choose_source(
         Err(Error::Platform(platform::Error::NotInDryRun(_))) => VolumeStores::default(),
         found => found?,
     };
+    if let Some(raft) = found.take_raft_above() {
+        let why =
+            format!("the volume has {raft}, and the release was switched to pebbledb without it");
+        let hint = "if a server ever served from it, it is your data: `baoctl repair` or the last values on Raft bring it \
+                    back. Only if none did, move `vault.db` and `raft/` off the volume";
+        findings.fail(OTHER_STORE, why, hint);
+    }
     let left = found.find_left_behind().filter(|_| ctx.stops_other_cluster);
     let source = stores.source_directory();
     source.set(left.clone().map(|it| it.files));

@@ -85,6 +85,19 @@ impl VolumeStores {
         })
     }
 
+    /// Takes from the others a Raft store in whose directory the release has a `pebbledb` store.
+    pub(crate) fn take_raft_above(&mut self) -> Option<FoundStore> {
+        let own = self
+            .configured
+            .as_ref()
+            .filter(|it| it.storage == StorageKind::Pebbledb)?;
+        let is_above = |it: &FoundStore| {
+            it.storage == StorageKind::Raft && own.directory.parent() == Some(&it.directory)
+        };
+        let at = self.others.iter().position(is_above)?;
+        Some(self.others.remove(at))
+    }
+
     /// Takes the source of a rescue from the others. Without a directory, that is the configured one.
     pub(crate) fn remove_source(&mut self, directory: Option<PathBuf>) {
         let directory = directory.or(self.configured.clone().map(|it| it.directory));

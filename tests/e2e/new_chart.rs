@@ -194,6 +194,12 @@ pub fn full_moved_release_that_gets_the_defaults_of_chart_0_30_is_repaired() -> 
         .expect(0);
     update(&release);
     restart_empty(&release);
+    expect_words(
+        &release,
+        &["check", "--runbook=migrate-raft"],
+        5,
+        "data-other-store: fail",
+    );
     expect_words(&release, &["check"], 5, "the release was set back");
     release.run(&release.with_consent(&["repair"])).expect(0);
     release.verify();
