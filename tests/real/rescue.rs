@@ -136,7 +136,7 @@ fn data_that_2_7_cannot_serve_is_refused_before_any_change() {
     upgrade(&target);
     let words = [
         "server-version: fail: not built into OpenBao 2.7.2: auth method ldap/",
-        "return to OpenBao 2.6.2",
+        "return to the newest OpenBao 2.6",
     ];
     target.run(&MIGRATE).expect_code(5).expect_words(&words);
     assert!(!target.work().join("nodes/openbao-1").exists());

@@ -137,7 +137,7 @@ impl Planner<'_> {
         if self
             .list_all()?
             .iter()
-            .all(|it| it.1.next() == Next::Nothing)
+            .all(|it| it.1.next_to_join() == Next::Nothing)
         {
             return Ok(());
         }
