@@ -153,7 +153,9 @@ fn judge_store(
     let state = match contents {
         StoreContents::Moved => return None,
         StoreContents::Empty => "is empty".to_owned(),
-        StoreContents::Other(entries) => format!("was initialised anew, and has {entries} entries"),
+        StoreContents::Other(entries) => {
+            format!("was initialised as another cluster, and has {entries} entries")
+        }
         StoreContents::Unknown => {
             "only a run can read: if it has this data already, the run moves the store instead"
                 .to_owned()

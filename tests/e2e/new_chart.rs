@@ -231,7 +231,7 @@ pub fn full_data_with_auto_unseal_comes_back_from_beside_an_initialised_store() 
         &release,
         &release.with_consent(&["migrate-raft", "--voters=1"]),
         0,
-        "initialised anew",
+        "initialised as another cluster",
     );
     let api = release.api("openbao-0");
     assert_eq!(api.seal_status()["storage_type"], "raft");

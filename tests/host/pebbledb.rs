@@ -67,7 +67,7 @@ fn full_unit_that_a_package_has_switched_to_pebbledb_gets_its_data_back() {
         "migrate-raft",
         0,
         &[
-            "initialised anew",
+            "initialised as another cluster",
             "also has data of pebbledb storage",
             "0 missing",
         ],

@@ -119,10 +119,10 @@ fn full_initialised_store_is_kept_through_kills_and_rollbacks() {
     unseal(&target);
     let token = target.token();
     write_new_secret(&target, &token);
-    target
-        .run(&MIGRATE)
-        .expect_code(5)
-        .expect_words(&["initialised anew", "not the key of the old data"]);
+    target.run(&MIGRATE).expect_code(5).expect_words(&[
+        "initialised as another cluster",
+        "not the key of the old data",
+    ]);
 
     let before = files(&data(&target).join("logical"));
     let migrate = [&MIGRATE[..], &DIRECT, &[&old]].concat();
