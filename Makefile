@@ -1,5 +1,5 @@
 # Two commands do all the set-up: `make rehearse` and `make test`.
-.PHONY: promtool bench-cluster api mutants explore myhostname encryption moto etcd postgresql consul conda kustomize helm install dist fuzz rehearse check nextest test test-more test-root test-full test-tools e2e-tools draw draw-e2e lint deny bench generated picture bao e2e e2e-full cluster-up cluster-down clean
+.PHONY: promtool bench-cluster api mutants explore myhostname encryption moto etcd postgresql consul conda kustomize helm install dist fuzz rehearse check nextest test test-more test-root test-full test-tools e2e-tools draw draw-short draw-e2e lint deny bench generated picture bao e2e e2e-full cluster-up cluster-down clean
 
 BAO := .cache/bao/2.6.2/bao
 # Serves from `pebbledb`, which 2.6 does not have, and not from `file`.
@@ -24,6 +24,10 @@ TESTS := $(patsubst tests/%.rs,%,$(wildcard tests/*.rs)) $(patsubst tests/%/main
 QUICK_TESTS := $(filter-out engine real e2e host kubernetes_%,$(TESTS))
 # Tests that take long. The commit draws some of them: see `draw`.
 LONG := test(/(^|::)full_/)
+# CORE=1 leaves these to `draw-short`. What a release stored, and each command on a host, is always tested.
+HOST_STORIES = each_command_has_a_test $(shell grep -oE '"[a-z0-9]+_[a-z0-9_]+"' tests/host/main.rs | tr -d '"')
+DRAWN_SHORT = (binary(real) & not test(/^released::/) | binary(host) & not $(call any_of,test,$(HOST_STORIES)))
+SHORT = not $(LONG)$(if $(CORE), & not $(DRAWN_SHORT))
 
 export BAOCTL_BAO := $(abspath $(BAO))
 # Property tests get the same inputs each time. `make fuzz` tries others.
@@ -127,7 +131,7 @@ any_of = ($(foreach it,$(2),$(1)($(it)) |) none())
 IN_MAKE_TEST = (kind(lib) | $(call any_of,binary,$(PLAIN_SUITES))) & not test($(NEEDS_TOOLS)) \
   | binary(engine) & $(call any_of,test,$(CRASH_TESTS)) | binary(real) & $(call any_of,test,$(STORIES))
 test-more: test-tools
-	$(call CRASH_POINTS,32) $(RUN_TESTS) -E 'not $(LONG)$(if $(ARGS),, & not ($(IN_MAKE_TEST)))' $(ARGS)
+	$(call CRASH_POINTS,32) $(RUN_TESTS) -E '$(SHORT)$(if $(ARGS),, & not ($(IN_MAKE_TEST)))' $(ARGS)
 
 ## The tests that mount a file system.
 test-root: $(BAO)
@@ -145,7 +149,7 @@ test-tools: nextest bao kustomize helm postgresql etcd moto encryption sops
 ## names another. One case alone: `make e2e-full ARGS=migrate_raft_with_path_probe`. SKIP leaves cases out.
 ## DRAW=1 adds a long case on the cluster, which the commit chooses.
 e2e: e2e-tools
-	$(RUN_E2E) $(if $(BAOCTL_E2E_FULL),,-E 'not $(LONG)$(if $(DRAW), | test(=$(DRAWN_CASE)))') $(ARGS) -- $(SKIP:%=--skip %)
+	$(RUN_E2E) $(if $(BAOCTL_E2E_FULL),,-E '$(SHORT)$(if $(DRAW), | test(=$(DRAWN_CASE)))') $(ARGS) -- $(SKIP:%=--skip %)
 
 # These run beside the core, and build no controllers.
 SHARED_CASES = $(shell sed -n '/const SHARED/,/^];/s/.*::\(full_.*\),/\1/p' tests/e2e/cases.rs)
@@ -166,7 +170,14 @@ draw-e2e: PARTS ?= 64
 draw-e2e: e2e-tools
 	$(RUN_E2E) $(SLICE) $(ARGS)
 
-SLICE = -E '$(LONG)' --partition slice:$(or $(PART),$(shell echo $$((($(BAOCTL_CRASH_OFFSET) + $(or $(ROUND),0)) % $(PARTS) + 1))))/$(PARTS)
+## The same for the short tests that `make test-more e2e CORE=1` leaves out. Those of hosts mostly wait, so both run together.
+draw-short: PARTS ?= 4
+draw-short: test-tools myhostname
+	tests/host/image
+	$(RUN_TESTS) --test real --test host -j6 -E '$(DRAWN_SHORT) & not ($(LONG) | $(IN_MAKE_TEST))' $(PARTITION) $(ARGS)
+
+SLICE = -E '$(LONG)' $(PARTITION)
+PARTITION = --partition slice:$(or $(PART),$(shell echo $$((($(BAOCTL_CRASH_OFFSET) + $(or $(ROUND),0)) % $(PARTS) + 1))))/$(PARTS)
 
 # Another chart may give its objects outside the namespace the same names in each case. GOGC saves helm a quarter of its time.
 RUN_E2E = GOGC=400 BAOCTL_PROMTOOL=$(abspath $(PROMTOOL)) BAOCTL_HELM=$(abspath $(HELM)) $(RUN_TESTS) --profile e2e$(if $(BAOCTL_E2E_FULL),-full) $(if $(BAOCTL_E2E_CHART),-j1) --test e2e --test host --test kubernetes_lock
