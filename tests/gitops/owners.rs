@@ -468,3 +468,29 @@ fn file_of_the_release_that_is_no_yaml_is_named_with_its_line() {
     let inner = application("a", "{chart: openbao, helm: {values: 'server: [a'}}");
     assert_files(&[("a.yaml", &inner)], &["a.yaml:5 is no valid YAML"]);
 }
+
+#[test]
+fn flags_that_a_script_collects_before_its_call_are_hazards() {
+    let call = "helm upgrade --install openbao bao/openbao -f v.yaml";
+    let off = "server.ha.enabled=false";
+    let assert_script = |script: String, words: &[&str]| {
+        assert_files(&[("up.sh", &script), ("v.yaml", VALUES)], words);
+    };
+    for script in [
+        format!("A=(--set {off})\n{call} \"${{A[@]}}\"\n"),
+        format!("A=(\n  # one server\n  --set-string \"{off}\"\n)\n{call} \"${{A[@]}}\"\n"),
+        format!("A=(\n  {call}\n)\nA+=(\"--set\" \"a=b,{off}\")\n\"${{A[@]}}\"\n"),
+        format!("A=\"\"\n[ -n \"$1\" ] && A=\"$A --set={off}\"\n{call} $A\n"),
+        format!("up() {{\n  {call} \"$@\"\n}}\nup --set {off}\n"),
+    ] {
+        assert_script(script, &[MOVED, "sets server.ha.enabled, which overrides"]);
+    }
+    assert_script(
+        format!("A=\"\"\nA+=\" -f $1\"\n{call} $A\n"),
+        &["the arguments in a variable at up.sh:3"],
+    );
+    assert_script(
+        format!("# --set {off}\nhelm install a other/chart --set {off}\n{call}\n"),
+        &["b/v.yaml", "!which overrides"],
+    );
+}

@@ -79,6 +79,8 @@ pub struct Installer<'a> {
     /// The place for values, if it has none yet.
     pub empty: Option<Location<'a>>,
     pub parameters: Vec<Parameter>,
+    /// Parameters that its script has outside of any call, as in an array. They are not merged.
+    pub possible_parameters: Vec<Parameter>,
     /// Values that the repository does not have, has encrypted, or computes.
     pub unread: Vec<String>,
     /// True if some of those are kept secret.

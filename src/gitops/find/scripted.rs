@@ -7,7 +7,7 @@ use super::checkout::Checkout;
 use super::installer::{Installer, Rank};
 use super::tool::Tool;
 use crate::gitops::text::dollar;
-use crate::gitops::text::shell::{matches, replace_matches};
+use crate::gitops::text::shell::{compile, matches, replace_matches};
 use crate::gitops::text::template::COMPUTED;
 
 /// Flags of `helm` with a value that says nothing about the release.
@@ -26,13 +26,22 @@ const OTHER_FLAGS: [&str; 12] = [
     "-o",
 ];
 
+/// A variable or an array that gets flags. Conditions may decide what it holds at the call.
+const FLAGS_VARIABLE: &str = r#"(\w+)\s*[+:?]?=[\s"'(]*--?[a-z]"#;
+/// The argument of `--set`, `--set-string` and their like.
+const SET_FLAG: &str = r#"--set[\w-]*[\s="']+([^\s)]+)"#;
+
 /// Finds the calls that install a server.
 pub fn find_all(checkout: &Checkout) -> Vec<Installer<'_>> {
     let mut found = Vec::new();
     for file in checkout.files_matching("(helm|HELM).* (install|upgrade) ") {
         let text = checkout.read(&file).unwrap_or_default();
         let (mut lines, mut variables) = ((1..).zip(text.lines()).peekable(), Vec::new());
+        let (first, mut loose) = (found.len(), Vec::new());
         while let Some((number, line)) = lines.next() {
+            if line.trim_start().starts_with('#') {
+                continue;
+            }
             let mut call = line.trim_end().to_owned();
             while call.ends_with(['\\', '^']) || call.ends_with(" `") {
                 call.pop();
@@ -49,12 +58,54 @@ pub fn find_all(checkout: &Checkout) -> Vec<Installer<'_>> {
             );
             let call = expand(&call, &variables);
             variables.extend(read_assignment(&call));
-            let commands = call.split([';', '|', '&', '`']);
-            let commands = commands.filter(|_| !call.trim_start().starts_with('#'));
-            found.extend(commands.filter_map(|it| read_call(checkout, it, &file, number)));
+            let open = capture_all(FLAGS_VARIABLE, &call).into_iter();
+            variables.extend(open.map(|it| (it.clone(), format!("${{{it}}}"))));
+            for command in call.split([';', '|', '&', '`']) {
+                found.extend(read_call(checkout, command, &file, number));
+                if !split_words(command).any(|it| is_helm(&it)) {
+                    loose.extend(
+                        capture_all(SET_FLAG, command)
+                            .into_iter()
+                            .map(|it| (it, number)),
+                    );
+                }
+            }
+        }
+        for installer in found[first..]
+            .iter_mut()
+            .filter(|it| it.rank == Rank::Scripted)
+        {
+            let known = installer.parameters.len();
+            for (text, line) in &loose {
+                installer.set_all(checkout, text, None, &format!("{}:{line}", file.display()));
+            }
+            installer.possible_parameters = installer.parameters.split_off(known);
         }
     }
     found
+}
+
+/// Returns the first group of each match, without quotes.
+fn capture_all(pattern: &str, text: &str) -> Vec<String> {
+    compile(pattern).map_or_else(Vec::new, |pattern| {
+        pattern
+            .captures_iter(text)
+            .map(|it| unquote(&it[1]))
+            .collect()
+    })
+}
+
+fn unquote(word: &str) -> String {
+    word.replace(['"', '\''], "")
+}
+
+fn split_words(command: &str) -> impl Iterator<Item = String> {
+    command.split_whitespace().map(unquote)
+}
+
+fn is_helm(word: &str) -> bool {
+    let name = word.trim_start_matches('@').rsplit(['/', '.']).next();
+    matches!(name, Some("helm" | "helm3" | "${HELM}"))
 }
 
 /// Reads `NAME=value` of a shell or of `make`, if the value is one word.
@@ -82,13 +133,7 @@ fn read_call<'a>(
     file: &Path,
     line: usize,
 ) -> Option<Installer<'a>> {
-    let unquote = |word: &str| word.replace(['"', '\''], "");
-    let words = command.split_whitespace().map(unquote);
-    let is_helm = |it: &String| {
-        let name = it.trim_start_matches('@').rsplit(['/', '.']).next();
-        matches!(name, Some("helm" | "helm3" | "${HELM}"))
-    };
-    let mut words = words.skip_while(|it| !is_helm(it)).skip(1);
+    let mut words = split_words(command).skip_while(|it| !is_helm(it)).skip(1);
     let (mut plain, mut namespace, mut files, mut set) = (Vec::new(), None, Vec::new(), Vec::new());
     let (mut has_repository, mut context) = (false, None);
     while let Some(word) = words.next() {

@@ -96,7 +96,9 @@ impl Comparison {
             // Only rendering follows a path that a patch sets.
             let rendered = others(&|it| it.as_ref().is_some_and(|files| files.contains(file)));
             let users = match (by_file.get(file), rendered) {
-                (Some((names, true)), Some(less)) if names.contains(&less) => {
+                (Some((names, true)), Some(less))
+                    if less.split(", ").all(|it| names.split(", ").contains(&it)) =>
+                {
                     format!("is for {names} too, which")
                 }
                 (_, Some(names)) => format!("is for {names} too, which"),

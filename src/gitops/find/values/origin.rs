@@ -297,6 +297,7 @@ impl<'a> Values<'a> {
         self.installer
             .parameters
             .iter()
+            .chain(&self.installer.possible_parameters)
             .filter(|it| match &*it.name {
                 name if let Some(switch) = SWITCHES.iter().find(|it| it.0 == name) => {
                     it.value != switch.1
