@@ -92,7 +92,10 @@ pub(crate) async fn has_moved(ctx: &Context) -> Result<bool> {
     // After a move by hand the old data has no migration lock.
     unshown.list.clear();
     other_cluster::check(ctx, &mut unshown).await?;
-    Ok(unshown.list.iter().any(|it| it.id == "data-left-behind"))
+    Ok(unshown
+        .list
+        .iter()
+        .any(|it| it.id == other_cluster::LEFT_BEHIND))
 }
 
 impl HealthCheck<'_> {

@@ -40,7 +40,10 @@ pub(super) async fn find(ctx: &Context, findings: &mut Findings) -> Result<Optio
     let why = format!(
         "the release was switched to Raft without this data, which is intact. A new cluster {does}"
     );
-    let hint = "`baoctl migrate-raft`, with the same flags, saves what the new cluster holds, stops it, and moves this data to Raft. If you have moved it by hand, do not run that: move the old files off the volume";
+    let hint = format!(
+        "`baoctl migrate-raft`, with the same flags, saves what the new cluster holds, stops it, and moves this data to Raft. If you have moved it by hand, do not run that. Of the old data, {}",
+        super::stores::describe_removal(StorageKind::File)
+    );
     findings.warn(id, why, hint);
     Ok(Some(other))
 }

@@ -69,12 +69,17 @@ pub(super) async fn choose_source(
     if status
         .as_ref()
         .is_some_and(|it| it.storage_type == StorageKind::File.name())
-        && !found.has_configured
+        && (!found.has_configured || configured == StorageKind::Pebbledb)
     {
         let why = format!(
-            "{} still runs on file storage, but its next start is on {} storage, without the data",
+            "{} still runs on file storage, but its next start is on {} storage, without {}",
             ctx.first()?,
-            configured.name()
+            configured.name(),
+            if found.has_configured {
+                "today's data"
+            } else {
+                "the data"
+            }
         );
         let hint = "do not restart it. Give the release its old configuration and version again, on Kubernetes with \
                     `helm rollback`, then migrate: `baoctl docs rescue`";
@@ -100,13 +105,29 @@ pub(super) async fn choose_source(
 /// Names each store that is not the source.
 pub(super) fn warn_of_others(found: &VolumeStores, fate: &str, findings: &mut Findings) {
     for store in &found.others {
-        let hint = "if it has secrets that you need: `baoctl docs rescue`. Otherwise move it off the volume";
+        let hint = format!(
+            "if it has secrets that you need: `baoctl docs rescue`. Otherwise {}",
+            describe_removal(store.storage)
+        );
         findings.warn(
             OTHER_STORE,
             format!("the volume also has {store}, {fate}"),
             hint,
         );
     }
+}
+
+/// Says which files to take from a store's directory, which may also hold the store in use.
+pub(super) fn describe_removal(storage: StorageKind) -> String {
+    let files = match storage {
+        StorageKind::File => format!("its directories {}", data_dir::STORES.join(", ")),
+        StorageKind::Raft => "its vault.db, raft/raft.db and raft/snapshots".to_owned(),
+        StorageKind::Pebbledb => {
+            "its files *.sst, *.blob, [0-9]*.log, CURRENT, MANIFEST-*, OPTIONS-* and marker.*"
+                .to_owned()
+        }
+    };
+    format!("move only {files} off the volume: the store in use may lie among the other files")
 }
 
 /// Compares without keys: the salt is written once, and no two clusters encrypt it to the same bytes.

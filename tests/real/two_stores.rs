@@ -189,7 +189,20 @@ fn full_store_that_got_the_data_by_hand_moves_and_the_old_files_are_named() {
         .expect_code(0)
         .expect_words(&named);
     assert_has_new_secret(&target, &target.token());
-    target.run(&["check"]).expect_code(0).expect_words(&named);
+    let old = ["audit", "auth", "core", "logical", "namespaces", "sys"];
+    let hint = format!("move only its directories {}", old.join(", "));
+    target
+        .run(&["check"])
+        .expect_code(0)
+        .expect_words(&[named[0], &hint]);
+
+    for name in old.iter().filter(|it| data(&target).join(it).exists()) {
+        fs::rename(data(&target).join(name), target.path(name)).unwrap();
+    }
+    let after = target.run(&["check"]);
+    after.expect_code(0);
+    assert!(!(after.out + &after.err).contains("data-other-store"));
+    assert_has_new_secret(&target, &target.token());
 }
 
 #[test]
@@ -203,6 +216,13 @@ fn full_store_is_named_after_the_return_to_file_storage() {
     );
     restart(&target);
     unseal(&target);
+    let old = bao().with_file_name("../2.6.2/bao");
+    configure(&target, ["file", "pebbledb"], &bao());
+    target
+        .run(&["check"])
+        .expect_code(5)
+        .expect_words(&["still runs on file storage"]);
+    configure(&target, ["pebbledb", "file"], &old);
     target
         .run(&[&MIGRATE[..], &DIRECT].concat())
         .expect_code(0)
