@@ -104,7 +104,12 @@ fn find_repair(output: &CommandOutput) -> Option<Vec<String>> {
     });
     let words = shlex::split(line?)?.into_iter().skip(1);
     let is_of_target = |it: &String| ["--context", "--kubeconfig"].contains(&it.as_str());
-    Some(words.take_while(|it| !is_of_target(it)).collect())
+    let mut words: Vec<String> = words.take_while(|it| !is_of_target(it)).collect();
+    // Each command of a release gets this flag, and the parser takes it only once.
+    if let Some(at) = words.iter().position(|it| it == "--unseal-secret") {
+        words.drain(at..=at + 1);
+    }
+    Some(words)
 }
 
 pub fn lead_out(release: &Release, mut paused: Vec<String>) {
