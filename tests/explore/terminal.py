@@ -39,10 +39,10 @@ class Output:
         """Returns the commands that it offers and that change something, `next:` first."""
         lines = re.findall(r"^(?:next|or): +baoctl (.*)", self.text, re.MULTILINE)
         lines += re.findall(r"; next: `baoctl (.*?)`", self.text)
-        if " checks failed: " in self.text and not any(f"{it}: fail" in self.text for it in CURED):
-            # It offers the same command again, for when a person has made a change.
-            return []
         commands = [shlex.split(line, comments=True) for line in lines]
+        if " checks failed: " in self.text and not any(f"{it}: fail" in self.text for it in CURED):
+            # It offers the same command again, for when a person has made a change. Or it asks for a consent.
+            return [it for it in commands if "--gone" in it and "--gone" not in self.words]
         return [it for it in commands if it[0] not in READS and "--dry-run" not in it]
 
 
