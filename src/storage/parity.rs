@@ -25,6 +25,8 @@ const ROOT_KEY: &str = "core/root-key";
 const OLD_ROOT_KEY: &str = "core/master";
 /// Up to 2.4 a server writes this entry at each unseal.
 const FEATURE_FLAGS: &str = "core/cluster/feature-flags";
+/// No client can write this policy. A server of 2.7 replaces that of an older one.
+const WRAPPING_POLICY: &str = "sys/policy/response-wrapping";
 /// Failed logins. A server removes those whose lockout has ended.
 const LOCKED_USERS: &str = "core/login/lockedUsers/";
 /// Directories in which an engine removes entries by itself. Keys, issuers and roles are elsewhere.
@@ -262,6 +264,7 @@ impl Classifier<'_> {
     fn add_written(&mut self, key: &str) {
         let is_volatile = is_of_token(key)
             || key == FEATURE_FLAGS
+            || local_key(key) == WRAPPING_POLICY
             || local_key(key).starts_with(LOCKED_USERS)
             || starts_with_any(key, &self.options.cubbyholes)
             || starts_with_any(key, &self.options.volatile_prefixes);

@@ -50,6 +50,7 @@ fn server_stopped_by_the_upgrade_to_2_7_is_rescued_by_one_command() {
     let summary = output.summary();
     assert_compared(&summary);
     assert_eq!(summary["outage_seconds"], Value::Null);
+    assert_eq!(summary["parity"]["written"], 0, "{summary}");
     for member in target.platform().members() {
         assert_eq!(
             wait(target.node(&member).seal_status()).unwrap().version,
