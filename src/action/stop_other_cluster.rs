@@ -225,15 +225,19 @@ impl Action for StopOtherCluster {
 
     fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {
         let (first, label) = (ctx.first()?, label(ctx));
+        let start = match ctx.other_cluster() {
+            Some(OtherCluster::Serving) => "start, and unseal if the run has its key",
+            _ => "start",
+        };
         if ctx.left_behind().is_some() {
             return Ok(calls![
                 "{first}: remove the migration lock of the pebbledb store",
-                "{first}: start, and unseal with the key in the unseal Secret",
+                "{first}: {start}",
             ]);
         }
         Ok(calls![
             "all members: stop; move the Raft files in raft-aside-{label} back",
-            "each member that had some: start, and unseal with the key in the unseal Secret",
+            "each member that had some: {start}",
         ])
     }
 
@@ -258,9 +262,12 @@ impl Action for StopOtherCluster {
         }
         let end = outage_end_mark(ctx, &members, None).await?;
         let stashed = platform.secret(SecretName::Stash).await?;
+        let given = Keys::list_for_new_cluster(ctx)
+            .into_iter()
+            .find_map(Result::ok);
         let keys = match ctx.auto_seal() {
             Some(_) => Some(Keys::of_source(ctx).await?),
-            None => stashed.as_ref().and_then(Keys::from_secret),
+            None => stashed.as_ref().and_then(Keys::from_secret).or(given),
         };
         let is_open = if let Some(keys) = keys {
             match start_and_unseal(ctx, &members, &keys, &armed).await {
@@ -271,13 +278,21 @@ impl Action for StopOtherCluster {
             start_members(ctx, &members, &armed).await?;
             !list_unsealed_members(ctx).await?.is_empty()
         };
-        ensure!(is_open, "{NO_KEYS}");
+        if !is_open {
+            // Its keys may be lost, and an unfinished rollback bars the way to the old data.
+            ensure!(
+                ctx.state.has_started_undo_of("stop-other-cluster"),
+                "the other cluster has its data again, and baoctl does not have its unseal key: unseal its members \
+                 ({}), then type `baoctl rollback` again. Or give that its keys with --keys-file. If they are lost, it ends \
+                 without them, and `baoctl migrate-raft` then serves the old data",
+                platform.unseal_hint(&ctx.first()?)?
+            );
+            start_dependents(ctx, &armed).await?;
+            return Ok("the other cluster has its data again, and is not unsealed".to_owned());
+        }
         await_active_member(ctx).await?;
         ctx.end_outage(end).await?;
         start_dependents(ctx, &armed).await?;
         Ok("the other cluster serves its data again".to_owned())
     }
 }
-
-const NO_KEYS: &str = "the other cluster has its data again, and baoctl does not have its unseal \
-                       key: unseal its members, then type `baoctl rollback` again";

@@ -56,7 +56,8 @@ pub(super) async fn choose_source(
     let left = found.find_left_behind().filter(|_| ctx.stops_other_cluster);
     let source = stores.source_directory();
     source.set(left.clone().map(|it| it.files));
-    let configured = ctx.platform.release().await?.storage;
+    let release = ctx.platform.release().await?;
+    let (configured, version) = (release.storage, release.version);
     let status = match configured {
         StorageKind::File => None,
         _ => Survey::observe_servers(ctx)
@@ -83,6 +84,19 @@ pub(super) async fn choose_source(
         );
         let hint = "do not restart it. Give the release its old configuration and version again, on Kubernetes with \
                     `helm rollback`, then migrate: `baoctl docs rescue`";
+        findings.fail(LEFT_BEHIND, why, hint);
+        return Ok(None);
+    }
+    // The tag of an image need not be a version.
+    let lacks_storage = !ctx.platform.has_controller() && !configured.is_served_by(&version);
+    if let Some(left) = left.as_ref().filter(|_| lacks_storage) {
+        let why = format!(
+            "the server is configured for pebbledb storage, which OpenBao {version} does not have"
+        );
+        let hint = format!(
+            "install 2.7 and migrate. Or serve the old data first: configure file storage in {}, restart and unseal",
+            left.files.display()
+        );
         findings.fail(LEFT_BEHIND, why, hint);
         return Ok(None);
     }

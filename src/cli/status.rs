@@ -113,6 +113,7 @@ async fn judge_source(
     };
     // A temporary cluster is active too.
     let moving = run.filter(|it| it.ended_at().is_none() && fact::<Source>(it).is_some());
+    let moving = moving.filter(|it| !it.has_started_undo_of("stop-other-cluster"));
     let serving = match moving {
         Some(state) => find_serving(state, members).or_else(|| find_serving(state, &others)),
         None => members.iter().find(|it| it.is_active()),

@@ -52,6 +52,8 @@ impl Engine<'_> {
         let tested = match self.plan.operation().service_before(&ctx.state) {
             // The result says that no server runs.
             Service::None | Service::Down => TestedAddresses::default(),
+            // It waits for its own keys.
+            Service::OtherCluster if ctx.state.is_in_outage() => TestedAddresses::default(),
             _ => test_recorded(&ctx).await,
         };
         self.record_with(Record::RolledBack, &tested)

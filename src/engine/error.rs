@@ -111,7 +111,7 @@ pub(crate) enum Error {
     },
     /// The outage took longer than the operator agreed to.
     #[error("the outage exceeds --max-outage {}s{}", budget.as_secs_f64(), if *back {
-        ". The run is rolled back: the source serves from its old storage again"
+        ". The run is rolled back"
     } else {
         ""
     })]

@@ -81,7 +81,7 @@ impl Operation for SourceOperation {
             Service::Raft => self.served,
             Service::Source | Service::OtherRelease => describe_serving_source(run),
             Service::OtherCluster => {
-                "the cluster that ran before the run serves as before, without the old data"
+                "the cluster that ran before the run has its own data, without the old data"
             }
             Service::None | Service::Down => match before {
                 Service::Down if run.has_changed_target() => {
@@ -103,11 +103,11 @@ impl Operation for SourceOperation {
         match service_before(state) {
             Service::Down => {
                 "clients are not served afterwards: the release is as before the run, and its server \
-                 did not run. `baoctl docs rescue` says how it runs again"
+                 did not serve. `baoctl docs rescue` says how it serves again"
             }
             Service::OtherCluster => {
-                "the cluster that the run stopped serves again, with its own data and without the old \
-                 data"
+                "the cluster that the run stopped starts again, with its own data and without the old \
+                 data. If a person has unsealed it, clients wait until you do that again, with its own keys"
             }
             _ if loses_writes => {
                 "clients are not served until the source runs on its old storage again, with its data \
@@ -118,8 +118,10 @@ impl Operation for SourceOperation {
     }
 
     fn describe_rollback(&self, state: &State) -> &'static str {
-        if has_other_cluster(state) {
-            "the cluster that the run had stopped is as before, without the old data"
+        if has_other_cluster(state) && had_no_clients(state) {
+            "clients are not served, as before the run. Do not initialise the server: `baoctl migrate-raft` brings the old data back"
+        } else if has_other_cluster(state) {
+            "the cluster that the run had stopped has its own data again, without the old data"
         } else if had_no_clients(state) {
             "clients are not served: the old server does not run, as before. `baoctl docs rescue` says how it runs again"
         } else if state.keeps_writes() {

@@ -205,7 +205,7 @@ fn list_migration_leftovers(state: &State, platform: &str) -> Vec<String> {
     if let Some(file) = fact::<StoppedCluster>(state).and_then(|it| it.snapshot) {
         leftovers.push(format!(
             "what the cluster held that the run stopped, in {}: `baoctl docs rescue` says how to \
-             read it. Its key may only be in the Secrets of the run, until `baoctl cleanup`",
+             read it. Keep its keys: if the run has stashed one, `baoctl cleanup` deletes that",
             file.display()
         ));
     }

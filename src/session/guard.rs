@@ -160,8 +160,12 @@ pub(super) fn parse_copy(target: &OpenTarget, bytes: &[u8]) -> Result<Option<Sta
 
 /// Refuses to observe a source that a run has sealed: what that shows would mislead.
 pub fn check_no_outage(target: &OpenTarget) -> Result<()> {
-    if !target.state().is_some_and(|state| state.is_in_outage()) {
+    let Some(state) = target.state().filter(State::is_in_outage) else {
         return Ok(());
+    };
+    if state.is_rolling_back() {
+        let why = "a rollback has stopped in its outage: finish it first";
+        return Err(target.error(Exit::Preflight, why, &["rollback", "status"]));
     }
     let why = "an unfinished run has sealed the source: resume it or roll it back first";
     Err(target.error(Exit::Preflight, why, &["resume", "rollback", "status"]))

@@ -44,10 +44,7 @@ pub fn full_custom_runbook_rolls_back_after_max_outage() -> Figures {
         }
     });
     let output = output.expect(1);
-    for words in [
-        "exceeds --max-outage 45",
-        "serves from its old storage again",
-    ] {
+    for words in ["exceeds --max-outage 45", "The run is rolled back"] {
         assert!(output.text.contains(words), "{}", output.text);
     }
     assert!(began.elapsed() < Duration::from_mins(3));

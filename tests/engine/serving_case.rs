@@ -375,7 +375,11 @@ impl Case {
             assert_eq!(world.key_sets.len(), 1, "other shares are in force");
             assert_eq!(world.shares_of_secret(), world.key_sets[0].shares);
             assert!(!serving.key_file.exists(), "unused shares are left");
-            assert!(state.is_rolling_back() && !state.is_in_outage());
+            assert!(state.is_rolling_back());
+            assert_eq!(
+                state.outage_started_at().is_some(),
+                state.outage_ended_at().is_some()
+            );
         }
         self.check_end(lab, &self.settings_before()).await;
     }

@@ -1,6 +1,7 @@
 //! A server that systemd runs.
 
 use crate::machine::{Container, NEWER_BAO, attempt, kill_in_each_step, outage, run, run_until};
+use crate::unit_faults::baoctl;
 
 pub const MIGRATE: [&str; 9] = [
     "baoctl",
@@ -130,6 +131,15 @@ fn full_unit_that_2_7_has_stopped_is_rescued() {
     run_until(&host.command(&MIGRATE), None, &[]);
     assert_serves(&host, "raft");
     assert_old_data_is_whole(&host);
+
+    baoctl(
+        &host,
+        "rollback --export=/root/new.snap",
+        0,
+        &["the old server does not run"],
+    );
+    baoctl(&host, "migrate-raft", 0, &["0 missing"]);
+    assert_serves(&host, "raft");
 }
 
 /// Switches the server to Raft without its data, and starts a new cluster with a secret.
@@ -164,11 +174,27 @@ fn full_unit_that_was_switched_to_raft_without_its_data_gets_it_back() {
     assert_old_data_is_whole(&host);
 
     // Only the operator has the key of the new cluster.
-    let (code, _, errors) = attempt(&host.command(&ROLLBACK), "");
-    assert_ne!(code, 0);
-    assert!(errors.contains("unseal its members"), "{errors}");
+    let check = |code, text| crate::backup::baoctl(&host, "check", code, &[text]);
+    let roll_back = |code, texts: &[&str]| baoctl(&host, "rollback --lose-writes", code, texts);
+    roll_back(1, &["unseal its members", "operator unseal"]);
+    check(5, "a rollback has stopped");
     host.shell(UNSEAL);
-    run(&host.command(&ROLLBACK));
+    let status = host.shell("baoctl status --unit=openbao 2>&1 || true");
+    assert!(status.contains("clients are served by"), "{status}");
+    roll_back(0, &[]);
+
+    baoctl(&host, "migrate-raft", 0, &["0 missing"]);
+    roll_back(1, &["--keys-file"]);
+    host.shell("baoctl rollback --unit=openbao --keys-file=/root/new-keys.json --yes --confirm-outage=openbao");
+
+    // The old data needs no key of the other cluster.
+    baoctl(&host, "migrate-raft", 0, &["0 missing"]);
+    roll_back(1, &["If they are lost"]);
+    roll_back(1, &["rolled back", "is sealed now"]);
+    check(0, "which is intact");
+    baoctl(&host, "migrate-raft", 0, &["0 missing"]);
+    assert_serves(&host, "raft");
+    roll_back(0, &["Do not initialise"]);
     assert_eq!(host.shell(CONFIGURATION), before);
     let kept = host.shell(&format!(
         "{UNSEAL}\nbao kv get -mount=new -field=password app"

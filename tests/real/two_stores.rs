@@ -209,14 +209,16 @@ fn full_store_that_got_the_data_by_hand_moves_and_the_old_files_are_named() {
 fn full_store_is_named_after_the_return_to_file_storage() {
     let target = update();
     restart(&target);
-    configure(
-        &target,
-        ["pebbledb", "file"],
-        &bao().with_file_name("../2.6.2/bao"),
-    );
+    let old = bao().with_file_name("../2.6.2/bao");
+    wait(target.platform().kill_now(FIRST)).unwrap();
+    configure(&target, ["", ""], &old);
+    target
+        .run(&["check"])
+        .expect_code(5)
+        .expect_words(&["2.6.2 does not have", "configure file storage in"]);
+    configure(&target, ["pebbledb", "file"], &old);
     restart(&target);
     unseal(&target);
-    let old = bao().with_file_name("../2.6.2/bao");
     configure(&target, ["file", "pebbledb"], &bao());
     target
         .run(&["check"])

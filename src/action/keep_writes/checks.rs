@@ -16,7 +16,7 @@ impl KeepWrites {
         let is_moved = ctx.origin() == DataOrigin::Server && !ctx.has_action(STORE_KEYS);
         ensure!(
             is_moved && !ctx.has_external_storage() && ctx.other_cluster().is_none(),
-            "--keep-writes returns only to a server that ran on `file` or `pebbledb` until `migrate-raft`"
+            "--keep-writes returns only to a server that served this data from `file` or `pebbledb` until `migrate-raft`"
         );
         match ctx.auto_seal().filter(|_| storage == StorageKind::File) {
             Some(AutoSeal { kind, .. }) if kind != "static" => bail!(

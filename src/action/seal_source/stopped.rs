@@ -5,7 +5,7 @@ use crate::action::prelude::*;
 use crate::action::support::cluster::clear_followers;
 use crate::context::sealed_source::SealedData;
 
-const AS_BEFORE: &str = "does not serve, as before the run";
+const AS_BEFORE: &str = "does not serve the old data, as before the run";
 
 pub(super) struct KeepStopped;
 
@@ -64,7 +64,7 @@ impl Action for KeepStopped {
             clear_followers(ctx, &ctx.followers(), &armed).await;
         }
         let state = if ctx.platform.stops_sealed_source() {
-            "is stopped, and did not serve before the run either"
+            "is stopped, and did not serve the old data before the run either"
         } else {
             AS_BEFORE
         };

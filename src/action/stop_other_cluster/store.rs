@@ -55,7 +55,9 @@ pub(super) async fn stop_and_save(
 pub(super) async fn unlock(ctx: &Context, armed: &Armed) -> Result<()> {
     let first = ctx.first()?;
     let is_on_store = |it: &SealStatus| it.storage_type == StorageKind::Pebbledb.name();
-    if !ctx.reports(&first, is_on_store).await? {
+    // A person may have returned it to the old data.
+    let is_configured = ctx.platform.release().await?.storage != StorageKind::File;
+    if is_configured && !ctx.reports(&first, is_on_store).await? {
         // It ends at the lock, and would start again only after a while.
         ctx.stop_members(armed).await?;
     }

@@ -175,7 +175,8 @@ pub(crate) async fn check_program_opens_source(ctx: &Context) -> Result<()> {
     ensure!(
         installed == version || storage.is_served_by(&installed),
         "OpenBao {installed} is installed, which has no {} storage: the old server would not \
-         start. Nothing was stopped. Install OpenBao {version} again, then roll back",
+         start. Nothing was stopped. Install OpenBao {version} again, then roll back. It may not \
+         lead on today's data: type `baoctl backup` first, and avoid a restart",
         storage.name()
     );
     Ok(())
@@ -229,9 +230,8 @@ pub async fn check_source_is_intact(ctx: &Context) -> Result<()> {
     ensure!(
         can_old_keys_open(ctx, &ctx.fact::<TrialResult>()?).await? != Some(false),
         Remedy::OtherKeys,
-        "the available keys do not open the source: they were changed on the new cluster. Give \
-         the old shares and a token with --keys-file FILE, and write them into the unseal Secret \
-         afterwards"
+        "the available keys do not open the source. Give the shares of the old data and a token \
+         with --keys-file FILE. If a hook unseals with newer shares, give it the old ones afterwards"
     );
     Ok(())
 }

@@ -198,7 +198,7 @@ impl State {
                 self.rolling_back = true;
                 self.lost_writes.clone_from(lost_writes);
             }
-            Record::Undoing { .. } => self.undo_started = true,
+            Record::Undoing { action, .. } => self.started_undos.push(action.kind.clone()),
             Record::Stopped(failure) => self.stop(failure.exit_code),
             Record::Undone { action, summary } => {
                 self.undo_summaries

@@ -61,7 +61,8 @@ pub struct State {
     /// When the current process took the run over.
     resumed_at: Option<Timestamp>,
     rolling_back: bool,
-    undo_started: bool,
+    /// The kind of each action whose undo has started.
+    started_undos: Vec<String>,
     lost_writes: Option<LostWrites>,
     rollback_reason: String,
     undo_summaries: Vec<(String, String)>,
@@ -219,7 +220,12 @@ impl State {
 
     /// True once a rollback has started to undo an action.
     pub const fn has_started_undo(&self) -> bool {
-        self.undo_started
+        !self.started_undos.is_empty()
+    }
+
+    /// True once a rollback has started to undo an action of this kind.
+    pub(crate) fn has_started_undo_of(&self, kind: &str) -> bool {
+        self.started_undos.iter().any(|it| it == kind)
     }
 
     /// The reason of the rollback; empty where there is none.
@@ -339,8 +345,11 @@ impl State {
     }
 
     /// True while clients are not served, as far as the journal knows.
+    ///
+    /// A rollback may end before they are served. From then on, only the members know.
     pub fn is_in_outage(&self) -> bool {
-        self.outages.last().is_some_and(|it| it.ended.is_none())
+        let is_rolled_back = self.rolling_back && self.phase() == Phase::RolledBack;
+        !is_rolled_back && self.outages.last().is_some_and(|it| it.ended.is_none())
     }
 
     /// The length of the outage up to now, while it lasts.

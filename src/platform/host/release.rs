@@ -107,24 +107,10 @@ impl ReleaseControl for HostPlatform {
 
     async fn check_previous(&self, previous: &PreviousRelease) -> Result<()> {
         let config = self.configuration()?;
-        let returned = match self.plan_return(&config, previous)? {
-            Some(plan) => {
-                check_replaceable(&config.file)?;
-                config.with_text(plan.old)?
-            }
-            None => config,
-        };
-        if kind_of(&returned) != StorageKind::File {
-            return Ok(());
+        if self.plan_return(&config, previous)?.is_some() {
+            check_replaceable(&config.file)?;
         }
-        let (name, version) = (&self.installation.name, self.version().await?);
-        if StorageKind::File.is_served_by(version) || self.find_external_file()?.is_some() {
-            return Ok(());
-        }
-        bail!(
-            "{name} would start as OpenBao {version}, and from 2.7 on there is no file storage. \
-             Return to the package or image of 2.6, unseal the server, then roll back again"
-        )
+        Ok(())
     }
 
     async fn manual_instructions(

@@ -559,7 +559,10 @@ impl Lab {
         assert!(state.is_rolling_back() && state.ended_at().is_some());
         let is_requested = state.rollback_reason().starts_with("requested by ");
         assert_eq!(is_requested, !matches!(self.consent, Consent::UntilOutage));
-        assert!(!state.is_in_outage());
+        assert_eq!(
+            state.outage_started_at().is_some(),
+            state.outage_ended_at().is_some()
+        );
     }
 
     /// Panics unless all leftovers of the run are removed, and nothing else.
