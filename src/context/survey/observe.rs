@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
+use std::mem::discriminant;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -24,6 +25,10 @@ use crate::storage::{StorageError, StoreLabel};
 pub(crate) const FOLLOW_LIMIT: Duration = Duration::from_secs(15);
 const PAUSE: Duration = Duration::from_millis(250);
 const CONNECT: Duration = Duration::from_secs(3);
+/// A leader stays active for up to 2.5 s after it has lost its majority.
+const STEP_DOWN: Duration = Duration::from_secs(3);
+/// The most repetitions of a survey: one for a member that ends, and one for the election after that.
+const REPEATS: usize = 2;
 /// Lines of a log that cover the last start of a server that has ended.
 pub(super) const LOG_LINES: usize = 40;
 /// The words of a server that ends for these reasons.
@@ -32,7 +37,41 @@ const DAMAGED: [&str; 2] = ["invalid database", "checksum error"];
 
 impl Survey {
     /// Observes the target. A follower has `patience` to reach the leader's Raft index.
+    ///
+    /// It starts again if a server ends or changes its role meanwhile.
     pub(crate) async fn observe(
+        ctx: &Context,
+        token: Option<&SecretString>,
+        patience: Duration,
+    ) -> Result<Self> {
+        let mut repeats = 0..REPEATS;
+        loop {
+            let survey = Self::observe_once(ctx, token, patience).await?;
+            let changed = survey.list_changed(ctx).await?;
+            if changed.is_empty() || repeats.next().is_none() {
+                return Ok(survey);
+            }
+            if !changed.iter().all(MemberSurvey::is_unsealed) {
+                sleep(STEP_DOWN).await;
+            }
+        }
+    }
+
+    /// Asks the unsealed servers again. Returns those whose state has changed, as they are now.
+    async fn list_changed(&self, ctx: &Context) -> Result<Vec<MemberSurvey>> {
+        let before: Vec<_> = self.members.iter().filter(|it| it.is_unsealed()).collect();
+        let asked = before
+            .iter()
+            .map(|it| MemberSurvey::observe(ctx, it.member.clone()));
+        let now = try_join_all(asked.collect::<Vec<_>>()).await?;
+        let changed = now
+            .into_iter()
+            .zip(before)
+            .filter(|(now, before)| discriminant(&now.process) != discriminant(&before.process));
+        Ok(changed.map(|it| it.0).collect())
+    }
+
+    async fn observe_once(
         ctx: &Context,
         token: Option<&SecretString>,
         patience: Duration,

@@ -316,6 +316,32 @@ fn full_member_that_is_no_peer_fails_the_check_and_a_refused_token_blames_no_mem
 }
 
 #[test]
+fn full_member_that_ends_during_a_check_is_down_and_takes_the_quorum_along() {
+    let target = cluster("3");
+    let (leader, removed) = (target.leader(), follower(&target));
+    let mut all = members(&target).into_iter();
+    let last = all.find(|it| ![&leader, &removed].contains(&it)).unwrap();
+    call(
+        &target,
+        "POST",
+        "sys/storage/raft/remove-peer",
+        &json!({"server_id": removed}),
+    );
+    put(&target, "later");
+    let check = std::thread::scope(|scope| {
+        let check = scope.spawn(|| target.run(&["check"]));
+        // It waits 15 s for the removed member.
+        std::thread::sleep(Duration::from_secs(8));
+        kill(&target, &last);
+        check.join().unwrap()
+    });
+    check
+        .expect_code(5)
+        .expect_words(&["clients are not served", &format!("{last} is down")]);
+    assert!(!check.out.contains("open that port"), "{}", check.out);
+}
+
+#[test]
 fn full_member_that_has_initialised_itself_is_given_up_for_the_cluster_of_the_runs() {
     let target = cluster("3");
     put(&target, "mine");
