@@ -95,6 +95,19 @@ fn default_configuration_keeps_the_data_directory_of_the_newer_chart() {
 }
 
 #[test]
+fn values_for_raft_with_another_data_directory_are_refused() {
+    let values = "server:\n  ha:\n    enabled: true\n    raft:\n      enabled: true\n";
+    let prepare = |path| prepare_beside(values, "openbao", &CHART_CONFIG.replace("/data", path));
+    let why = prepare("/data/pebbledb").unwrap_err();
+    assert!(
+        why.contains("/openbao/data/pebbledb, and would start empty"),
+        "{why}"
+    );
+    prepare("/data").unwrap();
+    prepare("/data/").unwrap();
+}
+
+#[test]
 fn computed_configuration_comes_from_the_running_release_unless_it_has_a_credential() {
     let own = format!("{CHART_CONFIG}{SEAL}");
     for values in [

@@ -490,7 +490,9 @@ fn flags_that_a_script_collects_before_its_call_are_hazards() {
         &["the arguments in a variable at up.sh:3"],
     );
     assert_script(
-        format!("# --set {off}\nhelm install a other/chart --set {off}\n{call}\n"),
+        format!(
+            "# {call} \\\n  --set {off}\n# --set {off}\nhelm install a other/chart --set {off}\n{call}\n"
+        ),
         &["b/v.yaml", "!which overrides"],
     );
 }

@@ -1,5 +1,7 @@
 //! The release as it runs. It tests the values of a repository, and fills in what they compute.
 
+use std::path::Path;
+
 use serde_json::Value;
 
 use crate::gitops::credentials;
@@ -7,6 +9,9 @@ use crate::gitops::text::dollar;
 use crate::gitops::text::shell::replace_matches;
 use crate::platform::config::{ServerConfig, have_same_seals};
 use crate::platform::kubernetes::change::find_config;
+
+/// The difference with which a server would start empty.
+pub(super) const DATA_DIRECTORY: &str = "the data directory";
 
 /// The release in its cluster. It may hold secrets, so it has no `Debug`.
 #[derive(Clone)]
@@ -48,7 +53,10 @@ fn compare(one: &str, other: &str) -> Vec<&'static str> {
     let all = [
         ("the kind of seal", seal(&one) == seal(&other)),
         ("the options of the seal", is_same_seal),
-        ("the data directory", one.path == other.path),
+        (
+            DATA_DIRECTORY,
+            Path::new(&one.path) == Path::new(&other.path),
+        ),
         ("the audit stanzas", one.audit == other.audit),
         ("the port", one.port == other.port),
         ("TLS", one.tls == other.tls),

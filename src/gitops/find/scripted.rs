@@ -28,6 +28,8 @@ const OTHER_FLAGS: [&str; 12] = [
 
 /// A variable or an array that gets flags. Conditions may decide what it holds at the call.
 const FLAGS_VARIABLE: &str = r#"(\w+)\s*[+:?]?=[\s"'(]*--?[a-z]"#;
+/// A line that continues a call.
+const MORE_FLAGS: &str = r"^\s+--?[a-z]";
 /// The argument of `--set`, `--set-string` and their like.
 const SET_FLAG: &str = r#"--set[\w-]*[\s="']+([^\s)]+)"#;
 
@@ -40,6 +42,12 @@ pub fn find_all(checkout: &Checkout) -> Vec<Installer<'_>> {
         let (first, mut loose) = (found.len(), Vec::new());
         while let Some((number, line)) = lines.next() {
             if line.trim_start().starts_with('#') {
+                // The flags of a call that is commented out reach no other call.
+                if line.trim_end().ends_with('\\')
+                    && split_words(&line.replace('#', " ")).any(|it| is_helm(&it))
+                {
+                    while lines.next_if(|it| matches(MORE_FLAGS, it.1)).is_some() {}
+                }
                 continue;
             }
             let mut call = line.trim_end().to_owned();
@@ -48,7 +56,7 @@ pub fn find_all(checkout: &Checkout) -> Vec<Installer<'_>> {
                 call += lines.next().map_or("", |it| it.1.trim_end());
             }
             // YAML folds these lines into one.
-            while let Some((_, flags)) = lines.next_if(|it| matches(r"^\s+--?[a-z]", it.1)) {
+            while let Some((_, flags)) = lines.next_if(|it| matches(MORE_FLAGS, it.1)) {
                 call += flags;
             }
             let call = replace_matches(

@@ -10,6 +10,7 @@ use super::{ConfigOrigin, Values};
 use crate::gitops::find::chart::CHART_CONFIG;
 use crate::gitops::find::checkout::Checkout;
 use crate::gitops::find::installer::{Installer, Parameter, Rank, merge};
+use crate::gitops::find::live::DATA_DIRECTORY;
 use crate::gitops::find::location::Location;
 use crate::gitops::find::terraform::REFERENCE;
 use crate::gitops::find::tool::{Tool, is_included};
@@ -368,13 +369,29 @@ impl<'a> Values<'a> {
         Ok(self)
     }
 
-    /// Refuses values before the move that do not give the release as it runs.
+    /// Refuses values that do not give the release as it runs. Of values for Raft it compares only the data directory.
     pub fn check_live(&self) -> Result<()> {
-        let is_old = self.origin == ConfigOrigin::Repository && !self.is_on_raft();
-        let Some(live) = self.checkout.live.as_ref().filter(|_| is_old) else {
+        let is_known = self.origin == ConfigOrigin::Repository;
+        let Some(live) = self.checkout.live.as_ref().filter(|_| is_known) else {
             return Ok(());
         };
         let mut found = live.list_differences(&self.config_text);
+        if self.is_on_raft() {
+            let running = ServerConfig::parse(&live.config).ok();
+            if let Some(running) = running.filter(|it| it.storage == self.config.storage) {
+                ensure!(
+                    !found.contains(&DATA_DIRECTORY),
+                    "the values of {} keep the Raft data in {}, but release {} has it in {}, and would start empty. Commit that \
+                     path in server.ha.raft.config, and repeat the command. If they are the values of another cluster, name the \
+                     directory or the file of this one with --cluster-dir",
+                    self.location.place(),
+                    self.config.path,
+                    self.release.name,
+                    running.path
+                );
+            }
+            return Ok(());
+        }
         let is_same_name = self.fullname == live.set || self.fullname.contains(['$', '{']);
         found.extend((!is_same_name).then_some("the name of the StatefulSet"));
         ensure!(
