@@ -208,7 +208,7 @@ kinds! { |voters|
         FollowUp("return-unseal-key or store-keys", "the unseal Secret would stay empty"),
         FollowUp("delete-temporary-keys or store-keys", "a copy of the key would stay");
 
-    StopOtherCluster {}: "stop-other-cluster", Outage, Ordered, [Single]
+    StopOtherCluster {}: STOP_OTHER_CLUSTER, Outage, Ordered, [Single]
         => stop_other_cluster::StopOtherCluster,
         Prerequisite("trial-restore", "the keys must be tested before the outage"),
         Prerequisite("suspend-automation", "a Job could start that cluster again"),

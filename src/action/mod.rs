@@ -78,6 +78,7 @@ pub(crate) use kinds::{Property, Rule, UndoRole};
 pub(crate) use return_repository::{RETURN_REPOSITORY, ReturnRepository};
 pub use return_to_source::ReturnToSource;
 pub(crate) use schedule::{plan_commit, plan_schedule};
+pub(crate) use spec::STOP_OTHER_CLUSTER;
 pub use spec::released::ActionSpec;
 pub use spec::{
     ADD_MEMBERS, DeclaredImpact, JOIN_CLUSTER, Key, Members, RollTo, STOP_SOURCE, STORE_KEYS,

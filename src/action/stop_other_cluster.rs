@@ -115,6 +115,31 @@ async fn return_raft_files(ctx: &Context, armed: &Armed) -> Result<Vec<String>> 
     add_members_with_files(ctx, Vec::new()).await
 }
 
+/// Starts the other cluster, and tries the operator's keys and the stashed ones. True if it is unsealed.
+async fn start_with_any_keys(ctx: &Context, members: &[String], armed: &Armed) -> Result<bool> {
+    let mut candidates = Keys::list_for_new_cluster(ctx);
+    if ctx.auto_seal().is_some() {
+        candidates = vec![Ok(Keys::of_source(ctx).await?)];
+    } else if let Some(stashed) = ctx.platform.secret(SecretName::Stash).await? {
+        candidates.extend(Keys::from_secret(&stashed).map(Ok));
+    }
+    for keys in candidates {
+        let why = match keys {
+            Ok(keys) => match start_and_unseal(ctx, members, &keys, armed).await {
+                Err(why @ Error::WrongKey { .. }) => why,
+                started => return started.map(|()| true),
+            },
+            Err(why) => why,
+        };
+        ctx.note(
+            Level::Warn,
+            format!("could not unseal the other cluster: {why}"),
+        );
+    }
+    start_members(ctx, members, armed).await?;
+    Ok(!list_unsealed_members(ctx).await?.is_empty())
+}
+
 fn evidence(stopped: &StoppedCluster) -> Evidence {
     let summary = match stopped.snapshot.as_ref().map(|it| it.display()) {
         Some(path) => format!("the other cluster is stopped, its data is in {path}"),
@@ -261,30 +286,13 @@ impl Action for StopOtherCluster {
             return Ok("the other cluster is as before the run".to_owned());
         }
         let end = outage_end_mark(ctx, &members, None).await?;
-        let stashed = platform.secret(SecretName::Stash).await?;
-        let given = Keys::list_for_new_cluster(ctx)
-            .into_iter()
-            .find_map(Result::ok);
-        let keys = match ctx.auto_seal() {
-            Some(_) => Some(Keys::of_source(ctx).await?),
-            None => stashed.as_ref().and_then(Keys::from_secret).or(given),
-        };
-        let is_open = if let Some(keys) = keys {
-            match start_and_unseal(ctx, &members, &keys, &armed).await {
-                Err(Error::WrongKey { .. }) => false,
-                started => started.map(|()| true)?,
-            }
-        } else {
-            start_members(ctx, &members, &armed).await?;
-            !list_unsealed_members(ctx).await?.is_empty()
-        };
-        if !is_open {
+        if !start_with_any_keys(ctx, &members, &armed).await? {
             // Its keys may be lost, and an unfinished rollback bars the way to the old data.
             ensure!(
-                ctx.state.has_started_undo_of("stop-other-cluster"),
+                ctx.state.has_started_undo_of(super::STOP_OTHER_CLUSTER),
                 "the other cluster has its data again, and baoctl does not have its unseal key: unseal its members \
-                 ({}), then type `baoctl rollback` again. Or give that its keys with --keys-file. If they are lost, it ends \
-                 without them, and `baoctl migrate-raft` then serves the old data",
+                 ({}), then type `baoctl rollback` again. Or repeat the rollback with that cluster's keys in --keys-file. If they \
+                 are lost, repeat it without them: `baoctl migrate-raft` then serves the old data",
                 platform.unseal_hint(&ctx.first()?)?
             );
             start_dependents(ctx, &armed).await?;

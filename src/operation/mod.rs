@@ -26,6 +26,7 @@ pub(crate) use reseed::is_cluster_of_run;
 pub(crate) use route::{choose_route, list_routes};
 pub use {join::has_joined, source::had_no_clients, source::has_other_cluster};
 
+use crate::action::STOP_OTHER_CLUSTER;
 use crate::context::internal::Context;
 use crate::context::{CheckGroup, ChildNamespaces, DataOrigin};
 use crate::journal::State;
@@ -332,7 +333,7 @@ pub(crate) fn inform(runbook: &Runbook, ctx: Context) -> Context {
         checks: profile.checks,
         kinds: list_kinds(runbook).collect(),
         children: find_children(|kind| has(runbook, kind)),
-        stops_other_cluster: has(runbook, "stop-other-cluster"),
+        stops_other_cluster: has(runbook, STOP_OTHER_CLUSTER),
         adds_members: *profile.command == scale::COMMAND,
         ..ctx
     }

@@ -1,6 +1,8 @@
 //! A server that systemd runs.
 
-use crate::machine::{Container, NEWER_BAO, attempt, kill_in_each_step, outage, run, run_until};
+use crate::machine::{
+    Container, NEWER_BAO, assert_ends, attempt, kill_in_each_step, outage, run, run_until,
+};
 use crate::unit_faults::baoctl;
 
 pub const MIGRATE: [&str; 9] = [
@@ -182,6 +184,17 @@ fn full_unit_that_was_switched_to_raft_without_its_data_gets_it_back() {
     let status = host.shell("baoctl status --unit=openbao 2>&1 || true");
     assert!(status.contains("clients are served by"), "{status}");
     roll_back(0, &[]);
+
+    baoctl(&host, "migrate-raft", 0, &["0 missing"]);
+    roll_back(1, &["--keys-file"]);
+    host.shell("echo \"{\\\"unseal_keys_b64\\\": [\\\"$(head -c32 /dev/urandom | base64)\\\"]}\" >/root/wrong.json");
+    let wrong = "baoctl rollback --unit=openbao --keys-file=/root/wrong.json --yes --confirm-outage=openbao";
+    assert_ends(
+        &host.command(&["sh", "-c", wrong]),
+        1,
+        &["could not unseal the other cluster", "is sealed now"],
+    );
+    host.shell(UNSEAL);
 
     baoctl(&host, "migrate-raft", 0, &["0 missing"]);
     roll_back(1, &["--keys-file"]);
