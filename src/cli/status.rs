@@ -7,6 +7,7 @@ use serde_json::json;
 
 use super::keys::KeysArgs;
 use super::target::TargetArgs;
+use crate::action::STOP_OTHER_CLUSTER;
 use crate::attach::find_open_question;
 use crate::context::{
     Diagnosis, NO_FILE_STORAGE, SealedSource, Source, Survey, VolumeStores, check_facts, diagnose,
@@ -20,7 +21,8 @@ use crate::platform::{FoundStore, kubernetes};
 use crate::runbook::Loaded;
 use crate::session::{
     Chain, Exit, KEEP, MemberStatus, OpenTarget, Result, RunOptions, STOPPED, blocks_new_run,
-    describe_max_outage, describe_service, find_leader, find_serving, observe_members,
+    describe_max_outage, describe_service, find_leader, find_serving, has_leader_elsewhere,
+    observe_members,
 };
 use crate::ui;
 
@@ -59,6 +61,7 @@ struct Status {
     /// The survey of a cluster on Raft.
     survey: Option<Survey>,
     is_served: bool,
+    has_leader_elsewhere: bool,
     /// Says whether clients are served, and if not, why.
     verdict: String,
     /// The diagnosis of the last repair inside the run.
@@ -113,7 +116,7 @@ async fn judge_source(
     };
     // A temporary cluster is active too.
     let moving = run.filter(|it| it.ended_at().is_none() && fact::<Source>(it).is_some());
-    let moving = moving.filter(|it| !it.has_started_undo_of("stop-other-cluster"));
+    let moving = moving.filter(|it| !it.has_started_undo_of(STOP_OTHER_CLUSTER));
     let serving = match moving {
         Some(state) => find_serving(state, members).or_else(|| find_serving(state, &others)),
         None => members.iter().find(|it| it.is_active()),
@@ -169,7 +172,14 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
             None => false,
         };
         let survey = Box::pin(survey_cluster(&target, &chain)).await;
-        let (is_served, verdict) = match survey.as_ref().map(|it| diagnose(it, &[])) {
+        let situation = survey.as_ref().map(|it| diagnose(it, &[]));
+        let has_leader_elsewhere = match &situation {
+            Some(it) => it.is_served && it.leader.is_none(),
+            None => {
+                has_leader_elsewhere(&target.survey(&chain, &RunOptions::default()), &members).await
+            }
+        };
+        let (is_served, verdict) = match situation {
             Some(situation) => (situation.is_served, situation.verdict),
             None => judge_source(&target, state.as_ref(), &members).await,
         };
@@ -178,6 +188,7 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
             other_stores: list_other_stores(&target, &chain, &members).await,
             survey,
             is_served,
+            has_leader_elsewhere,
             verdict,
             inner_diagnosis: repair.and_then(|it| fact(&it.state)),
             state,
@@ -263,7 +274,7 @@ fn describe_progress(target: &OpenTarget, status: &Status, state: &State) -> Vec
             "the rehearsal stopped its servers at its end; `{again}` repeats it and leaves them running"
         )]
     } else {
-        describe_service(&plan, state, members)
+        describe_service(&plan, state, members, status.has_leader_elsewhere)
     };
     if state.is_rolling_back() && state.ended_at().is_some() {
         return changes;

@@ -7,7 +7,9 @@ use jiff::Timestamp;
 
 use super::failure::describe_failure;
 use super::last_keys;
-use super::members::{MemberStatus, contradict_journal, describe_service, observe_service};
+use super::members::{
+    MemberStatus, contradict_journal, describe_service, has_leader_elsewhere, observe_service,
+};
 use super::next_command::continue_command;
 use super::rehearsal::finish_rehearsal;
 use super::signals::count_signals;
@@ -254,7 +256,8 @@ impl RunSession {
             failure.changed = "the servers are as the later runs left them".into();
         } else if !members.is_empty() {
             let plan = self.plan_of_run(engine);
-            let lines = self.read_state(|state| describe_service(&plan, state, &members));
+            let follows = has_leader_elsewhere(&engine.ctx, &members).await;
+            let lines = self.read_state(|state| describe_service(&plan, state, &members, follows));
             failure.changed = lines.join("; ");
         }
         let is_of_servers = matches!(

@@ -9,7 +9,8 @@ use futures_util::future::join_all;
 
 use super::serving::{describe_changes, find_service};
 use crate::bao::SealStatus;
-use crate::context::Source;
+use crate::context::internal::Context;
+use crate::context::{Source, Survey, diagnose};
 use crate::engine::{ExecutionPlan, fact};
 use crate::journal::State;
 use crate::model::StorageKind;
@@ -124,17 +125,36 @@ pub(super) async fn observe_service(
     members.await.unwrap_or_default()
 }
 
+/// True if the only member is a standby. Its leader may run on another machine, or be lost.
+fn is_lone_standby(members: &[MemberStatus]) -> bool {
+    matches!(members, [only] if only.role == STANDBY)
+}
+
+/// True if the only member follows a leader on another machine.
+pub(crate) async fn has_leader_elsewhere(ctx: &Context, members: &[MemberStatus]) -> bool {
+    is_lone_standby(members) && {
+        let survey = Box::pin(Survey::observe(ctx, None, Duration::ZERO)).await;
+        survey.is_ok_and(|it| diagnose(&it, &[]).is_served)
+    }
+}
+
 /// Describes the changes of a run and who serves clients. The members overrule the journal.
 pub(crate) fn describe_service(
     plan: &ExecutionPlan,
     state: &State,
     members: &[MemberStatus],
+    has_leader_elsewhere: bool,
 ) -> Vec<String> {
     if let Some(service) = describe_unrecorded_service(plan, state, members) {
         return vec![service];
     }
     let mut lines = vec![describe_changes(plan, Some(state))];
-    lines.extend(contradict_journal(plan, state, members));
+    lines.extend(find_contradiction(
+        plan,
+        state,
+        members,
+        has_leader_elsewhere,
+    ));
     lines
 }
 
@@ -163,24 +183,33 @@ fn describe_unrecorded_service(
 }
 
 /// Returns what the members' answers contradict in the journal, as the end of a sentence.
+///
+/// These answers do not show whether a lone standby has a leader, so it contradicts nothing.
 pub fn contradict_journal(
     plan: &ExecutionPlan,
     state: &State,
     members: &[MemberStatus],
+) -> Option<String> {
+    find_contradiction(plan, state, members, is_lone_standby(members))
+}
+
+fn find_contradiction(
+    plan: &ExecutionPlan,
+    state: &State,
+    members: &[MemberStatus],
+    has_leader_elsewhere: bool,
 ) -> Option<String> {
     let first = members.first()?;
     let is_rolling_back = state.is_rolling_back();
     let leader = find_leader(state, members);
     let is_served = match find_service(plan, state) {
         Service::Raft => {
-            // The only member of a target may follow a leader on another machine.
-            let follows = members.len() == 1 && first.role == STANDBY;
             let sealed = members.iter().find_map(|it| {
                 let hint = it.unseal_hint.as_ref()?;
                 Some(format!("{} is sealed now ({hint})", it.member))
             });
             let problem = sealed.unwrap_or_else(|| "it has no leader now".to_owned());
-            return (!is_rolling_back && !follows && leader.is_none())
+            return (!is_rolling_back && !has_leader_elsewhere && leader.is_none())
                 .then(|| format!("but {problem}: clients are not served"));
         }
         Service::None | Service::Down => {

@@ -154,7 +154,12 @@ fn full_machines_that_are_installed_again_join_the_survivor() {
         machine.shell("cp -a /etc/openbao/openbao.hcl /root/installed.hcl");
     }
     machines.baoctl(&["migrate-raft"]);
+    let status = |machine: &Container| machine.shell("baoctl status --platform=host 2>&1");
+    let following = status(&others[0]);
+    assert!(!following.contains("not served"), "{following}");
     lose_quorum(&machines, LOSE_DISK);
+    let alone = status(&machines.machines[0]);
+    assert!(alone.contains("but it has no leader now"), "{alone}");
     let repair = on_first(&machines, &["repair", "--gone=bao-2,bao-3"]);
     assert_ends(&repair, 0, &["healthy voters: 1 of 1 peer"]);
     for machine in others {
