@@ -90,15 +90,15 @@ fn snapshot_restore_replaces_uninitialised_server() {
 #[test]
 fn rollback_of_snapshot_restore_leaves_no_data() {
     let points = undisturbed(Lab::lost, None);
-    // The last share that this member gets is of the old key.
+    // The journal has the cutover before the Service opens: a hook may unseal the member for clients.
     let last = points
         .iter()
-        .rposition(|point| point == "before openbao-0: unseal");
+        .rposition(|point| point == "before open the Service");
     let started = points
         .iter()
         .position(|point| point.contains("started: trial-restore"));
     let (started, served) = (started.unwrap(), last.unwrap());
-    run_schedules((started..points.len()).step_by(3), &points, |point| {
+    run_schedules(started..points.len(), &points, |point| {
         in_virtual_time(async {
             let mut lab = Lab::lost();
             lab.process(&Arc::new(Faults::at(point, Fault::Crash)))
