@@ -67,7 +67,8 @@ pub fn full_direct_route_is_rolled_back_then_killed_in_each_step() -> Figures {
 /// A client writes throughout. The source's pod is deleted after the switch, and starts empty.
 pub fn kill_everywhere(release: &Release, mut command: &[&str]) -> Figures {
     let client = Client::start(release);
-    let in_it = in_action("write-store", Duration::from_millis(500));
+    // With auto-unseal the next action opens the cluster, and a fast build soon reaches it.
+    let in_it = in_action("write-store", Duration::from_millis(50));
     let killed = release.run_and_kill(&release.with_consent(command), in_it);
     assert_eq!(killed.code, -1, "{}", killed.text);
     let status = release.run(&["status"]).expect(0).text;
