@@ -162,8 +162,12 @@ pub fn full_rollback_serves_clients_while_helm_fails() -> Figures {
         refused.text
     );
     let end = output.events.iter().find(|it| it["event"] == "rolled-back");
-    let to_do = end.unwrap()["leftovers"][0].as_str().unwrap();
-    let command = to_do.split('`').nth(1).unwrap();
+    let leftovers = end.unwrap()["leftovers"].as_array().unwrap();
+    let command = leftovers
+        .iter()
+        .filter_map(|it| it.as_str()?.split('`').nth(1))
+        .find(|it| it.starts_with("helm "))
+        .unwrap_or_else(|| panic!("no command of helm in {leftovers:?}"));
     let command = command.replacen("helm", kind.helm().to_str().unwrap(), 1);
     expect_success(&cluster().shell(&command).output().unwrap(), &command);
     release.expect_first_revision();
