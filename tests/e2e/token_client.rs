@@ -5,10 +5,11 @@ use crate::cluster::{cluster, wait_for};
 use crate::release::Release;
 
 const POD: &str = "token-client";
+/// A closed Service can take just over a second to refuse a connection.
 const SCRIPT: &str = r#"
     for service in $SERVICES; do
         while :; do
-            answer=$(timeout 1 wget -q -O /dev/null --header "X-Vault-Token: $TOKEN" \
+            answer=$(timeout 3 wget -q -O /dev/null --header "X-Vault-Token: $TOKEN" \
                 "http://$service:8200/v1/auth/token/lookup-self" 2>&1) && answer=accepted
             echo "$service $answer"
             sleep 0.5
