@@ -145,6 +145,10 @@ pub fn full_schedule_with_tls_survives_kills_and_a_new_leader_and_goes_to_git() 
     });
     await_next(&release);
     release.kubectl(&["scale", "statefulset", "openbao", "--replicas=0"]);
+    wait_for("the members to end", || {
+        let pods = release.kubectl(&["get", "pods", "-lcomponent=server", "-oname"]);
+        pods.trim().is_empty()
+    });
     assert!(fetch(&release) > before);
     let (directory, name) = before.rsplit_once('/').unwrap();
     let removed = release.run(&["backup", directory, &format!("--fetch={name}")]);
