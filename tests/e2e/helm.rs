@@ -71,6 +71,11 @@ impl Release {
 
     /// Rolls a finished migration back, cleans up, and expects the release as it was installed.
     pub fn roll_back_to_first_revision(&self) {
+        self.roll_back_with_check(|_| ());
+    }
+
+    /// Does that with a check before the cleanup, which ends the tasks of the rollback.
+    pub fn roll_back_with_check(&self, check: fn(&Self)) {
         self.expect_ca_bundle();
         self.run(&self.with_consent(&["rollback", "--lose-writes"]))
             .expect(0);
@@ -83,6 +88,7 @@ impl Release {
         wait_for("the leader's Service to lead to the source", || {
             self.kubectl(&kept) == self.member(0)
         });
+        check(self);
         self.run(&self.with_consent(&["cleanup", "--grace=0s"]))
             .expect(0);
         self.expect_first_revision();

@@ -112,8 +112,7 @@ pub fn full_migrate_raft_with_path_probe() -> Figures {
     release.expect_helm_agrees();
     addresses::expect_all_answer(&output);
     addresses::add_service_of_follower(&release);
-    release.roll_back_to_first_revision();
-    addresses::expect_lost_service_is_named(&release);
+    release.roll_back_with_check(addresses::expect_lost_service_is_named);
     Figures {
         outage: Some(outage),
         client: Some(client),
