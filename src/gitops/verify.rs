@@ -2,7 +2,9 @@
 
 use itertools::Itertools;
 
+use super::find::chart::is_values_of_chart;
 use super::find::checkout::Checkout;
+use super::find::installer::Rank;
 use super::find::values::{ConfigOrigin, Values};
 use super::find::{choice, foreign, programs};
 use super::render::helm;
@@ -35,7 +37,7 @@ pub(super) fn verify(
             "it also has values that baoctl cannot read: {unread}"
         )));
     } else if !is_rendered || chart.is_some() {
-        let why = helm::check_chart(&after, chart)?;
+        let why = helm::check_chart(before, &after, chart)?;
         if is_rendered || installer.rank.is_sure() {
             advice.notes.extend(why.map(|it| {
                 describe(format!(
@@ -59,8 +61,22 @@ pub(super) fn verify(
             format!("{it} installs the chart too, without the changed values. If it does so in this cluster, it sets the release back: give it those values")
         }));
         doubts.notes.extend(name_lost_settings(before, &after));
+        doubts.notes.extend(name_defaults(before));
     }
     Ok([doubts, advice])
+}
+
+/// Names guessed values that are the defaults in a copy of the chart.
+fn name_defaults(found: &Values<'_>) -> Option<String> {
+    let file = &found.location.document.file;
+    let is_it = found.installer.rank == Rank::Guessed
+        && file.ends_with("values.yaml")
+        && is_values_of_chart(found.checkout, file);
+    is_it.then(|| format!(
+        "{} has the defaults of a chart. Each other release of it would start an empty server, and one that pins a published \
+         version stays on the old storage. Unless this release alone installs that directory, move the change to its own values",
+        file.display()
+    ))
 }
 
 /// Names the settings of the running servers that the repository's configuration lacks.

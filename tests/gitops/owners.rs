@@ -496,3 +496,272 @@ fn flags_that_a_script_collects_before_its_call_are_hazards() {
         &["b/v.yaml", "!which overrides"],
     );
 }
+
+#[test]
+fn client_that_profiles_may_share_is_a_hazard() {
+    let repository = copy("values-of-each-environment");
+    repository.add("profiles/office/store.yaml", STORE);
+    assert_result(
+        &repository,
+        None,
+        &["b/profiles/office/store.yaml", "!factory"],
+    );
+    repository.add("vault/store.yaml", STORE);
+    for cluster in [None, Some("profiles/office")] {
+        assert_result(
+            &repository,
+            cluster,
+            &[
+                "vault/store.yaml may be for",
+                "profiles/factory",
+                "exists only on Raft",
+            ],
+        );
+    }
+    let helmfile = format!("{HELMFILE}    values:\n      - ./{{{{ .Environment.Name }}}}/v.yaml\n");
+    let repository = Repository::of(&[
+        ("helmfile.yaml", &helmfile),
+        ("east/v.yaml", VALUES),
+        ("east/own.yaml", STORE),
+        ("west/v.yaml", VALUES),
+        ("store.yaml", STORE),
+    ]);
+    assert_result(
+        &repository,
+        Some("east/v.yaml"),
+        &[
+            "store.yaml may be for the environments of west/v.yaml",
+            "!each of",
+        ],
+    );
+}
+
+#[test]
+fn environments_of_helmfile_are_found_in_parents_and_bases() {
+    let both = "environments: {east: {}, west: {}}\n";
+    let named = ["the environments east, west of helmfile", "empty server"];
+    for (file, rest) in [
+        ("helmfile.yaml", "helmfiles: [parts/a.yaml]\n"),
+        (
+            "helmfile.yaml.gotmpl",
+            "helmfiles:\n- path: parts/*\n  values:\n  - {{ toYaml .Values | nindent 4 }}\n",
+        ),
+        (
+            "top/helmfile.yaml",
+            "helmfiles: [{path: ../parts/*.yaml}]\n",
+        ),
+    ] {
+        assert_files(
+            &[
+                ("parts/a.yaml", HELMFILE),
+                (file, &format!("{both}---\n{rest}")),
+            ],
+            &named,
+        );
+    }
+    for base in ["./e/{{ .Environment.Name }}.yaml", "all.yaml"] {
+        assert_files(
+            &[
+                (
+                    "helmfile.yaml.gotmpl",
+                    &format!("bases:\n- {base}\n---\n{HELMFILE}"),
+                ),
+                ("all.yaml", "bases: [e/east.yaml, e/west.yaml]\n"),
+                ("e/east.yaml", "environments: {east: {}}\n"),
+                ("e/west.yaml", "environments: {west: {}}\n"),
+            ],
+            &named,
+        );
+    }
+    let unrelated = format!("{both}helmfiles: [b.yaml]\n");
+    assert_files(
+        &[
+            ("parts/a.yaml", HELMFILE),
+            ("top/helmfile.yaml", &unrelated),
+        ],
+        &["+++", "!east"],
+    );
+}
+
+#[test]
+fn defaults_of_a_chart_in_another_repository_are_unknown() {
+    let why = "the defaults of the chart charts/openbao, which is in another repository";
+    let argo_cd: fn(&str, &str) -> String = |url, values| {
+        application(
+            "a",
+            &format!(
+                "\n    repoURL: {url}\n    path: charts/openbao\n    helm:\n      values: |\n{}",
+                textwrap::indent(values, "        ")
+            ),
+        )
+    };
+    let flux: fn(&str, &str) -> String = |url, values| {
+        let release = RELEASE.replace(
+            "chart: openbao",
+            "chart: charts/openbao, sourceRef: {kind: GitRepository, name: a}",
+        );
+        format!(
+            "kind: GitRepository\nmetadata: {{name: a}}\nspec:\n  url: {url}\n---\n{release}  values:\n{}",
+            textwrap::indent(values, "    ")
+        )
+    };
+    let (other, plain) = ("https://git.example/charts", "server:\n  logLevel: info\n");
+    let wrapped = format!("openbao:\n{}", textwrap::indent(VALUES, "  "));
+    for write in [argo_cd, flux] {
+        assert_files(
+            &[("a.yaml", &write(other, plain))],
+            &["refused", why, UNREAD[1]],
+        );
+        for values in [VALUES, &wrapped] {
+            assert_files(
+                &[("a.yaml", &write(other, values))],
+                &["!refused", why, MOVED],
+            );
+        }
+        let upstream = write("https://git.example/openbao-helm.git", plain);
+        assert_files(&[("a.yaml", &upstream)], &["+++", "!another repository"]);
+    }
+}
+
+#[test]
+fn bundle_of_fleet_is_read_and_named_with_its_pause() {
+    let bundle = "defaultNamespace: vault\nhelm:\n  repo: https://charts.example\n  chart: openbao\n  values:\n    server:\n      standalone:\n        enabled: true\n";
+    Repository::of(&[("a/fleet.yaml", bundle)]).preview(
+        &["--render-chart", CHART],
+        0,
+        &["+++ b/a/fleet.yaml", "with Fleet", "`spec.paused: true`"],
+    );
+    for (rest, words) in [
+        ("", &["b/a/v.yaml", MOVED, "!hazards"][..]),
+        (
+            "  valuesFrom: [{configMapKeyRef: {name: a}}]\n",
+            &["`valuesFrom` at a/fleet.yaml:10", "`helm.valuesFiles`"],
+        ),
+        (
+            "targetCustomizations: [{helm: {values: {a: 1}}}]\n",
+            &["the target at a/fleet.yaml:10", "empty server"],
+        ),
+    ] {
+        let bundle = format!("{bundle}  valuesFiles: [v.yaml]\n{rest}");
+        assert_files(&[("a/fleet.yaml", &bundle), ("a/v.yaml", VALUES)], words);
+    }
+}
+
+#[test]
+fn values_in_the_text_of_a_program_show_their_hazards() {
+    let values =
+        format!("{VALUES}  extraContainers:\n    - command: [sh, -c, bao operator init]\n");
+    for (file, open, close) in [
+        (
+            "a.go",
+            "func values() string {\n\treturn fmt.Sprintf(`# A note.\n",
+            "\t`)\n}",
+        ),
+        (
+            "a.py",
+            "def values():\n    return \"\"\"",
+            "    \"\"\"\n    pass",
+        ),
+        ("a.ts", "function values() {\n  return `", "  `;\n}"),
+    ] {
+        let text = format!("chart = \"openbao\"\n{open}\n{values}{close}\nstore = `\n{STORE}`\n");
+        assert_files(
+            &[(file, &text)],
+            &[
+                MOVED,
+                FILE,
+                "server.extraContainers initialises",
+                "!let Jobs",
+            ],
+        );
+    }
+}
+
+#[test]
+fn address_for_clients_in_a_script_that_initialises_gets_the_leader() {
+    let script = format!(
+        "bao operator init -address http://openbao.vault.svc:8200\nkubectl apply -f - <<A\n{STORE}A\nbao write pki/config/urls ocsp_servers=http://openbao.vault:8200/a\n"
+    );
+    assert_files(
+        &[("r.yaml", RELEASE), ("up.sh", &script)],
+        &[
+            "+bao operator init -address http://openbao-0.",
+            "+server: http://openbao-active.",
+            "ocsp_servers=http://openbao-active.",
+        ],
+    );
+}
+
+#[test]
+fn chart_before_0_4_has_the_data_directory_of_vault() {
+    for (version, words) in [
+        ("0.1.0", "installs HashiCorp Vault"),
+        ("0.3.0", "path = \"/vault/data\""),
+        ("0.30.0", "path = \"/openbao/data\""),
+    ] {
+        for (file, text) in [
+            (
+                "a.yaml",
+                application(
+                    "a",
+                    &format!("\n    chart: openbao\n    targetRevision: {version}"),
+                ),
+            ),
+            (
+                "a.yaml",
+                RELEASE.replace(
+                    "chart: openbao",
+                    &format!("chart: openbao, version: {version}"),
+                ),
+            ),
+            (
+                "helmfile.yaml",
+                format!("{HELMFILE}    version: {version}\n"),
+            ),
+            ("a.tf", terraform(&format!("version = \"{version}\""))),
+            (
+                "up.sh",
+                format!("helm install openbao bao/openbao --version {version}\n"),
+            ),
+            (
+                "Chart.yaml",
+                format!(
+                    "name: a\nversion: 0.1.0\ndependencies: [{{name: openbao, version: {version}}}]\n"
+                ),
+            ),
+        ] {
+            assert_files(&[(file, &text)], &[words]);
+        }
+    }
+}
+
+#[test]
+fn chart_that_mounts_no_volume_at_the_assumed_directory_is_refused() {
+    let helmfile = format!("{HELMFILE}    version: 0.3.0\n");
+    let repository = Repository::of(&[("helmfile.yaml", &helmfile)]);
+    repository.preview(
+        &["--render-chart", CHART],
+        2,
+        &["mounts no volume at /vault/data"],
+    );
+    repository.change("helmfile.yaml", "0.3.0", "0.29.0");
+    repository.preview(&["--render-chart", CHART], 0, &["/openbao/data"]);
+}
+
+#[test]
+fn values_of_a_chart_in_the_repository_are_named_as_what_they_are() {
+    let chart = ("a/Chart.yaml", "name: openbao\n");
+    assert_files(
+        &[chart, ("a/values.yaml", VALUES)],
+        &["a/values.yaml has the defaults of a chart", "empty server"],
+    );
+    assert_files(
+        &[chart, ("a/values.yaml", "apps:\n  - chart: openbao\n")],
+        &[
+            "a/values.yaml:2",
+            "set there the values",
+            "Under Argo CD",
+            "!program",
+        ],
+    );
+}

@@ -21,6 +21,8 @@ use crate::platform::kubernetes::usage::Use;
 const UNSEALER: &str = r#"(?m)^[\s-]*(?:(?:chart|image|repository): *\S*(?:unseal|(?:vault|bao)-init\b)|(?:args: *\[)?"?unseal"?(?:$|[,\]]))"#;
 /// What follows the user in a URL, as in `postgres://openbao:1234@db`.
 const PASSWORD: &str = r#"^:[^/\s"',]*@"#;
+/// What stands before an address that a script gives to clients: in a store, or in certificates.
+const FOR_CLIENTS: &str = r#"(?:\n\s*server|issuing_certificates|crl_distribution_points|ocsp_servers)[\\"':= ]+https?://$"#;
 /// The note on an unsealer that addresses a Service.
 const UNSEALS_ONE: &str =
     "unseals one member, whichever the Service leads to: repeat its command for each member";
@@ -169,14 +171,20 @@ pub fn change_scripts(found: &Values<'_>, to: Host) -> Vec<(PathBuf, Use, Vec<Ed
     let change = |file: PathBuf| {
         let text = found.checkout.read(&file)?;
         let changes = find_hosts(&text, false, found, to);
-        let edit = |change| Edit::new(&file, change);
-        let edits: Vec<Edit> = changes.into_iter().map(edit).collect();
-        (!edits.is_empty()).then(|| (file, Use::of(&text), edits))
+        let is_for_clients = |it: &Edit| matches(FOR_CLIENTS, &text[..it.change.range.start]);
+        let edits = changes.into_iter().map(|it| Edit::new(&file, it));
+        let (for_clients, own): (Vec<Edit>, Vec<Edit>) = edits.partition(is_for_clients);
+        Some([
+            (file.clone(), Use::Reads, for_clients),
+            (file, Use::of(&text), own),
+        ])
     };
     let files = found.checkout.other_files_with(&host).into_iter();
     files
         .filter(|it| !found.is_overridden(it))
         .filter_map(change)
+        .flatten()
+        .filter(|it| !it.2.is_empty())
         .collect()
 }
 

@@ -44,10 +44,11 @@ pub fn list_advice(found: &Values<'_>) -> Part {
     let (place, file) = (&installer.place, found.location.document.file.display());
     if let Some(tool) = installer.tool {
         notes.push(format!(
-            "{place} applies the release with {}, which baoctl cannot suspend: do not run it between the migration and the merge. \
+            "{place} applies the release with {}, which baoctl cannot suspend: {} between the migration and the merge. \
              Until then, the next {} brings back one server on the old storage, which does not serve your data",
             tool.name(),
-            tool.name_apply()
+            tool.describe_pause(),
+tool.name_apply()
         ));
     }
     match (found.origin, found.find_config_elsewhere()) {
@@ -69,6 +70,7 @@ pub fn describe_include(found: &Values<'_>, tool: Tool) -> String {
     let near = file.strip_prefix(from).unwrap_or(file).display();
     match tool {
         Tool::Helmfile => format!("add `- {near}` as the last item of `values` of that release"),
+        Tool::Fleet => format!("add `- {near}` as the last item of `helm.valuesFiles` there"),
         Tool::Terraform => {
             let path = format!("\"${{path.module}}/{near}\"");
             let call = match collect_references(found) {

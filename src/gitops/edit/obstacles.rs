@@ -24,7 +24,10 @@ pub fn check(found: &Values<'_>) -> Result<Part> {
     let is_vault = image
         .as_str()
         .map_or(installer.unread.is_empty(), |it| it.contains("hashicorp/"));
-    if installer.chart.name == "vault" && is_vault && !found.is_on_raft() {
+    // A copy of OpenBao's chart may count its versions anew, and has other paths.
+    let is_of_vault = installer.chart.name == "vault"
+        || installer.chart.is_first_version() && found.config.path.starts_with("/vault/");
+    if is_of_vault && is_vault && !found.is_on_raft() {
         return Err(Error::Refused(format!(
             "{} installs HashiCorp Vault, which baoctl does not switch in place. Add an empty release of OpenBao with server.ha.raft, and type `baoctl migrate-vault --vault {} --release NEW`. Then, in Git and before you resume Flux or Argo CD, set the Vault's replicas to 0, and send its clients to NEW-active",
             installer.place, release.name
@@ -159,9 +162,14 @@ fn note_on_ui(found: &Values<'_>) -> Option<String> {
         Some("LoadBalancer" | "NodePort")
     );
     let is_leader = is_on(&ui["activeOpenbaoPodOnly"]) || is_on(&ui["activeVaultPodOnly"]);
+    let product = if found.installer.chart.has_names_of_vault() {
+        "Vault"
+    } else {
+        "Openbao"
+    };
     (is_on(&ui["enabled"]) && is_outside && !is_leader).then(|| {
         format!(
-            "{}: the Service {}-ui now reaches sealed members too: set ui.activeOpenbaoPodOnly to true",
+            "{}: the Service {}-ui now reaches sealed members too: set ui.active{product}PodOnly to true",
             found.place_of(&["ui".into(), "serviceType".into()]),
             found.fullname
         )

@@ -134,7 +134,7 @@ fn describe_effect(found: &Values<'_>, version: Option<&String>) -> Option<Strin
              migrated cluster"
         ));
     }
-    let way = if found.needs_include {
+    let way = if found.needs_include && found.installer.tool.is_some() {
         "include the file only for"
     } else {
         "move these values to the directory of"

@@ -69,7 +69,8 @@ impl<'a> TaskFile<'a, '_> {
         let line_of = |key| self.line_of(&below(path, key));
         let reference = self.expand(task["chart_ref"].as_str()?);
         let chart = Chart::find(self.checkout, &reference, self.file)
-            .filter(|_| read("state") != "absent")?;
+            .filter(|_| read("state") != "absent")?
+            .with_version(task["chart_version"].as_str().unwrap_or_default());
         let found = Installer::new(
             self.checkout,
             chart,

@@ -6,7 +6,8 @@ use serde_json::Value;
 
 use super::checkout::Checkout;
 use super::document::normalize;
-use crate::gitops::text::value::{filled_text, items_of};
+use crate::gitops::text::shell::matches;
+use crate::gitops::text::value::{filled_text, items_of, str_of};
 
 /// Charts with the values that baoctl writes. People run OpenBao's image in Vault's chart too.
 const NAMES: [&str; 2] = ["openbao", "vault"];
@@ -33,6 +34,8 @@ pub struct Chart {
     pub key: Option<String>,
     /// The directory of what is installed, if the repository has it.
     pub directory: Option<PathBuf>,
+    /// The version of the server's own chart, as far as the repository pins it.
+    pub version: String,
 }
 
 impl Chart {
@@ -46,6 +49,24 @@ impl Chart {
             name: name.to_owned(),
             ..Self::default()
         }
+    }
+
+    /// Sets the version that an installer names, unless that is of a chart around the server's.
+    pub fn with_version(mut self, version: &str) -> Self {
+        if self.key.is_none() && self.directory.is_none() {
+            version.clone_into(&mut self.version);
+        }
+        self
+    }
+
+    /// True if it has the paths and the values of Vault's chart, as OpenBao's had before 0.4.
+    pub fn has_names_of_vault(&self) -> bool {
+        self.name == NAMES[1] || matches(r"^[v=~^]*0\.[123]\.", &self.version)
+    }
+
+    /// True for version 0.1, which runs HashiCorp Vault unless the values name another image.
+    pub fn is_first_version(&self) -> bool {
+        matches(r"^[v=~^]*0\.1\.", &self.version)
     }
 
     /// Recognises `openbao`, `repo/openbao`, `oci://…/openbao:1.0` and `openbao-1.0.tgz`.
@@ -79,9 +100,12 @@ impl Chart {
                 checkout.document(&it.join("Chart.yaml")).is_some() && !is_copy(&it)
             })
         };
-        let depends = dependencies
-            .filter(|it| !is_home_made(it))
-            .find_map(|it| Some((of(it)?, it["alias"].as_str().or(it["name"].as_str()))));
+        let depends = dependencies.filter(|it| !is_home_made(it)).find_map(|it| {
+            Some((
+                of(it)?.with_version(str_of(&it["version"])),
+                it["alias"].as_str().or(it["name"].as_str()),
+            ))
+        });
         // Helm installs a subchart without an entry too.
         let is_subchart = |name: &&str| is_copy(&directory.join("charts").join(name));
         let unlisted = NAMES.into_iter().find(is_subchart);
@@ -90,6 +114,7 @@ impl Chart {
             .or_else(|| Some((of(own).filter(|_| is_copy(directory))?, None)))?;
         Some(Self {
             name: chart.name,
+            version: chart.version,
             key: key.map(str::to_owned),
             directory: Some(directory.to_owned()),
         })
@@ -117,6 +142,14 @@ impl Chart {
     pub fn label(&self) -> &str {
         self.key.as_deref().unwrap_or(&self.name)
     }
+}
+
+/// True for a file of values in the directory of a chart.
+pub fn is_values_of_chart(checkout: &Checkout, file: &Path) -> bool {
+    matches(r"values[^/]*\.ya?ml$", &file.to_string_lossy())
+        && checkout
+            .document(&file.with_file_name("Chart.yaml"))
+            .is_some()
 }
 
 #[cfg(test)]

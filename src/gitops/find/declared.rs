@@ -12,6 +12,7 @@ use super::document::{Document, INSTALLER, normalize};
 use super::installer::{Installer, Rank};
 use super::location::{Location, application, list_sources};
 use super::tool::Tool;
+use super::{fleet, helmfile};
 use crate::gitops::text::shell::{matches, replace_matches};
 use crate::gitops::text::template::COMPUTED;
 use crate::gitops::text::value::{
@@ -32,6 +33,7 @@ pub fn find_all(checkout: &Checkout) -> Vec<Installer<'_>> {
             }
             "HelmChart" => found.extend(of.helm_chart()),
             "" if document.file.ends_with("Chart.yaml") => found.extend(of.chart()),
+            "" if fleet::is_bundle(document) => found.extend(fleet::read(checkout, document)),
             _ => {
                 found.extend(of.items("helmCharts").filter_map(|it| of.kustomize(&it)));
                 found.extend(of.items("releases").filter_map(|it| of.helmfile(&it)));
@@ -138,14 +140,30 @@ impl<'a> Declaration<'a> {
             None => spec["chart"]["spec"]["chart"].as_str()?,
         };
         let is_from_git = spec["chart"]["spec"]["sourceRef"]["kind"] == "GitRepository";
-        let chart = is_from_git.then(|| Chart::find(checkout, reference, Path::new("")));
-        let chart = chart.unwrap_or_else(|| Chart::named(reference));
+        let mut sources = checkout.named(
+            "GitRepository",
+            str_of(&spec["chart"]["spec"]["sourceRef"]["name"]),
+        );
+        let is_elsewhere = is_from_git
+            && [reference, &format!("{reference}/Chart.yaml")]
+                .iter()
+                .all(|it| checkout.find_file(it, Path::new("")).is_none())
+            && !sources.any(|it| is_upstream(str_of(&it.value["spec"]["url"])));
+        let chart = match (is_elsewhere, is_from_git) {
+            (true, _) => guess_chart_elsewhere(reference, &spec["values"]),
+            (_, true) => Chart::find(checkout, reference, Path::new("")),
+            _ => Chart::named(reference)
+                .map(|it| it.with_version(str_of(&spec["chart"]["spec"]["version"]))),
+        };
         let chart = chart.or_else(|| guess_chart(&spec["values"]))?;
         let target = spec["targetNamespace"].as_str();
         let default = target.map_or_else(String::new, |it| format!("{it}-")) + document.name();
         let name = spec["releaseName"].as_str().unwrap_or(&default);
         let found = self.install(chart, &["kind".into()]);
         let mut found = found.named(Some(name), target.or(document.namespace.as_deref()));
+        found
+            .unread
+            .extend(is_elsewhere.then(|| name_defaults(reference)));
         for file in texts_of(&spec["chart"]["spec"]["valuesFiles"]).filter(|_| is_from_git) {
             found.add_file(checkout, file, Path::new(""));
         }
@@ -235,11 +253,25 @@ impl<'a> Declaration<'a> {
         let (helm, directory) = (&source["helm"], source["path"].as_str().unwrap_or_default());
         let url = source["repoURL"].as_str().unwrap_or_default();
         let local = checkout.find_file(&format!("{directory}/Chart.yaml"), Path::new(""));
-        let is_upstream = url.trim_end_matches(".git").ends_with("/openbao-helm");
+        // Argo CD ignores the text if there is an object.
+        let is_text = !str_of(&helm["values"]).trim().is_empty() && helm["valuesObject"].is_null();
+        let inline = || {
+            let parsed = is_text.then(|| serde_saphyr::from_str(str_of(&helm["values"])).ok());
+            parsed
+                .flatten()
+                .unwrap_or_else(|| helm["valuesObject"].clone())
+        };
+        let mut defaults = None;
         let chart = match (source["chart"].as_str(), local) {
-            (Some(name), _) => Chart::named(name).or_else(|| guess_chart(&helm["valuesObject"])),
+            (Some(name), _) => Chart::named(name)
+                .map(|it| it.with_version(str_of(&source["targetRevision"])))
+                .or_else(|| guess_chart(&inline())),
             _ if url.starts_with("oci://") => Chart::named(url),
-            _ if is_upstream && !directory.is_empty() => Some(Chart::upstream()),
+            _ if is_upstream(url) && !directory.is_empty() => Some(Chart::upstream()),
+            (None, None) if helm.is_object() && !directory.contains(['{', '$']) => {
+                defaults = Some(name_defaults(directory));
+                guess_chart_elsewhere(directory, &inline())
+            }
             (None, file) => Chart::read(checkout, file?.parent()?),
         }?;
         let own = get(&document.value, &spec[..spec.len() - 1])["metadata"]["name"].as_str();
@@ -262,8 +294,7 @@ impl<'a> Declaration<'a> {
         if helm["ignoreMissingValueFiles"] == true {
             found.unread.clear();
         }
-        // Argo CD ignores the text if there is an object.
-        let is_text = !str_of(&helm["values"]).trim().is_empty() && helm["valuesObject"].is_null();
+        found.unread.extend(defaults);
         let field = if is_text { "values" } else { "valuesObject" };
         found.add(document, below(&below(path, "helm"), field));
         for list in ["helm.parameters", "helm.fileParameters"] {
@@ -281,7 +312,8 @@ impl<'a> Declaration<'a> {
         let home = self.document.value["helmGlobals"]["chartHome"].as_str();
         let local = normalize(&directory.join(home.unwrap_or("charts")).join(name));
         let local = Chart::read(checkout, &local).filter(|_| item["repo"].is_null());
-        let found = self.install(local.or_else(|| Chart::named(name))?, path);
+        let chart = local.or_else(|| Chart::named(name))?;
+        let found = self.install(chart.with_version(str_of(&item["version"])), path);
         let namespace = self.namespace(&item["namespace"]);
         let mut found = found.named(item["releaseName"].as_str(), namespace);
         if let Some(file) = item["valuesFile"].as_str() {
@@ -304,7 +336,7 @@ impl<'a> Declaration<'a> {
     fn helmfile(self, path: &Route) -> Option<Installer<'a>> {
         let (item, checkout) = (get(&self.document.value, path), self.checkout);
         let chart = Chart::find(checkout, item["chart"].as_str()?, self.document.directory())?;
-        let found = self.install(chart, path);
+        let found = self.install(chart.with_version(str_of(&item["version"])), path);
         let mut found = found.named(item["name"].as_str(), item["namespace"].as_str());
         let (document, directory) = (self.document, self.document.directory());
         (found.rank, found.tool) = (Rank::Declared, Some(Tool::Helmfile));
@@ -339,40 +371,16 @@ impl<'a> Declaration<'a> {
             || item["values"].is_string()
             || items_of(&item["inherit"]).any(gives_values)
         {
-            found.unread.push(found.place.clone());
+            let place = &found.place;
+            found.unread.push(format!(
+                "those that {place} has from a template or a condition"
+            ));
         }
         for list in ["set", "setString", "setTemplate"] {
             found.add_parameters(checkout, document, &below(path, list), Some(directory));
         }
-        found.environments = self.name_environments();
+        found.environments = helmfile::name_environments(checkout, &document.file);
         (item["installed"] != false).then_some(found)
-    }
-
-    /// Names the environments of a helmfile, of its bases or of one above it, if there are several.
-    fn name_environments(self) -> Option<String> {
-        let all = || {
-            self.checkout
-                .documents
-                .iter()
-                .chain(&self.checkout.templates)
-        };
-        let is_own = |it: &&Document| {
-            it.file == self.document.file
-                || it.value["helmfiles"].is_array()
-                    && self.document.file.starts_with(it.directory())
-        };
-        let bases = all().filter(is_own).flat_map(|it| {
-            texts_of(&it.value["bases"]).map(|base| normalize(&it.directory().join(base)))
-        });
-        let bases: Vec<_> = bases.collect();
-        let own = all().filter(|it| is_own(it) || bases.contains(&it.file));
-        let names: Vec<&String> = own
-            .flat_map(|it| fields_of(&it.value["environments"]))
-            .map(|it| it.0)
-            .unique()
-            .collect();
-        (names.len() > 1)
-            .then(|| format!("the environments {} of helmfile", names.iter().join(", ")))
     }
 
     /// Reads a `HelmChart` of k3s or RKE2. That of Flux has no values.
@@ -380,6 +388,7 @@ impl<'a> Declaration<'a> {
         let (document, spec) = (self.document, &self.document.value["spec"]);
         let chart =
             Chart::named(spec["chart"].as_str()?).filter(|_| spec["sourceRef"].is_null())?;
+        let chart = chart.with_version(str_of(&spec["version"]));
         let namespace = self.namespace(&spec["targetNamespace"]);
         let found = self.install(chart, &["kind".into()]);
         let mut found = found.named(Some(document.name()), namespace);
@@ -414,6 +423,23 @@ impl<'a> Declaration<'a> {
         found.add_overlays(checkout.documents.iter().filter(is_beside));
         Some(found)
     }
+}
+
+/// True for the address of the Git repository of OpenBao's own chart.
+fn is_upstream(url: &str) -> bool {
+    matches(r"/openbao-helm(?:\.git)?/?$", url)
+}
+
+/// Names the values of a chart that baoctl cannot see. They may have a seal or another data directory.
+fn name_defaults(path: &str) -> String {
+    format!("the defaults of the chart {path}, which is in another repository")
+}
+
+/// Recognises a chart in another Git repository. One with OpenBao's name may only depend on that.
+fn guess_chart_elsewhere(path: &str, values: &Value) -> Option<Chart> {
+    let guessed = guess_chart(values);
+    let wrapper = guessed.clone().filter(|it| it.key.is_some());
+    wrapper.or_else(|| Chart::named(path)).or(guessed)
 }
 
 /// Recognises a chart with a name of its own by its values: it is a copy, or depends on the server's.

@@ -180,7 +180,11 @@ impl Document {
     /// Returns the installer that a template makes, with a variable for each unknown value.
     pub fn mask_template(&self) -> Option<Self> {
         let is_installer = || {
-            matches(INSTALLER, &self.text) || matches("(?m)^(?:releases|environments):", &self.text)
+            matches(INSTALLER, &self.text)
+                || matches(
+                    "(?m)^(?:releases|environments|bases|helmfiles):",
+                    &self.text,
+                )
         };
         (self.value.is_null() && is_installer()).then_some(())?;
         Self::of_template(&self.file, self.first_line, &self.text)

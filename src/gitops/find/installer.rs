@@ -275,17 +275,23 @@ impl<'a> Installer<'a> {
     /// Adds the values of a server that stand as YAML in the text of its program, if there is one such place.
     pub fn add_embedded(&mut self, checkout: &'a Checkout, text: &str) {
         const FILLED: &str = r"\$\(.*?\)|[$#]?\{\w[^}\s]*\}|\$\w+|%[sdv]|\\.";
+        // A line that opens or closes a text of the program.
+        const QUOTES: &str = r#""{3}|'{3}|^\s*`(?:[,.);]|$)"#;
         let lines: Vec<&str> = text.lines().collect();
         let read = |at: usize| {
             let column = column_of(lines[at]);
             let is_key =
                 |it: &str| column_of(it) == column && matches(r"^\s*(?:\w+:(?: |$)|#)", it);
-            let is_yaml = |it: &&&str| it.trim().is_empty() || column_of(it) > column || is_key(it);
-            let start = at - lines[..at].iter().rev().take_while(is_yaml).count();
+            let is_inner = |it: &str| column_of(it) > column && it.as_bytes()[column] == b' ';
+            let is_yaml = |it: &&&str| {
+                it.trim().is_empty() || (is_inner(it) || is_key(it)) && !matches(QUOTES, it)
+            };
+            let above = at - lines[..at].iter().rev().take_while(is_yaml).count();
+            let start = (above..at).find(|it| is_key(lines[*it])).unwrap_or(at);
             let own = textwrap::dedent(&lines[start..].iter().take_while(is_yaml).join("\n"));
             let masked = replace_matches(FILLED, &own, regex::NoExpand(COMPUTED));
             let document = Document::of_template(&self.file, start + 1, &masked)?;
-            matches("standalone:|dataStorage:", &own).then_some(document)
+            matches("standalone:|dataStorage:|bao operator", &own).then_some(document)
         };
         let all = lines
             .iter()

@@ -4,9 +4,10 @@ use std::path::Path;
 
 use itertools::Itertools;
 
-use super::chart::Chart;
+use super::chart::{Chart, is_values_of_chart};
 use super::checkout::Checkout;
 use super::document::find_syntax_error;
+use super::helmfile::name_environments;
 use super::installer::{Installer, Rank};
 use super::terraform::find_hcl_error;
 use super::tool::{Tool, is_included};
@@ -67,7 +68,9 @@ fn read_program<'a>(checkout: &'a Checkout, file: &Path, pattern: &str) -> Optio
         _ if name.contains("helmfile") => Some(Tool::Helmfile),
         _ if text.contains("chart_ref") => Some(Tool::Ansible),
         // A file of values among objects would be applied as one.
-        _ if matches("(?m)^kind: ", &text) => None,
+        _ if matches("(?m)^kind: ", &text) && !matches(PROGRAM, &name) => None,
+        // The templates of that chart make such an object.
+        _ if is_values_of_chart(checkout, file) => None,
         _ => Some(Tool::Other),
     };
     found.unread.push(match find_hcl_error(file, &text) {
@@ -88,6 +91,9 @@ fn read_program<'a>(checkout: &'a Checkout, file: &Path, pattern: &str) -> Optio
         && let Ok(own) = checkout.tracked().filter(is_own).exactly_one()
     {
         found.add_file(checkout, &own.to_string_lossy(), Path::new(""));
+    }
+    if found.tool == Some(Tool::Helmfile) {
+        found.environments = name_environments(checkout, file);
     }
     found.add_embedded(checkout, &text);
     for it in compile(r"[\w./-]+\.ya?ml\b")?.find_iter(&text) {

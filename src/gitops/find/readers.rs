@@ -121,6 +121,42 @@ impl<'a> Readers<'a> {
         files.filter_map(name).collect()
     }
 
+    /// Names the environments with other values, which may share a file that belongs to none of them.
+    ///
+    /// A script or the operator may choose among them, so no object shows that they read it.
+    pub fn name_possible(&self, file: &Path) -> Option<String> {
+        let (found, own) = (self.found, &self.found.location.document.file);
+        let readers = self.climb(file, false, &mut Vec::new());
+        if file == own
+            || found.checkout.clusters.is_own(file)
+            || find_environment(file).is_some()
+            || readers.iter().any(Reader::is_environment)
+        {
+            return None;
+        }
+        let all = list_installers(self.checkout, found.release);
+        let installer = all.iter().find(|it| it.place == found.installer.place)?;
+        let overlays = installer
+            .overlays
+            .iter()
+            .map(|it| it.document.file.as_path());
+        let files = overlays.chain(installer.alternatives.iter().map(Path::new));
+        let (chosen, mut others): (Vec<&Path>, Vec<&Path>) =
+            files.unique().partition(|it| it == own);
+        others.retain(|it| !found.others().any(|given| given.document.file == *it));
+        let shared = own.ancestors().find(|it| file.starts_with(it))?;
+        match others
+            .iter()
+            .filter(|it| it.starts_with(shared))
+            .map(|it| it.display())
+            .join(", ")
+        {
+            _ if chosen.is_empty() => None,
+            _ if others.is_empty() => installer.environments.clone(),
+            names => (!names.is_empty()).then(|| format!("the environments of {names}")),
+        }
+    }
+
     /// Lists the readers of the release's values: those of each installer that takes them.
     fn list_of_values(&self) -> Vec<Reader> {
         let (found, place) = (self.found, self.found.location.place());

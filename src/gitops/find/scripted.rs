@@ -11,8 +11,7 @@ use crate::gitops::text::shell::{compile, matches, replace_matches};
 use crate::gitops::text::template::COMPUTED;
 
 /// Flags of `helm` with a value that says nothing about the release.
-const OTHER_FLAGS: [&str; 12] = [
-    "--version",
+const OTHER_FLAGS: [&str; 11] = [
     "--timeout",
     "--kubeconfig",
     "--history-max",
@@ -143,7 +142,7 @@ fn read_call<'a>(
 ) -> Option<Installer<'a>> {
     let mut words = split_words(command).skip_while(|it| !is_helm(it)).skip(1);
     let (mut plain, mut namespace, mut files, mut set) = (Vec::new(), None, Vec::new(), Vec::new());
-    let (mut has_repository, mut context) = (false, None);
+    let (mut has_repository, mut context, mut version) = (false, None, None);
     while let Some(word) = words.next() {
         let mut parts = word.splitn(2, '=');
         let (flag, own) = (parts.next()?, parts.next());
@@ -153,6 +152,7 @@ fn read_call<'a>(
             "-f" | "--values" => files.extend(value()),
             "--repo" => has_repository = value().is_some(),
             "--kube-context" => context = value(),
+            "--version" => version = value(),
             "--dry-run" => return None,
             _ if flag.starts_with("--set") => {
                 set.extend(value().map(|it| (it, flag == "--set-file")));
@@ -173,6 +173,7 @@ fn read_call<'a>(
         Chart::find(checkout, chart, &directory)
     };
     let chart = chart.filter(|_| verb == "install" || verb == "upgrade")?;
+    let chart = chart.with_version(&version.unwrap_or_default());
     let found = Installer::new(checkout, chart, file, format!("{}:{line}", file.display()));
     let mut found = found.named(Some(name), namespace.as_deref());
     found.rank = match file.extension().and_then(|it| it.to_str()) {

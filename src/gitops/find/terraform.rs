@@ -132,6 +132,7 @@ impl<'a, 'm> Scope<'a, 'm> {
         };
         let is_named = reference.contains("${") && block.has_labels(&["helm_release", "openbao"]);
         let chart = chart.or_else(|| is_named.then(Chart::upstream))?;
+        let chart = chart.with_version(str_of(&read("version")));
         let place = self.place_of(get_argument(block, "chart")?);
         let found = Installer::new(self.checkout, chart, &self.source.file, place);
         let mut found = found.named(name.as_str(), namespace.as_str());

@@ -11,12 +11,13 @@ const ENDING: &str = "-raft.values.yaml";
 pub const NO_VALUES: &str =
     "# From `baoctl land`. These values must override all others of the release.\nserver: {}\n";
 
-/// A tool that applies the values when it is started. No run can suspend it.
+/// A tool that applies the values, and that no run can suspend.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Tool {
     Terraform,
     Helmfile,
     Ansible,
+    Fleet,
     /// A call of `helm`.
     Helm,
     /// Anything else that names the chart.
@@ -30,8 +31,18 @@ impl Tool {
             Self::Terraform => "Terraform",
             Self::Helmfile => "helmfile",
             Self::Ansible => "Ansible",
+            Self::Fleet => "Fleet",
             Self::Helm => "helm",
             Self::Other => "a program",
+        }
+    }
+
+    /// Says how the operator keeps it from applying the old values.
+    pub const fn describe_pause(self) -> &'static str {
+        match self {
+            Self::Fleet => "keep `spec.paused: true` on its GitRepo",
+            Self::Other => "let it apply nothing",
+            _ => "do not run it",
         }
     }
 
@@ -41,6 +52,7 @@ impl Tool {
             Self::Terraform => "`terraform apply` that changes the release",
             Self::Helmfile => "`helmfile sync` or `helmfile apply`",
             Self::Ansible => "run of that task",
+            Self::Fleet => "update of that bundle",
             Self::Helm => "`helm upgrade` there",
             Self::Other => "run of that program",
         }

@@ -104,15 +104,24 @@ impl Comparison {
                 (_, Some(names)) => format!("is for {names} too, which"),
                 (Some((names, true)), _) => format!("is for {names} too, which"),
                 (Some((names, false)), _) => format!("is for {names}. Each but the migrated one"),
-                _ if let Some(names) = others(&Option::is_none) => {
+                _ if let Some(names) =
+                    others(&Option::is_none).or_else(|| readers.name_possible(file)) =>
+                {
                     format!("may be for {names} too, which")
                 }
                 _ => continue,
             };
+            // Without a tool no file is included: the operator sets the values at the installer.
+            let is_by_hand = file == own && found.needs_include && found.installer.tool.is_none();
+            let shown = if is_by_hand {
+                &found.installer.file
+            } else {
+                file
+            };
             notes
                 .entry((file != own, users, effect))
                 .or_default()
-                .push(file.display());
+                .push(shown.display());
         }
         let describe = |((_, users, effect), files): (_, Vec<_>)| {
             let each = if files.len() > 1 { "each of " } else { "" };

@@ -9,8 +9,9 @@ use crate::gitops::find::document::{Document, split};
 use crate::gitops::find::values::Values;
 use crate::gitops::program::run;
 use crate::gitops::text::shell::matches;
-use crate::gitops::text::value::fields_of;
+use crate::gitops::text::value::{fields_of, items_of};
 use crate::gitops::{Error, Result, ensure};
+use crate::platform::kubernetes::change::find_config;
 
 /// A configuration with Raft storage, in HCL or JSON.
 const RAFT: &str = r#"storage"?\s*:?\s*\{?\s*"raft""#;
@@ -18,7 +19,11 @@ const RAFT: &str = r#"storage"?\s*:?\s*\{?\s*"raft""#;
 /// Refuses values with which the chart makes no servers on Raft. Returns why it cannot tell.
 ///
 /// `given` is the server's chart as the operator names it. Nothing is downloaded unasked.
-pub fn check_chart(changed: &Values<'_>, given: Option<&str>) -> Result<Option<String>> {
+pub fn check_chart(
+    before: &Values<'_>,
+    changed: &Values<'_>,
+    given: Option<&str>,
+) -> Result<Option<String>> {
     let (checkout, release) = (changed.checkout, changed.release);
     let (own, mut values) = (&changed.installer.chart, changed.merged.clone());
     // Flux substitutes in the text of the YAML, and the chart's schema demands numbers.
@@ -74,5 +79,26 @@ pub fn check_chart(changed: &Values<'_>, given: Option<&str>) -> Result<Option<S
         changed.location.place(),
         release.replicas
     );
+    // The operator's own path stays as it is, and a patch may mount it.
+    let is_assumed = !before.is_on_raft() && find_config(before.server()).is_none();
+    let path = &changed.config.path;
+    ensure!(
+        !is_assumed
+            || rendered
+                .iter()
+                .any(|it| has_members(it) && has_mount(it, path)),
+        "with the changed values of {}, the chart {chart} mounts no volume at {path}, so the servers would start empty. Check \
+         that it is the chart of the release, and commit the configuration that runs, with its data directory",
+        changed.location.place()
+    );
     Ok(None)
+}
+
+/// True if a StatefulSet has a directory on a volume.
+fn has_mount(set: &Document, directory: &str) -> bool {
+    let containers = items_of(&set.value["spec"]["template"]["spec"]["containers"]);
+    containers
+        .flat_map(|it| items_of(&it["volumeMounts"]))
+        .filter_map(|it| it["mountPath"].as_str())
+        .any(|it| Path::new(directory).starts_with(it))
 }

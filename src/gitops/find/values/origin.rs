@@ -167,12 +167,18 @@ impl<'a> Values<'a> {
 
     /// Returns the chart's own configuration. Only the release tells if it has that of chart 0.30.
     fn get_default_config(&self) -> String {
-        let text = CHART_CONFIG.replace("openbao", &self.installer.chart.name);
         let live = self
             .checkout
             .live
             .as_ref()
             .and_then(|it| ServerConfig::parse(&it.config).ok());
+        let chart = &self.installer.chart;
+        // A copy of the chart may count its versions anew.
+        let is_old = chart.has_names_of_vault()
+            && live
+                .as_ref()
+                .is_none_or(|it| it.path.starts_with("/vault/"));
+        let text = CHART_CONFIG.replace("openbao", if is_old { "vault" } else { &chart.name });
         if is_on(&self.server()["ha"]["enabled"]) {
             text.replace("\"file\"", "\"raft\"")
         } else if live.is_some_and(|it| it.path.ends_with("/data/pebbledb")) {
@@ -334,6 +340,9 @@ impl<'a> Values<'a> {
             .map_or_else(String::new, |it| format!(" with {}", it.name()));
         let masked = installer.locations().rfind(|it| it.document.is_masked);
         let why = match installer.unread.iter().unique().join(", ") {
+            unread if !unread.is_empty() && installer.rank == Rank::Programmed => format!(
+                "baoctl does not understand that file well enough to read these values: {unread}"
+            ),
             unread if !unread.is_empty() => format!(
                 "baoctl cannot read these values, which are missing, encrypted or computed: {unread}"
             ),
