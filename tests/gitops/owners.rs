@@ -12,6 +12,7 @@ const RELEASE: &str =
     "kind: HelmRelease\nmetadata: {name: openbao}\nspec:\n  chart: {spec: {chart: openbao}}\n";
 const HELMFILE: &str = "releases:\n  - name: openbao\n    chart: bao/openbao\n";
 const STORE: &str = "kind: SecretStore\nserver: http://openbao.vault.svc:8200\n";
+const PUBLISHED: (&str, &str) = ("add.sh", "URL=https://charts.example/openbao-helm\n");
 const MOVED: &str = "path = \"/own\"\n";
 const UNREAD: [&str; 2] = ["helm get values openbao -n vault", "!storage \""];
 
@@ -726,19 +727,31 @@ fn chart_before_0_4_has_the_data_directory_of_vault() {
             (
                 "Chart.yaml",
                 format!(
-                    "name: a\nversion: 0.1.0\ndependencies: [{{name: openbao, version: {version}}}]\n"
+                    "name: a\nversion: 0.1.0\ndependencies: [{{name: openbao, version: {version}, repository: 'https://charts.example/openbao-helm'}}]\n"
                 ),
             ),
         ] {
-            assert_files(&[(file, &text)], &[words]);
+            assert_files(&[(file, &text), PUBLISHED], &[words]);
         }
     }
 }
 
 #[test]
+fn early_version_of_a_copy_of_the_chart_says_nothing() {
+    let words = ["path = \"/openbao/data\""];
+    assert_files(
+        &[("helmfile.yaml", &format!("{HELMFILE}    version: 0.1.0\n"))],
+        &words,
+    );
+    let wrapper =
+        "name: a\ndependencies: [{name: openbao, version: 0.1.0, repository: 'file://../copy'}]\n";
+    assert_files(&[("Chart.yaml", wrapper), PUBLISHED], &words);
+}
+
+#[test]
 fn chart_that_mounts_no_volume_at_the_assumed_directory_is_refused() {
     let helmfile = format!("{HELMFILE}    version: 0.3.0\n");
-    let repository = Repository::of(&[("helmfile.yaml", &helmfile)]);
+    let repository = Repository::of(&[("helmfile.yaml", &helmfile), PUBLISHED]);
     repository.preview(
         &["--render-chart", CHART],
         2,

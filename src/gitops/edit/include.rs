@@ -48,7 +48,7 @@ pub fn list_advice(found: &Values<'_>) -> Part {
              Until then, the next {} brings back one server on the old storage, which does not serve your data",
             tool.name(),
             tool.describe_pause(),
-tool.name_apply()
+            tool.name_apply()
         ));
     }
     match (found.origin, found.find_config_elsewhere()) {

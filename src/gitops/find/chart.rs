@@ -12,6 +12,9 @@ use crate::gitops::text::value::{filled_text, items_of, str_of};
 /// Charts with the values that baoctl writes. People run OpenBao's image in Vault's chart too.
 const NAMES: [&str; 2] = ["openbao", "vault"];
 
+/// Parts of the addresses at which OpenBao publishes its chart, for `git grep` too.
+const PUBLISHED: &str = "/openbao-helm|oci://[^ ]*/openbao/charts";
+
 /// The configuration of a release whose values have none.
 pub const CHART_CONFIG: &str = r#"ui = true
 
@@ -59,6 +62,14 @@ impl Chart {
         self
     }
 
+    /// Forgets an early version unless the repository names the published chart: a copy counts anew.
+    pub fn without_own_version(mut self, checkout: &Checkout) -> Self {
+        if self.has_names_of_vault() && checkout.files_matching(PUBLISHED).is_empty() {
+            self.version.clear();
+        }
+        self
+    }
+
     /// True if it has the paths and the values of Vault's chart, as OpenBao's had before 0.4.
     pub fn has_names_of_vault(&self) -> bool {
         self.name == NAMES[1] || matches(r"^[v=~^]*0\.[123]\.", &self.version)
@@ -101,8 +112,11 @@ impl Chart {
             })
         };
         let depends = dependencies.filter(|it| !is_home_made(it)).find_map(|it| {
+            let version = it["version"]
+                .as_str()
+                .filter(|_| matches(PUBLISHED, str_of(&it["repository"])));
             Some((
-                of(it)?.with_version(str_of(&it["version"])),
+                of(it)?.with_version(version.unwrap_or_default()),
                 it["alias"].as_str().or(it["name"].as_str()),
             ))
         });

@@ -100,7 +100,7 @@ impl<'a> Installer<'a> {
         let mut installer = Self {
             file: file.to_owned(),
             place,
-            chart,
+            chart: chart.without_own_version(checkout),
             ..Self::default()
         };
         if let Some(file) = own.filter(|it| checkout.files_in(it).next().is_some()) {
