@@ -24,7 +24,7 @@ pub fn check(found: &Values<'_>) -> Result<Part> {
     let is_vault = image
         .as_str()
         .map_or(installer.unread.is_empty(), |it| it.contains("hashicorp/"));
-    // A copy of OpenBao's chart may count its versions anew, and has other paths.
+    // A copy of OpenBao's chart may have its own versions, and has other paths.
     let is_of_vault = installer.chart.name == "vault"
         || installer.chart.is_first_version() && found.config.path.starts_with("/vault/");
     if is_of_vault && is_vault && !found.is_on_raft() {

@@ -62,7 +62,7 @@ impl Chart {
         self
     }
 
-    /// Forgets an early version unless the repository names the published chart: a copy counts anew.
+    /// Forgets an early version unless the repository names the published chart: a copy has its own.
     pub fn without_own_version(mut self, checkout: &Checkout) -> Self {
         if self.has_names_of_vault() && checkout.files_matching(PUBLISHED).is_empty() {
             self.version.clear();

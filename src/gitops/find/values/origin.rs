@@ -173,7 +173,7 @@ impl<'a> Values<'a> {
             .as_ref()
             .and_then(|it| ServerConfig::parse(&it.config).ok());
         let chart = &self.installer.chart;
-        // A copy of the chart may count its versions anew.
+        // A copy of the chart may have its own versions.
         let is_old = chart.has_names_of_vault()
             && live
                 .as_ref()
