@@ -255,8 +255,8 @@ fn prepare_move(plan: &GitPlan) -> Result<Change> {
         found.installer.tool,
         files.contains_key(&found.location.document.file),
     );
-    let is_by_hand = has_values
-        && (found.origin == ConfigOrigin::Unknown || found.needs_include && tool.is_none());
+    let is_by_hand =
+        has_values && (found.origin == ConfigOrigin::Unknown || found.is_set_by_hand());
     let compared = if is_by_hand {
         compare::Comparison::default()
     } else {

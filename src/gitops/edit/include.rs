@@ -6,6 +6,7 @@ use itertools::Itertools;
 use serde_json::Value;
 
 use crate::gitops::Part;
+use crate::gitops::find::fleet;
 use crate::gitops::find::installer::merge;
 use crate::gitops::find::tool::Tool;
 use crate::gitops::find::values::{ConfigOrigin, Values};
@@ -27,6 +28,14 @@ pub fn list_steps(found: &Values<'_>, is_changed: bool) -> Part {
             tool.name(),
             found.location.document.file.display(),
             describe_include(found, tool)
+        ));
+    }
+    let bundle = found.checkout.document(&installer.file);
+    if is_needed && bundle.is_some_and(|it| fleet::may_ignore(it, &found.location.document.file)) {
+        notes.push(format!(
+            "{} has no `helm.chart`, so Fleet may ignore its `helm.valuesFiles`: make sure that the release has those values, \
+             or set the new ones in `helm.values`",
+            installer.file.display()
         ));
     }
     notes.extend(found.list_overrides().map(|it| {

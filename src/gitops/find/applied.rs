@@ -6,9 +6,8 @@ use std::path::{Path, PathBuf};
 use itertools::Itertools;
 
 use super::checkout::{Checkout, files_generated_by};
-use super::document::{Document, normalize};
+use super::document::{Document, fits_wildcards, normalize};
 use super::location::list_sources;
-use crate::gitops::text::shell::matches;
 use crate::gitops::text::value::{items_of, walk};
 use crate::gitops::text::yaml::get;
 
@@ -89,16 +88,15 @@ fn list_generated(checkout: &Checkout, set: &Document) -> Vec<PathBuf> {
         &mut Vec::new(),
         &mut |_, it| {
             let included = items_of(&it["directories"]).filter(|it| it["exclude"] != true);
-            patterns.extend(included.filter_map(|it| it["path"].as_str().map(regex::escape)));
+            patterns.extend(included.filter_map(|it| it["path"].as_str().map(str::to_owned)));
         },
     );
-    let pattern = format!("^(?:{})$", patterns.join("|").replace(r"\*", "[^/]*"));
     let all = checkout
         .texts()
         .filter(|_| !patterns.is_empty())
         .filter_map(|it| it.0.parent())
         .dedup();
-    all.filter(|it| matches(&pattern, &it.to_string_lossy()))
+    all.filter(|it| patterns.iter().any(|name| fits_wildcards(name, it)))
         .map(Path::to_owned)
         .collect()
 }

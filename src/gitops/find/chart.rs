@@ -64,7 +64,8 @@ impl Chart {
 
     /// Forgets an early version unless the repository names the published chart: a copy has its own.
     pub fn without_own_version(mut self, checkout: &Checkout) -> Self {
-        if self.has_names_of_vault() && checkout.files_matching(PUBLISHED).is_empty() {
+        let is_early = self.name == NAMES[0] && self.has_names_of_vault();
+        if is_early && checkout.files_matching(PUBLISHED).is_empty() {
             self.version.clear();
         }
         self
@@ -156,6 +157,11 @@ impl Chart {
     pub fn label(&self) -> &str {
         self.key.as_deref().unwrap_or(&self.name)
     }
+}
+
+/// True for the address of the Git repository of OpenBao's own chart.
+pub fn is_upstream(url: &str) -> bool {
+    matches(r"/openbao-helm(?:\.git)?/?$", url)
 }
 
 /// True for a file of values in the directory of a chart.

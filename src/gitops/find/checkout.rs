@@ -24,7 +24,7 @@ use crate::gitops::{Error, Release, Result};
 use crate::gitops::{credentials, ensure};
 
 /// A template of Go, or a variable.
-const TEMPLATE: &str = r"\{\{.*?\}\}|\$\{.*?\}";
+pub const TEMPLATE: &str = r"\{\{.*?\}\}|\$\{.*?\}";
 /// The largest file that is read. Bundles of custom resource definitions have a few MiB.
 const MAX_FILE_BYTES: u64 = 16 << 20;
 

@@ -6,7 +6,7 @@ use itertools::Itertools;
 use serde_json::Value;
 
 use super::applied::{find_applied, find_directories};
-use super::chart::Chart;
+use super::chart::{Chart, is_upstream};
 use super::checkout::Checkout;
 use super::document::{Document, INSTALLER, normalize};
 use super::installer::{Installer, Rank};
@@ -423,11 +423,6 @@ impl<'a> Declaration<'a> {
         found.add_overlays(checkout.documents.iter().filter(is_beside));
         Some(found)
     }
-}
-
-/// True for the address of the Git repository of OpenBao's own chart.
-fn is_upstream(url: &str) -> bool {
-    matches(r"/openbao-helm(?:\.git)?/?$", url)
 }
 
 /// Names the values of a chart that baoctl cannot see. They may have a seal or another data directory.

@@ -262,6 +262,12 @@ impl Document {
     }
 }
 
+/// True if a path fits a name in which `*` stands for any text without a slash.
+pub fn fits_wildcards(name: &str, path: &Path) -> bool {
+    let pattern = regex::escape(name).replace(r"\*", "[^/]*");
+    matches(&format!("^{pattern}$"), &path.to_string_lossy())
+}
+
 /// Resolves `.` and `..` in a path.
 pub fn normalize(path: &Path) -> PathBuf {
     path.components().fold(PathBuf::new(), |mut all, it| {

@@ -1,5 +1,7 @@
 //! A bundle of Rancher's Fleet that installs the chart.
 
+use std::path::Path;
+
 use super::chart::Chart;
 use super::checkout::Checkout;
 use super::document::Document;
@@ -46,4 +48,13 @@ pub fn read<'a>(checkout: &'a Checkout, document: &'a Document) -> Option<Instal
         found.environments.get_or_insert_with(name);
     }
     Some(found)
+}
+
+/// True if a bundle may not get a file of values: Fleet reads those with the chart that it names.
+pub fn may_ignore(bundle: &Document, file: &Path) -> bool {
+    let is_missing = |key: &&str| filled_text(&bundle.value["helm"][key]).is_none();
+    is_bundle(bundle)
+        && ["chart", "repo"].iter().all(is_missing)
+        && file != bundle.file
+        && file != bundle.file.with_file_name("values.yaml")
 }

@@ -5,8 +5,8 @@ use std::path::Path;
 
 use itertools::Itertools;
 
-use super::checkout::Checkout;
-use super::document::{Document, normalize};
+use super::checkout::{Checkout, TEMPLATE};
+use super::document::{Document, fits_wildcards, normalize};
 use crate::gitops::text::shell::{matches, replace_matches};
 use crate::gitops::text::value::{fields_of, items_of};
 
@@ -41,9 +41,8 @@ fn has_entry(document: &Document, list: &str, file: &Path) -> bool {
     let names = items_of(&document.value[list]);
     let mut names = names.filter_map(|it| it.as_str().or(it["path"].as_str()));
     names.any(|name| {
-        let name = replace_matches(r"\{\{.*?\}\}|\$\{.*?\}", name, "*");
+        let name = replace_matches(TEMPLATE, name, "*");
         let path = normalize(&document.directory().join(name));
-        let pattern = regex::escape(&path.to_string_lossy()).replace(r"\*", "[^/]*");
-        matches(&format!("^{pattern}$"), &file.to_string_lossy())
+        fits_wildcards(&path.to_string_lossy(), file)
     })
 }

@@ -275,16 +275,18 @@ impl<'a> Installer<'a> {
     /// Adds the values of a server that stand as YAML in the text of its program, if there is one such place.
     pub fn add_embedded(&mut self, checkout: &'a Checkout, text: &str) {
         const FILLED: &str = r"\$\(.*?\)|[$#]?\{\w[^}\s]*\}|\$\w+|%[sdv]|\\.";
-        // A line that opens or closes a text of the program.
-        const QUOTES: &str = r#""{3}|'{3}|^\s*`(?:[,.);]|$)"#;
         let lines: Vec<&str> = text.lines().collect();
         let read = |at: usize| {
             let column = column_of(lines[at]);
             let is_key =
                 |it: &str| column_of(it) == column && matches(r"^\s*(?:\w+:(?: |$)|#)", it);
             let is_inner = |it: &str| column_of(it) > column && it.as_bytes()[column] == b' ';
+            // A script in the values may have quotes of another kind than the text around them.
+            let is_open = |it: &&str| lines[..at].join("\n").matches(it).count() % 2 == 1;
+            let quote = ["\"\"\"", "'''"].into_iter().find(is_open);
+            let quote = quote.unwrap_or(r"^\s*`(?:[,.);]|$)");
             let is_yaml = |it: &&&str| {
-                it.trim().is_empty() || (is_inner(it) || is_key(it)) && !matches(QUOTES, it)
+                it.trim().is_empty() || (is_inner(it) || is_key(it)) && !matches(quote, it)
             };
             let above = at - lines[..at].iter().rev().take_while(is_yaml).count();
             let start = (above..at).find(|it| is_key(lines[*it])).unwrap_or(at);

@@ -6,7 +6,7 @@ use itertools::Itertools;
 
 use super::chart::{Chart, is_values_of_chart};
 use super::checkout::Checkout;
-use super::document::find_syntax_error;
+use super::document::{INSTALLER, find_syntax_error};
 use super::helmfile::name_environments;
 use super::installer::{Installer, Rank};
 use super::terraform::find_hcl_error;
@@ -69,8 +69,8 @@ fn read_program<'a>(checkout: &'a Checkout, file: &Path, pattern: &str) -> Optio
         _ if text.contains("chart_ref") => Some(Tool::Ansible),
         // A file of values among objects would be applied as one.
         _ if matches("(?m)^kind: ", &text) && !matches(PROGRAM, &name) => None,
-        // The templates of that chart make such an object.
-        _ if is_values_of_chart(checkout, file) => None,
+        // The program, or the templates of that chart, make such an object.
+        _ if matches(INSTALLER, &text) || is_values_of_chart(checkout, file) => None,
         _ => Some(Tool::Other),
     };
     found.unread.push(match find_hcl_error(file, &text) {

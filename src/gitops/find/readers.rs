@@ -68,8 +68,8 @@ impl Reader {
 /// The objects that apply each file, in all clusters.
 pub struct Readers<'a> {
     found: &'a Values<'a>,
-    checkout: &'a Checkout,
     appliers: BTreeMap<PathBuf, Vec<&'a Document>>,
+    installers: Vec<Installer<'a>>,
 }
 
 /// Reads the files of all clusters; `None` if the checkout of the values has them.
@@ -96,8 +96,8 @@ impl<'a> Readers<'a> {
         }
         Self {
             found,
-            checkout,
             appliers,
+            installers: list_installers(checkout, found.release),
         }
     }
 
@@ -134,8 +134,8 @@ impl<'a> Readers<'a> {
         {
             return None;
         }
-        let all = list_installers(self.checkout, found.release);
-        let installer = all.iter().find(|it| it.place == found.installer.place)?;
+        let mut all = self.installers.iter();
+        let installer = all.find(|it| it.place == found.installer.place)?;
         let overlays = installer
             .overlays
             .iter()
@@ -169,7 +169,7 @@ impl<'a> Readers<'a> {
                     .any(|it| it.document.file == *file && it.place() == place)
                 || it.place == found.installer.place && !found.is_overlay()
         };
-        let all = list_installers(self.checkout, found.release).into_iter();
+        let all = self.installers.iter().cloned();
         let branches = all
             .filter(takes_them)
             .unique_by(Installer::identify)

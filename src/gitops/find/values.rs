@@ -77,6 +77,11 @@ impl<'a> Values<'a> {
         Ok(self)
     }
 
+    /// True if no tool can include a file, so that the operator sets the values at the installer.
+    pub const fn is_set_by_hand(&self) -> bool {
+        self.needs_include && self.installer.tool.is_none()
+    }
+
     /// Returns the server's values.
     pub fn server(&self) -> &Value {
         &self.merged["server"]

@@ -111,9 +111,7 @@ impl Comparison {
                 }
                 _ => continue,
             };
-            // Without a tool no file is included: the operator sets the values at the installer.
-            let is_by_hand = file == own && found.needs_include && found.installer.tool.is_none();
-            let shown = if is_by_hand {
+            let shown = if file == own && found.is_set_by_hand() {
                 &found.installer.file
             } else {
                 file
