@@ -275,6 +275,9 @@ fn prepare_move(plan: &GitPlan) -> Result<Change> {
         }
         parts.extend(doubts);
     }
+    if is_whole {
+        parts.push(Part::default().with_notes(verify::doubt_default_config(&found)));
+    }
     let steps = include::list_steps(&found, has_values);
     if is_whole && !steps.notes.is_empty() {
         when_empty = "Git has the values for Raft, but the release does not get them yet";

@@ -10,6 +10,7 @@ use super::find::{choice, foreign, programs};
 use super::render::helm;
 use super::text::shell::find_match;
 use super::{Part, Result, ensure};
+use crate::platform::kubernetes::change::find_config;
 
 /// Refuses a changed checkout that is not on Raft. Returns the hazards of the move, and advice.
 pub(super) fn verify(
@@ -64,6 +65,31 @@ pub(super) fn verify(
         doubts.notes.extend(name_defaults(before));
     }
     Ok([doubts, advice])
+}
+
+/// Names the reasons for which the release may not have the chart's configuration, if it was not asked.
+pub(super) fn doubt_default_config(found: &Values<'_>) -> Vec<String> {
+    const WAY: &str = "Repeat the command with the --context of the release";
+    let mut notes = Vec::new();
+    if found.checkout.live.is_some()
+        || found.origin != ConfigOrigin::Repository
+        || found.is_on_raft()
+        || find_config(found.server()).is_some()
+    {
+        return notes;
+    }
+    let siblings = found
+        .list_siblings()
+        .filter(|it| find_config(&it.1).is_some());
+    let files = siblings.map(|it| it.0).join(" or ");
+    notes.extend((!files.is_empty()).then(|| format!(
+        "the change starts from the chart's configuration. If the release gets {files} too, it would lose the configuration there. {WAY}"
+    )));
+    notes.extend(found.installer.chart.has_pebbledb().then(|| format!(
+        "the change keeps the data in {}, the default from chart 0.30. A release that still runs an earlier chart would start empty. {WAY}",
+        found.config.path
+    )));
+    notes
 }
 
 /// Names guessed values that are the defaults in a copy of the chart.

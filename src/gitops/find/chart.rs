@@ -62,10 +62,10 @@ impl Chart {
         self
     }
 
-    /// Forgets an early version unless the repository names the published chart: a copy has its own.
+    /// Forgets a version with other defaults unless the repository names the published chart: a copy has its own.
     pub fn without_own_version(mut self, checkout: &Checkout) -> Self {
         let is_early = self.name == NAMES[0] && self.has_names_of_vault();
-        if is_early && checkout.files_matching(PUBLISHED).is_empty() {
+        if (is_early || self.has_pebbledb()) && checkout.files_matching(PUBLISHED).is_empty() {
             self.version.clear();
         }
         self
@@ -74,6 +74,11 @@ impl Chart {
     /// True if it has the paths and the values of Vault's chart, as OpenBao's had before 0.4.
     pub fn has_names_of_vault(&self) -> bool {
         self.name == NAMES[1] || matches(r"^[v=~^]*0\.[123]\.", &self.version)
+    }
+
+    /// True from version 0.30, whose default is `pebbledb` in a directory of that name.
+    pub fn has_pebbledb(&self) -> bool {
+        self.name == NAMES[0] && matches(r"^[v>=~^ ]*0\.[3-9]\d\b", &self.version)
     }
 
     /// True for version 0.1, which runs HashiCorp Vault unless the values name another image.

@@ -14,7 +14,7 @@ use super::installer::{Installer, Rank};
 use super::location::{Location, is_of};
 use super::tool::is_included;
 use super::values::Values;
-use super::{ansible, declared, foreign, prefer, programs, scripted, terraform};
+use super::{ansible, app_of_apps, declared, foreign, prefer, programs, scripted, terraform};
 use crate::gitops::text::shell::matches;
 use crate::gitops::text::value::{fields_of, str_of};
 use crate::gitops::{Error, Release, Result};
@@ -93,13 +93,34 @@ pub fn find_unchecked<'a>(checkout: &'a Checkout, release: &'a Release) -> Resul
             && it.place != values.installer.place
             && !it.locations().any(|it| it.is(&values.location))
     };
+    let calls = if values.installer.rank == Rank::Declared {
+        list_plain_calls(checkout)
+    } else {
+        Vec::new()
+    };
     let rivals = all
         .iter()
+        .chain(&calls)
         .filter(is_rival)
         .map(|it| it.place.clone())
         .collect();
     values.rivals = rivals;
     Ok(values)
+}
+
+/// Lists the calls of `helm` that surely make a server with storage, such as those that set a cluster up.
+fn list_plain_calls(checkout: &Checkout) -> Vec<Installer<'_>> {
+    let mut all = scripted::find_all(checkout);
+    all.retain(|it| {
+        let values = it.merge([].iter());
+        it.name.is_some()
+            && it.unread.is_empty()
+            && !it.is_of_other
+            && !is_of_tests(&it.file)
+            && makes_server(&values)
+            && !is_on(&values["server"]["dev"]["enabled"])
+    });
+    all
 }
 
 /// Lists what installs the chart in the checkout, under any name.
@@ -110,6 +131,11 @@ pub fn list_installers<'a>(checkout: &'a Checkout, release: &Release) -> Vec<Ins
     all.extend(managed.into_iter().filter(|it| {
         it.name.is_some() || [&release.name, &Chart::upstream().name].contains(&&it.chart.name)
     }));
+    if !all.iter().any(|it| {
+        it.rank.is_sure() && (it.chart.name == Chart::upstream().name || it.installs(release))
+    }) {
+        all.extend(app_of_apps::find_all(checkout));
+    }
     if !all
         .iter()
         .any(|it| it.rank == Rank::Declared && it.installs(release))

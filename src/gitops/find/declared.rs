@@ -12,7 +12,7 @@ use super::document::{Document, INSTALLER, normalize};
 use super::installer::{Installer, Rank};
 use super::location::{Location, application, list_sources};
 use super::tool::Tool;
-use super::{fleet, helmfile};
+use super::{app_of_apps, fleet, helmfile};
 use crate::gitops::text::shell::{matches, replace_matches};
 use crate::gitops::text::template::COMPUTED;
 use crate::gitops::text::value::{
@@ -420,7 +420,12 @@ impl<'a> Declaration<'a> {
                 it.contains("values") && it != "values.yaml" && !it.starts_with("charts/")
             })
         };
-        found.add_overlays(checkout.documents.iter().filter(is_beside));
+        let mut files = checkout.documents.iter().filter(is_beside).collect_vec();
+        for base in app_of_apps::list_bases(checkout, directory, &files) {
+            found.add(base, Vec::new());
+            files.retain(|it| it.file != base.file);
+        }
+        found.add_overlays(files);
         Some(found)
     }
 }

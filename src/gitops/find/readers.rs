@@ -15,6 +15,7 @@ use super::document::Document;
 use super::installer::Installer;
 use super::values::Values;
 use crate::gitops::{Release, Result};
+use crate::platform::kubernetes::change::find_config;
 
 /// The fields by which two objects apply the same files to different places.
 const DESTINATION: [&str; 6] = [
@@ -126,9 +127,17 @@ impl<'a> Readers<'a> {
     /// A script or the operator may choose among them, so no object shows that they read it.
     pub fn name_possible(&self, file: &Path) -> Option<String> {
         let (found, own) = (self.found, &self.found.location.document.file);
+        if file == own {
+            // A file without a configuration may lie above the one that has it.
+            find_config(&found.location.content["server"])?;
+            let above = found
+                .list_siblings()
+                .filter(|it| find_config(&it.1).is_none());
+            let names = above.map(|it| it.0).join(", ");
+            return (!names.is_empty()).then(|| format!("the environments of {names}"));
+        }
         let readers = self.climb(file, false, &mut Vec::new());
-        if file == own
-            || found.checkout.clusters.is_own(file)
+        if found.checkout.clusters.is_own(file)
             || find_environment(file).is_some()
             || readers.iter().any(Reader::is_environment)
         {

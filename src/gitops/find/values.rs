@@ -77,6 +77,28 @@ impl<'a> Values<'a> {
         Ok(self)
     }
 
+    /// Iterates over the other files beside a chart that nothing is known to install, with their server's values.
+    pub fn list_siblings(&self) -> impl Iterator<Item = (&String, Value)> {
+        let is_open = self.installer.rank == Rank::Chart;
+        self.alternatives
+            .iter()
+            .filter(move |_| is_open)
+            .filter_map(|file| {
+                let document = self
+                    .checkout
+                    .document(Path::new(file))
+                    .filter(|it| !self.is_in(it))?;
+                let mut values = self.installer.locate(document, Vec::new())?.content;
+                Some((
+                    file,
+                    values
+                        .get_mut("server")
+                        .map(Value::take)
+                        .unwrap_or_default(),
+                ))
+            })
+    }
+
     /// True if no tool can include a file, so that the operator sets the values at the installer.
     pub const fn is_set_by_hand(&self) -> bool {
         self.needs_include && self.installer.tool.is_none()

@@ -46,11 +46,13 @@ fn defaults_of_a_chart_in_another_repository_are_unknown() {
 }
 
 #[test]
-fn chart_before_0_4_has_the_data_directory_of_vault() {
+fn pinned_version_of_the_chart_decides_the_data_directory() {
     for (version, words) in [
         ("0.1.0", "installs HashiCorp Vault"),
         ("0.3.0", "path = \"/vault/data\""),
-        ("0.30.0", "path = \"/openbao/data\""),
+        ("0.29.2", "path = \"/openbao/data\""),
+        ("0.30.0", "path = \"/openbao/data/pebbledb\""),
+        ("0.31.4", "an earlier chart would start empty"),
     ] {
         for (file, text) in [
             (

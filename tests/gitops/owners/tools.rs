@@ -411,3 +411,23 @@ fn address_for_clients_in_a_script_that_initialises_gets_the_leader() {
         ],
     );
 }
+
+#[test]
+fn script_that_installs_a_declared_release_with_other_values_is_a_hazard() {
+    let object = application("a", "{chart: openbao, helm: {valueFiles: [$r/v.yaml]}}");
+    for (flags, word) in [
+        (
+            "--set server.ha.enabled=false",
+            "up.sh:1 installs the chart too",
+        ),
+        ("-f v.yaml", "!up.sh"),
+        ("-n other", "!up.sh"),
+        ("--set server.dev.enabled=true", "!up.sh"),
+    ] {
+        let script = format!("helm upgrade --install openbao bao/openbao {flags}\n");
+        assert_files(
+            &[("a.yaml", &object), ("v.yaml", VALUES), ("up.sh", &script)],
+            &[MOVED, word],
+        );
+    }
+}

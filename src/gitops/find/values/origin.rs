@@ -165,7 +165,7 @@ impl<'a> Values<'a> {
         Ok(())
     }
 
-    /// Returns the chart's own configuration. Only the release tells if it has that of chart 0.30.
+    /// Returns the chart's own configuration. The running release tells more than a pinned version.
     fn get_default_config(&self) -> String {
         let live = self
             .checkout
@@ -181,7 +181,10 @@ impl<'a> Values<'a> {
         let text = CHART_CONFIG.replace("openbao", if is_old { "vault" } else { &chart.name });
         if is_on(&self.server()["ha"]["enabled"]) {
             text.replace("\"file\"", "\"raft\"")
-        } else if live.is_some_and(|it| it.path.ends_with("/data/pebbledb")) {
+        } else if live.map_or_else(
+            || chart.has_pebbledb(),
+            |it| it.path.ends_with("/data/pebbledb"),
+        ) {
             text.replace("\"file\"", "\"pebbledb\"")
                 .replace("/data", "/data/pebbledb")
         } else {
