@@ -276,7 +276,7 @@ fn prepare_move(plan: &GitPlan) -> Result<Change> {
         parts.extend(doubts);
     }
     if is_whole {
-        parts.push(Part::default().with_notes(verify::doubt_default_config(&found)));
+        parts.extend(verify::doubt_default_config(&found));
     }
     let steps = include::list_steps(&found, has_values);
     if is_whole && !steps.notes.is_empty() {

@@ -8,7 +8,7 @@ use super::find::installer::Rank;
 use super::find::values::{ConfigOrigin, Values};
 use super::find::{choice, foreign, programs};
 use super::render::helm;
-use super::text::shell::find_match;
+use super::text::shell::{find_match, matches};
 use super::{Part, Result, ensure};
 use crate::platform::kubernetes::change::find_config;
 
@@ -67,29 +67,35 @@ pub(super) fn verify(
     Ok([doubts, advice])
 }
 
-/// Names the reasons for which the release may not have the chart's configuration, if it was not asked.
-pub(super) fn doubt_default_config(found: &Values<'_>) -> Vec<String> {
+/// Says why a release that was not asked may not have the chart's configuration: hazards, and advice.
+pub(super) fn doubt_default_config(found: &Values<'_>) -> [Part; 2] {
     const WAY: &str = "Repeat the command with the --context of the release";
-    let mut notes = Vec::new();
+    let (mut doubts, mut advice) = (Part::default(), Part::default().into_advice());
     if found.checkout.live.is_some()
         || found.origin != ConfigOrigin::Repository
         || found.is_on_raft()
         || find_config(found.server()).is_some()
     {
-        return notes;
+        return [doubts, advice];
     }
     let siblings = found
         .list_siblings()
         .filter(|it| find_config(&it.1).is_some());
     let files = siblings.map(|it| it.0).join(" or ");
-    notes.extend((!files.is_empty()).then(|| format!(
+    doubts.notes.extend((!files.is_empty()).then(|| format!(
         "the change starts from the chart's configuration. If the release gets {files} too, it would lose the configuration there. {WAY}"
     )));
-    notes.extend(found.installer.chart.has_pebbledb().then(|| format!(
-        "the change keeps the data in {}, the default from chart 0.30. A release that still runs an earlier chart would start empty. {WAY}",
-        found.config.path
-    )));
-    notes
+    let (chart, path) = (&found.installer.chart, &found.config.path);
+    if chart.has_pebbledb() {
+        doubts.notes.push(format!(
+            "the change keeps the data in {path}, the default from chart 0.30. A release that still runs an earlier chart would start empty. {WAY}"
+        ));
+    } else if !chart.has_names_of_vault() && !matches(r"^[v=~^]*0\.\d", &chart.version) {
+        advice.notes.push(format!(
+            "baoctl sees no version of the chart, and assumes that the data is in {path}. From chart 0.30 it is in {path}/pebbledb. {WAY}"
+        ));
+    }
+    [doubts, advice]
 }
 
 /// Names guessed values that are the defaults in a copy of the chart.

@@ -1,5 +1,7 @@
 //! Repositories with several clusters, and with tools that baoctl does not edit.
 
+#[path = "owners/addresses.rs"]
+mod addresses;
 #[path = "owners/app_of_apps.rs"]
 mod app_of_apps;
 #[path = "owners/charts.rs"]

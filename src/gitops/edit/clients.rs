@@ -23,6 +23,10 @@ const UNSEALER: &str = r#"(?m)^[\s-]*(?:(?:chart|image|repository): *\S*(?:unsea
 const PASSWORD: &str = r#"^:[^/\s"',]*@"#;
 /// What stands before an address that a script gives to clients: in a store, or in certificates.
 const FOR_CLIENTS: &str = r#"(?:\n\s*server|issuing_certificates|crl_distribution_points|ocsp_servers)[\\"':= ]+https?://$"#;
+/// Words of a text that makes or checks certificates. There a name without scheme and port is no address.
+const CERTIFIES: &str = r#"(?i)(?:common|alt|dns|server)[-_]?name|allowed[-_]?domains|\b(?:DNS\.\d|CN"? ?[=:]|(?:sans?|sni|cfssl|mkcert)\b)"#;
+/// The rest of a name, and its port.
+const PORT: &str = r"^[^\s,:]*:[\d${]";
 /// The note on an unsealer that addresses a Service.
 const UNSEALS_ONE: &str =
     "unseals one member, whichever the Service leads to: repeat its command for each member";
@@ -273,9 +277,17 @@ fn replace_hosts(
     let Some(pattern) = compile(&pattern) else {
         return Vec::new();
     };
-    let hosts = pattern.captures_iter(text);
-    let hosts = hosts.filter_map(|it| it.name("long").or_else(|| it.name("short")));
-    let hosts = hosts.filter(|it| !matches(PASSWORD, &text[it.end()..]));
+    // One comma may end a name and begin the next.
+    let find_from = |at| {
+        let found = pattern.captures_at(text, at)?;
+        found.name("long").or_else(|| found.name("short"))
+    };
+    let hosts = std::iter::successors(find_from(0), |it| find_from(it.end()));
+    let hosts = hosts.filter(|it| {
+        let (before, after) = (&text[..it.start()], &text[it.end()..]);
+        !matches(PASSWORD, after)
+            && (before.ends_with("://") || matches(PORT, after) || !matches(CERTIFIES, text))
+    });
     let change = |it: regex::Match<'_>| {
         let has_suffix = text[it.end()..].starts_with(suffix);
         let end = it.end() + if has_suffix { suffix.len() } else { 0 };

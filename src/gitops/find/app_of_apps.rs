@@ -40,21 +40,29 @@ fn read<'a>(
     entries: Vec<Location<'a>>,
     key: Option<&String>,
 ) -> Option<Installer<'a>> {
-    let first = entries.iter().find(|it| it.sets_mode())?;
+    let is_only = entries.len() == 1;
+    let is_base = |it: &Location<'_>| is_only || it.document.file.ends_with("values.yaml");
+    let (mut layers, mut overlays): (Vec<_>, Vec<_>) = entries.into_iter().partition(is_base);
+    let own = overlays
+        .iter()
+        .filter(|it| checkout.clusters.is_own(&it.document.file));
+    if let Ok(own) = own.exactly_one() {
+        layers.push(own.clone());
+        overlays.clear();
+    }
+    layers.iter().chain(&overlays).find(|it| it.sets_mode())?;
+    let last = layers.last().or(overlays.first())?;
     let chart = Chart {
         key: key.cloned(),
         ..Chart::upstream()
     };
-    let mut found = Installer::new(checkout, chart, &first.document.file, first.place());
-    found.rank = Rank::Templated;
+    let mut found = Installer::new(checkout, chart, &last.document.file, last.place());
+    let deciding = layers.last().into_iter().chain(&overlays);
+    let places = deciding.map(Location::place).join(" or ");
     found.unread.push(format!(
-        "those that a template adds to the entry at {}",
-        found.place
+        "those that a template adds to this cluster's entry, at {places}"
     ));
-    let is_only = entries.len() == 1;
-    (found.layers, found.overlays) = entries
-        .into_iter()
-        .partition(|it| is_only || it.document.file.ends_with("values.yaml"));
+    (found.rank, found.layers, found.overlays) = (Rank::Templated, layers, overlays);
     Some(found)
 }
 

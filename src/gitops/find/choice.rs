@@ -112,13 +112,12 @@ pub fn find_unchecked<'a>(checkout: &'a Checkout, release: &'a Release) -> Resul
 fn list_plain_calls(checkout: &Checkout) -> Vec<Installer<'_>> {
     let mut all = scripted::find_all(checkout);
     all.retain(|it| {
-        let values = it.merge([].iter());
         it.name.is_some()
             && it.unread.is_empty()
             && !it.is_of_other
             && !is_of_tests(&it.file)
-            && makes_server(&values)
-            && !is_on(&values["server"]["dev"]["enabled"])
+            && makes_server(&it.merge([].iter()))
+            && !is_for_development(it)
     });
     all
 }
@@ -186,13 +185,17 @@ fn find_own<'a>(
             || it.locations().any(|it| !is_included(&it.document.file))
     };
     let (mut own, mut calls): (Vec<_>, Vec<_>) = own.partition(is_followed);
-    prefer(&mut calls, |it| {
-        !is_on(&it.merge([].iter())["server"]["dev"]["enabled"])
-    });
+    prefer(&mut calls, |it| !is_for_development(it));
     prefer(&mut calls, |it| checkout.clusters.is_own(&it.file));
     own.retain(|it| it.rank != Rank::Programmed || !calls.iter().any(|it| it.rank.is_sure()));
     let rank = own.first().map(|it| it.rank);
     own.retain(|it| Some(it.rank) == rank);
+    if let Some(call) = calls.first()
+        && !own.is_empty()
+        && own.iter().all(|it| is_likelier(checkout, call, it))
+    {
+        return Ok(vec![call.clone()]);
+    }
     if rank.is_none_or(|it| it > Rank::Managed)
         && let Some(place) = foreign::find_invalid(checkout, release).first()
     {
@@ -237,6 +240,21 @@ fn find_own<'a>(
         own.extend(calls.into_iter().next());
     }
     Ok(own)
+}
+
+fn is_for_development(installer: &Installer<'_>) -> bool {
+    is_on(&installer.merge([].iter())["server"]["dev"]["enabled"])
+}
+
+/// True if a call of `helm` without files fits the release better than another call.
+fn is_likelier(checkout: &Checkout, call: &Installer<'_>, other: &Installer<'_>) -> bool {
+    let is_own = |file: &Path| checkout.clusters.is_own(file);
+    let is_named = is_own(&other.file) || other.locations().any(|it| is_own(&it.document.file));
+    let stores_more = is_for_development(other) && !is_for_development(call);
+    call.rank.is_sure()
+        && other.rank == call.rank
+        && !is_named
+        && (is_own(&call.file) || stores_more)
 }
 
 /// Returns the values in a rendered object that have a server's configuration.

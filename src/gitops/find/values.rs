@@ -206,8 +206,12 @@ impl<'a> Values<'a> {
             is_under(&self.location.document.file)
                 || self.installer.rank == Rank::Declared && is_under(&self.installer.file)
         };
-        let namespace = document.namespace.as_ref();
-        namespace.map_or_else(is_below, |it| *it == self.release.namespace)
+        let namespace = document
+            .namespace
+            .as_ref()
+            .map(|it| self.checkout.variables.resolve(it));
+        let namespace = namespace.filter(|it| !it.is_empty() && !it.contains(['$', '{']));
+        namespace.map_or_else(is_below, |it| it == self.release.namespace)
     }
 
     /// Returns how the number of replicas is written, if it is a variable of Flux. In place of one that

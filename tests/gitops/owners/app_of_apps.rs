@@ -80,6 +80,13 @@ fn entry_of_one_cluster_is_changed_once_it_is_named() {
         Some("root/west.yaml"),
         &["+++ b/root/west.yaml", MOVED, "!b/root/values"],
     );
+    repository.add("root/values.yaml", &single);
+    assert_result(&repository, None, &["root/east.yaml:3 or root/west.yaml:3"]);
+    assert_result(
+        &repository,
+        Some("root/west.yaml"),
+        &["refused: root/west.yaml:3", "!east", "!root/values"],
+    );
 }
 
 #[test]

@@ -132,3 +132,14 @@ fn values_of_a_chart_in_the_repository_are_named_as_what_they_are() {
         ],
     );
 }
+
+#[test]
+fn data_directory_of_an_unknown_version_is_named_as_assumed() {
+    for version in ["", "    version: '*'\n", "    version: '>=0.20.0'\n"] {
+        Repository::of(&[("helmfile.yaml", &format!("{HELMFILE}{version}"))]).preview(
+            &[],
+            0,
+            &["assumes that the data is in /openbao/data."],
+        );
+    }
+}

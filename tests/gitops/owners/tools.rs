@@ -398,21 +398,6 @@ fn values_in_the_text_of_a_program_show_their_hazards() {
 }
 
 #[test]
-fn address_for_clients_in_a_script_that_initialises_gets_the_leader() {
-    let script = format!(
-        "bao operator init -address http://openbao.vault.svc:8200\nkubectl apply -f - <<A\n{STORE}A\nbao write pki/config/urls ocsp_servers=http://openbao.vault:8200/a\n"
-    );
-    assert_files(
-        &[("r.yaml", RELEASE), ("up.sh", &script)],
-        &[
-            "+bao operator init -address http://openbao-0.",
-            "+server: http://openbao-active.",
-            "ocsp_servers=http://openbao-active.",
-        ],
-    );
-}
-
-#[test]
 fn script_that_installs_a_declared_release_with_other_values_is_a_hazard() {
     let object = application("a", "{chart: openbao, helm: {valueFiles: [$r/v.yaml]}}");
     for (flags, word) in [
@@ -430,4 +415,19 @@ fn script_that_installs_a_declared_release_with_other_values_is_a_hazard() {
             &[MOVED, word],
         );
     }
+}
+
+#[test]
+fn call_with_a_file_does_not_hide_the_call_of_the_release() {
+    let call = "helm install openbao bao/openbao";
+    let repository = Repository::of(&[
+        ("a/try.sh", &format!("{call} -f a/v.yaml\n")),
+        ("a/v.yaml", "server:\n  dev: {enabled: true}\n"),
+        ("b/up.sh", &format!("{call} --set ui.enabled=true\n")),
+    ]);
+    let own = format!("+++ b/b/{FILE}");
+    assert_result(&repository, None, &[&own]);
+    assert_result(&repository, Some("a"), &["development mode"]);
+    repository.add("a/v.yaml", VALUES);
+    assert_result(&repository, Some("b"), &[&own, "!b/a/v.yaml"]);
 }
