@@ -190,12 +190,6 @@ fn find_own<'a>(
     own.retain(|it| it.rank != Rank::Programmed || !calls.iter().any(|it| it.rank.is_sure()));
     let rank = own.first().map(|it| it.rank);
     own.retain(|it| Some(it.rank) == rank);
-    if let Some(call) = calls.first()
-        && !own.is_empty()
-        && own.iter().all(|it| is_likelier(checkout, call, it))
-    {
-        return Ok(vec![call.clone()]);
-    }
     if rank.is_none_or(|it| it > Rank::Managed)
         && let Some(place) = foreign::find_invalid(checkout, release).first()
     {
@@ -225,8 +219,13 @@ fn find_own<'a>(
     if own.is_empty() && !has_other {
         own.extend(guess(has_config));
     }
+    // The first call wins if nothing else was found.
+    let or_call = |own: Vec<Installer<'a>>| {
+        let wins = |call: &&Installer<'_>| own.iter().all(|it| is_likelier(checkout, call, it));
+        calls.iter().find(wins).map_or(own, |it| vec![it.clone()])
+    };
     if !own.is_empty() {
-        return Ok(own);
+        return Ok(or_call(own));
     }
     // Whatever else is known about the release counts more than the name of a file.
     match foreign::find_reason(checkout, release, all) {
@@ -236,23 +235,26 @@ fn find_own<'a>(
         Some(_) => {}
         None => own.extend(guess(is_named_after_chart)),
     }
-    if own.is_empty() {
-        own.extend(calls.into_iter().next());
-    }
-    Ok(own)
+    Ok(or_call(own))
 }
 
 fn is_for_development(installer: &Installer<'_>) -> bool {
     is_on(&installer.merge([].iter())["server"]["dev"]["enabled"])
 }
 
-/// True if a call of `helm` without files fits the release better than another call.
+/// True if a call of `helm` without files fits the release better than another call, or than a guess.
 fn is_likelier(checkout: &Checkout, call: &Installer<'_>, other: &Installer<'_>) -> bool {
     let is_own = |file: &Path| checkout.clusters.is_own(file);
     let is_named = is_own(&other.file) || other.locations().any(|it| is_own(&it.document.file));
+    let name = other.file.file_name().unwrap_or_default().to_string_lossy();
+    let may_read = || {
+        checkout
+            .read(&call.file)
+            .is_some_and(|it| it.contains(&*name))
+    };
     let stores_more = is_for_development(other) && !is_for_development(call);
     call.rank.is_sure()
-        && other.rank == call.rank
+        && (other.rank == call.rank || other.rank == Rank::Guessed && !may_read())
         && !is_named
         && (is_own(&call.file) || stores_more)
 }

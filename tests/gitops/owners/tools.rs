@@ -431,3 +431,17 @@ fn call_with_a_file_does_not_hide_the_call_of_the_release() {
     repository.add("a/v.yaml", VALUES);
     assert_result(&repository, Some("b"), &[&own, "!b/a/v.yaml"]);
 }
+
+#[test]
+fn guessed_file_does_not_hide_a_call_that_never_names_it() {
+    let call = "helm install openbao bao/openbao";
+    let repository = Repository::of(&[
+        ("a/try.sh", &format!("{call} -f $(download openbao.yaml)\n")),
+        ("a/openbao.yaml", "server:\n  dev: {enabled: true}\n"),
+    ]);
+    assert_result(&repository, None, &["development mode"]);
+    repository.add("up.sh", &format!("{call} $FLAGS\n"));
+    for cluster in [None, Some("up.sh")] {
+        assert_result(&repository, cluster, &["refused: up.sh:1", "--context"]);
+    }
+}
