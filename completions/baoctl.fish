@@ -79,7 +79,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l voters -d 'Membe
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l vault -l source -d 'Check the move of this other release to the target' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l from-snapshot -d 'Use this Raft snapshot instead of a server\'s data, in any form that `restore` takes' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l cluster-id -d 'Id of the cluster that the snapshot must come from, as `bao status` shows it' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l cluster-dir -d 'Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l cluster-dir -d 'Directory or file of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
@@ -152,7 +152,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l keys-fd -
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l source -d 'Move this release, which is on PostgreSQL, to the empty release that --release names' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l cluster-dir -d 'Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l cluster-dir -d 'Directory or file of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l from-snapshot -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l cluster-id -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l sops-file -r -F
@@ -434,7 +434,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -s h -l help -d 'P
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l seal-key-file -d 'File or pipe with the key of a `static` seal, for --keep-writes' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l export -d 'Save a Raft snapshot of the new cluster to this file first' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l cluster-dir -d 'Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l cluster-dir -d 'Directory or file of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l platform -d 'Platform of the server' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
@@ -525,7 +525,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l ask-keys -d 'As
 complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l json -d 'Print one JSON object: the run as in `baoctl history`, its summary, and the Markdown'
 complete -c baoctl -n "__fish_baoctl_using_subcommand report" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l repo -d 'Checkout of the repository' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l cluster-dir -d 'Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l cluster-dir -d 'Directory or file of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l voters -d 'Members of the cluster: 1, 3 or 5' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l render-chart -d 'Chart of the server, to verify the changed values with `helm template`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l watch -d 'Time to keep watching the release once Flux or Argo CD has applied Git, for example 90s or 15m' -r
@@ -631,7 +631,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l keys-command -d 
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l cluster-dir -d 'Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l cluster-dir -d 'Directory or file of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended)'
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l dry-run -d 'Print each call and change nothing'
@@ -674,7 +674,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l keys-comm
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l cluster-dir -d 'Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l cluster-dir -d 'Directory or file of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended)'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l dry-run -d 'Print each call and change nothing'
@@ -718,7 +718,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l keys-comma
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l cluster-dir -d 'Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l cluster-dir -d 'Directory or file of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended)'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l dry-run -d 'Print each call and change nothing'
@@ -760,7 +760,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l keys-command -
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l cluster-dir -d 'Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l cluster-dir -d 'Directory or file of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended)'
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l dry-run -d 'Print each call and change nothing'
@@ -871,7 +871,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l helper-image -d
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l journal -d 'Journal of the run, if it was moved' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l cluster-dir -d 'Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l cluster-dir -d 'Directory or file of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r

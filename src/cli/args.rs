@@ -211,7 +211,7 @@ pub struct RepositoryArgs {
     /// change to a new branch at its end; see `baoctl land`
     #[arg(long, value_name = "DIR")]
     repo: Option<PathBuf>,
-    /// Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod
+    /// Directory or file of this Kubernetes cluster, if the repository has several, for example clusters/prod
     #[arg(long, value_name = "DIR", requires = "repo")]
     cluster_dir: Option<PathBuf>,
 }

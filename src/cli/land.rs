@@ -58,7 +58,7 @@ pub struct Args {
     /// Checkout of the repository
     #[arg(long, value_name = "DIR", default_value = ".")]
     repo: PathBuf,
-    /// Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod [default: the one with
+    /// Directory or file of this Kubernetes cluster, if the repository has several, for example clusters/prod [default: the one with
     /// the name of the context]
     #[arg(long, value_name = "DIR")]
     cluster_dir: Option<PathBuf>,

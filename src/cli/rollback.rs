@@ -58,7 +58,7 @@ pub struct Args {
     /// undo to a new branch [default: that of the run]
     #[arg(long, value_name = "DIR")]
     repo: Option<PathBuf>,
-    /// Directory of this Kubernetes cluster, if the repository has several, for example clusters/prod
+    /// Directory or file of this Kubernetes cluster, if the repository has several, for example clusters/prod
     #[arg(long, value_name = "DIR", requires = "repo")]
     cluster_dir: Option<PathBuf>,
     #[command(flatten)]

@@ -1,113 +1,78 @@
-//! Lists of applications, of whose entries a template makes the objects that install charts.
+//! The installers that a template makes of the entries in a list of applications.
 
 use std::path::Path;
 
 use itertools::Itertools;
 
+use super::app_list::AppList;
 use super::chart::Chart;
 use super::checkout::Checkout;
-use super::document::{Document, INSTALLER};
+use super::document::Document;
 use super::installer::{Installer, Rank};
 use super::location::Location;
+use super::prefer;
 use crate::gitops::text::shell::matches;
-use crate::gitops::text::value::{fields_of, str_of, texts_of, walk};
-use crate::gitops::text::yaml::{Key, get};
+use crate::gitops::text::value::{texts_of, walk};
 
-/// The keys under which an entry has the values of its chart.
-const VALUES: &str = "^(?:values|valuesObject|helmValues)$";
 /// The usual names of a file of values that each environment gets.
 const BASE: &str = r"(?:^|[-_.])(?:base|common|shared|global)[-_.]";
 
 /// Finds the lists whose entry for OpenBao sets the mode, and so overrides the values in its chart.
 pub fn find_all(checkout: &Checkout) -> Vec<Installer<'_>> {
-    let name = Chart::upstream().name;
-    let is_list = |it: &&Document| it.kind().is_empty() && it.text.contains(&name);
     let mut found = Vec::new();
-    for key in [None, Some(&name)] {
-        let lists = checkout.documents.iter().filter(is_list);
-        let entries = lists.flat_map(|it| list_entries(checkout, it, key));
-        let entries = entries.sorted_by_key(|it| it.document.directory());
-        for (_, entries) in &entries.chunk_by(|it| it.document.directory()) {
-            found.extend(read(checkout, entries.collect(), key));
-        }
+    for list in AppList::find_all(checkout) {
+        let keys = [None, Some(Chart::upstream().name)];
+        found.extend(
+            keys.iter()
+                .filter_map(|key| read(checkout, &list, key.as_ref())),
+        );
     }
     found
 }
 
-/// Joins the entries in the files of one directory. Each file but `values.yaml` is for some clusters.
+/// Joins the entries of one list. Those of other environments do not count once the release's is known.
 fn read<'a>(
     checkout: &'a Checkout,
-    entries: Vec<Location<'a>>,
+    list: &AppList<'a>,
     key: Option<&String>,
 ) -> Option<Installer<'a>> {
-    let is_only = entries.len() == 1;
-    let is_base = |it: &Location<'_>| is_only || it.document.file.ends_with("values.yaml");
-    let (mut layers, mut overlays): (Vec<_>, Vec<_>) = entries.into_iter().partition(is_base);
-    let own = overlays
-        .iter()
-        .filter(|it| checkout.clusters.is_own(&it.document.file));
-    if let Ok(own) = own.exactly_one() {
-        layers.push(own.clone());
-        overlays.clear();
+    let mut files = list.environments.clone();
+    prefer(&mut files, |it| checkout.clusters.is_own(&it.file));
+    let entries = |it: &&'a Document| list.list_values(it, key);
+    let mut layers = list.base.iter().flat_map(entries).collect_vec();
+    let mut overlays = files.iter().flat_map(entries).collect_vec();
+    if let ([file], [only]) = (&files[..], &overlays[..])
+        && only.sets_mode()
+        && (layers.is_empty() || checkout.clusters.is_own(&file.file))
+    {
+        layers.append(&mut overlays);
     }
     layers.iter().chain(&overlays).find(|it| it.sets_mode())?;
-    let last = layers.last().or(overlays.first())?;
+    let top = layers.last().or(overlays.first())?;
     let chart = Chart {
         key: key.cloned(),
         ..Chart::upstream()
     };
-    let mut found = Installer::new(checkout, chart, &last.document.file, last.place());
+    let mut found = Installer::new(checkout, chart, &top.document.file, top.place());
     let deciding = layers.last().into_iter().chain(&overlays);
     let places = deciding.map(Location::place).join(" or ");
     found.unread.push(format!(
         "those that a template adds to this cluster's entry, at {places}"
     ));
     (found.rank, found.layers, found.overlays) = (Rank::Templated, layers, overlays);
+    found.alternatives = list.list_readers();
     Some(found)
 }
 
-/// Returns the values of a server in the entries that name OpenBao. `key` is that of a dependency.
-fn list_entries<'a>(
-    checkout: &Checkout,
-    list: &'a Document,
-    key: Option<&String>,
-) -> Vec<Location<'a>> {
-    let (mut found, name) = (Vec::new(), Chart::upstream().name);
-    let is_named = |path: &[Key<'_>]| {
-        let entry = get(&list.value, path);
-        path.last() == Some(&Key::from(name.as_str()))
-            || ["name", "chart", "path"]
-                .iter()
-                .any(|it| str_of(&entry[it]).split('/').contains(&name.as_str()))
-    };
-    walk(&list.value, &mut Vec::new(), &mut |path, entry| {
-        for (field, _) in fields_of(entry).filter(|it| matches(VALUES, it.0)) {
-            // Argo CD's own word shows what the entry is for, also if the template is elsewhere.
-            if (0..=path.len()).any(|end| is_named(&path[..end]))
-                && (field == "valuesObject" || has_template(checkout, &list.file))
-            {
-                found.extend(Location::at(
-                    list,
-                    [path, &[field.as_str().into()]].concat(),
-                    key.cloned(),
-                ));
-            }
-        }
-    });
-    found.retain(|it| it.content["server"].is_object());
-    found
-}
-
-/// True for a file in a chart whose templates make objects that install other charts.
-fn has_template(checkout: &Checkout, file: &Path) -> bool {
-    let directories = file
-        .ancestors()
-        .skip(1)
-        .map(|it| it.join("templates"))
-        .collect_vec();
-    checkout.texts().any(|(file, text)| {
-        directories.iter().any(|it| file.starts_with(it)) && matches(INSTALLER, text)
-    })
+/// Names the environments of the lists that have OpenBao, if one list has several.
+pub fn name_environments(checkout: &Checkout) -> Option<String> {
+    let lists = AppList::find_all(checkout);
+    let shared = lists
+        .iter()
+        .map(AppList::list_readers)
+        .filter(|it| it.len() > 1);
+    let names = shared.flatten().unique().join(", ");
+    (!names.is_empty()).then(|| format!("the environments of {names}"))
 }
 
 /// Returns those files beside a chart that lie below the file of each environment, in their order.
@@ -118,6 +83,9 @@ pub fn list_bases<'a>(
     directory: &Path,
     files: &[&'a Document],
 ) -> Vec<&'a Document> {
+    if files.is_empty() {
+        return Vec::new();
+    }
     let find = |name: &str| {
         files
             .iter()

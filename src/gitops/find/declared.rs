@@ -425,6 +425,9 @@ impl<'a> Declaration<'a> {
             found.add(base, Vec::new());
             files.retain(|it| it.file != base.file);
         }
+        if files.len() < 2 {
+            found.environments = app_of_apps::name_environments(checkout);
+        }
         found.add_overlays(files);
         Some(found)
     }

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use itertools::Itertools;
 
+use super::app_list::AppList;
 use super::checkout::Checkout;
 use super::document::{Document, find_syntax_error};
 use super::installer::Installer;
@@ -32,8 +33,15 @@ pub(in crate::gitops) fn without_advice(why: &str) -> &str {
     why[..ends.min().unwrap_or(why.len())].trim_end_matches(['.', ' '])
 }
 
-/// Refuses a repository without a trace of the release.
+/// Refuses a repository without values of the release.
 pub fn refuse_empty(checkout: &Checkout, release: &Release) -> Error {
+    if let Some(place) = AppList::find_all(checkout).iter().find_map(AppList::place) {
+        return Error::Refused(format!(
+            "{place} names OpenBao in a list of applications, but baoctl finds no configuration of its server for this \
+             cluster. If another repository has it, name that one with --repo. {BY_HAND} otherwise, and set the new values \
+             in that entry before it is applied again: `baoctl docs gitops` lists them"
+        ));
+    }
     Error::Refused(format!(
         "{} has no configuration of release {} in namespace {}: no HelmRelease, Application, chart, kustomization, \
          helmfile or call of helm installs it, no tracked file names the chart, and no values file has \

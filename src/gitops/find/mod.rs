@@ -1,7 +1,8 @@
 //! Finds the release in a checkout: its files, its cluster, what installs it, and its values.
 
 pub mod ansible;
-pub mod app_of_apps;
+pub mod app_list;
+mod app_of_apps;
 pub mod applied;
 pub mod chart;
 pub mod checkout;

@@ -192,7 +192,12 @@ impl<'a> Readers<'a> {
         if all.is_empty() || found.is_overlay() && self.appliers.contains_key(file) {
             all = self.climb(file, true, &mut Vec::new());
         }
-        if all.len() == 1 && !found.is_overlay() && !found.alternatives.is_empty() {
+        let entry = &found.installer.file;
+        let is_own_entry = found.is_set_by_hand()
+            && found.checkout.clusters.is_own(entry)
+            && found.alternatives.iter().any(|it| Path::new(it) == entry);
+        if all.len() == 1 && !found.is_overlay() && !is_own_entry && !found.alternatives.is_empty()
+        {
             let name = format!("the environments of {}", found.alternatives.join(", "));
             return vec![Reader::group(file, name)];
         }

@@ -136,3 +136,131 @@ fn files_that_may_be_given_together_are_a_hazard() {
         &["bao/values-a.yaml may be for the environments of bao/values-b.yaml"],
     );
 }
+
+const ENTRY: &str = "apps:\n  openbao:\n    valuesObject:";
+const OTHER: &str = "apps:\n  other: {enabled: true}\n";
+const BARE: &str = "apps:\n  openbao: {path: bao}\n";
+/// The file of east, that of west, and the name of west for `--cluster-dir`.
+const LAYOUTS: [[&str; 3]; 3] = [
+    ["root/east.yaml", "root/west.yaml", "root/west.yaml"],
+    [
+        "root/envs/east.yaml",
+        "root/envs/west.yaml",
+        "root/envs/west.yaml",
+    ],
+    [
+        "clusters/east/values.yaml",
+        "clusters/west/values.yaml",
+        "clusters/west",
+    ],
+];
+
+#[test]
+fn environments_that_inherit_the_entry_are_named() {
+    for [east, west, own] in LAYOUTS {
+        for (list, changed) in [
+            (&*nest(ENTRY, VALUES), "+++ b/root/values.yaml"),
+            (BARE, "+++ b/bao/values.yaml"),
+        ] {
+            let repository = Repository::of(&[
+                TEMPLATE,
+                WRAPPER,
+                ("bao/values.yaml", &nest("openbao:", VALUES)),
+                ("root/values.yaml", list),
+                (east, OTHER),
+                (west, OTHER),
+            ]);
+            for cluster in [None, Some(own)] {
+                assert_result(&repository, cluster, &[changed, "/east", "empty server"]);
+            }
+        }
+    }
+}
+
+#[test]
+fn own_entry_takes_the_change_also_if_it_sets_no_mode() {
+    let [base, single, plain] =
+        [VALUES, SINGLE, "server:\n  logLevel: info\n"].map(|it| nest(ENTRY, it));
+    for [east, west, own] in LAYOUTS {
+        for other in [&base, &single, &plain, OTHER] {
+            let repository = Repository::of(&[
+                TEMPLATE,
+                ("root/values.yaml", &base),
+                (east, other),
+                (west, &plain),
+            ]);
+            assert_result(
+                &repository,
+                Some(own),
+                &[
+                    &format!("+++ b/{west}"),
+                    MOVED,
+                    "!b/root/values",
+                    "!empty server",
+                ],
+            );
+        }
+    }
+}
+
+#[test]
+fn entry_of_another_environment_is_not_taken_for_the_own() {
+    let entry = nest(ENTRY, VALUES);
+    for [east, west, own] in LAYOUTS {
+        let repository = Repository::of(&[
+            TEMPLATE,
+            ("root/values.yaml", &entry),
+            (east, &entry),
+            (west, OTHER),
+        ]);
+        assert_result(&repository, None, &["--cluster-dir"]);
+        assert_result(
+            &repository,
+            Some(own),
+            &["+++ b/root/values.yaml", &format!("!b/{east}")],
+        );
+        repository.add("root/values.yaml", BARE);
+        assert_result(
+            &repository,
+            Some(own),
+            &["refused: root/values.yaml:2 names OpenBao"],
+        );
+    }
+}
+
+#[test]
+fn client_of_all_environments_is_a_hazard_beside_the_own_entry() {
+    let store = "kind: ClusterSecretStore\nmetadata: {name: a}\nspec:\n  provider:\n    vault:\n      server: http://openbao.vault.svc:8200\n";
+    for [east, west, own] in LAYOUTS {
+        let repository = Repository::of(&[
+            TEMPLATE,
+            ("root/values.yaml", BARE),
+            (east, OTHER),
+            (west, &nest(ENTRY, VALUES)),
+            ("store.yaml", store),
+        ]);
+        assert_result(&repository, Some(own), &["store.yaml may be for", "/east"]);
+    }
+}
+
+#[test]
+fn other_files_of_the_chart_are_no_environments() {
+    let entry = nest(ENTRY, VALUES);
+    for other in [
+        "root/ci/a.yaml",
+        "root/.lint.yaml",
+        "root/inner/values.yaml",
+        "docs/a.yaml",
+    ] {
+        assert_files(
+            &[
+                TEMPLATE,
+                ("root/values.yaml", &entry),
+                ("root/prod.yaml", OTHER),
+                ("root/inner/Chart.yaml", "name: b\n"),
+                (other, OTHER),
+            ],
+            &["+++ b/root/values.yaml", "!empty server"],
+        );
+    }
+}
