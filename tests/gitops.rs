@@ -111,6 +111,7 @@ impl Repository {
     }
 
     fn add(&self, file: &str, text: &str) {
+        std::fs::create_dir_all(self.root().join(file).parent().unwrap()).unwrap();
         std::fs::write(self.root().join(file), text).unwrap();
         self.commit();
     }

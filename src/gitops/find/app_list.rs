@@ -4,17 +4,18 @@ use std::path::Path;
 
 use itertools::Itertools;
 
+use super::applied::find_applied;
 use super::chart::Chart;
 use super::checkout::Checkout;
 use super::cluster::find_environment;
 use super::document::{Document, INSTALLER};
-use super::location::Location;
 use crate::gitops::text::shell::matches;
 use crate::gitops::text::value::{fields_of, str_of, walk};
 use crate::gitops::text::yaml::{Key, get};
 
-/// The keys under which an entry has the values of its chart.
-const VALUES: &str = "^(?:values|valuesObject|helmValues)$";
+/// A loop, or a generator of an `ApplicationSet`, that gives each entry to several clusters.
+const FOR_EACH: &str =
+    r"(?i)\brange\b[^}]*\.(?:clusters|environments|envs|destinations|stages|targets)\b|- clusters:";
 /// The files of a chart that are not the values of an environment.
 const NO_VALUES: &str = r"^(?:templates|charts|crds|ci|tests)/|(?:^|/)(?:\.|Chart\.|requirements\.|kustomization\.)|\.json$";
 
@@ -25,7 +26,9 @@ pub struct AppList<'a> {
     /// The files of the environments. One that does not name OpenBao gets the entry of the base.
     pub environments: Vec<&'a Document>,
     /// True if the repository has the template that reads the list.
-    has_template: bool,
+    pub has_template: bool,
+    /// The template that installs each entry several times.
+    repeating: Option<&'a Path>,
 }
 
 impl<'a> AppList<'a> {
@@ -86,10 +89,18 @@ impl<'a> AppList<'a> {
             base,
             environments,
             has_template: chart.is_some(),
+            repeating: chart
+                .and_then(|it| {
+                    list_templates(checkout, it)
+                        .into_iter()
+                        .find(|it| matches(FOR_EACH, &it.1))
+                })
+                .map(|it| it.0),
         }
     }
 
-    fn files(&self) -> impl Iterator<Item = &&'a Document> {
+    /// Iterates over the base and the files of the environments.
+    pub fn files(&self) -> impl Iterator<Item = &&'a Document> {
         self.base.iter().chain(&self.environments)
     }
 
@@ -113,24 +124,21 @@ impl<'a> AppList<'a> {
             .collect()
     }
 
-    /// Returns the values of a server in one of its files. `key` is that of a dependency.
-    pub fn list_values(&self, file: &'a Document, key: Option<&String>) -> Vec<Location<'a>> {
-        let (mut found, entries) = (Vec::new(), list_entries(file));
-        walk(&file.value, &mut Vec::new(), &mut |path, entry| {
-            for (field, _) in fields_of(entry).filter(|it| matches(VALUES, it.0)) {
-                if entries.iter().any(|it| path.starts_with(it))
-                    && (field == "valuesObject" || self.has_template)
-                {
-                    found.extend(Location::at(
-                        file,
-                        [path, &[field.as_str().into()]].concat(),
-                        key.cloned(),
-                    ));
-                }
-            }
-        });
-        found.retain(|it| it.content["server"].is_object());
-        found
+    /// Names the clusters of a template that installs each entry several times.
+    pub fn name_destinations(&self) -> Option<String> {
+        Some(format!(
+            "each destination of the template {}",
+            self.repeating?.display()
+        ))
+    }
+
+    /// Returns the files that the release's cluster lays over the base; `None` if they are not known.
+    pub fn find_own(&self, checkout: &Checkout) -> Option<Vec<&'a Document>> {
+        let applied = find_applied(checkout, checkout.clusters.own.as_ref()?);
+        let is_own =
+            |it: &&Document| checkout.clusters.is_own(&it.file) || applied.contains(&it.file);
+        let own = self.environments.iter().copied().filter(is_own);
+        self.files().any(is_own).then(|| own.collect())
     }
 }
 
@@ -143,14 +151,14 @@ fn list_plain(checkout: &Checkout) -> impl Iterator<Item = &Document> {
 }
 
 /// Returns the paths of the entries that name OpenBao.
-fn list_entries(file: &Document) -> Vec<Vec<Key<'_>>> {
-    let (mut found, name) = (Vec::new(), Chart::upstream().name);
+pub fn list_entries(file: &Document) -> Vec<Vec<Key<'_>>> {
+    let (mut found, name) = (Vec::<Vec<Key<'_>>>::new(), Chart::upstream().name);
     if file.text.contains(&name) {
         walk(&file.value, &mut Vec::new(), &mut |path, entry| {
             let has_name = |key: &&str| str_of(&entry[key]).split('/').contains(&name.as_str());
-            if path.last() == Some(&Key::from(name.as_str()))
-                || ["name", "chart", "path"].iter().any(has_name)
-            {
+            let is_named = path.last() == Some(&Key::from(name.as_str()))
+                || ["name", "chart", "path"].iter().any(has_name);
+            if is_named && !found.iter().any(|it| path.starts_with(it)) {
                 found.push(path.to_vec());
             }
         });
@@ -160,10 +168,16 @@ fn list_entries(file: &Document) -> Vec<Vec<Key<'_>>> {
 
 /// Returns the chart around a file, if its templates make objects that install other charts.
 fn find_chart<'f>(checkout: &Checkout, file: &'f Path) -> Option<&'f Path> {
-    file.ancestors().skip(1).find(|it| {
-        checkout
-            .files_in(&it.join("templates"))
-            .filter_map(|it| checkout.read(it))
-            .any(|it| matches(INSTALLER, &it))
-    })
+    file.ancestors()
+        .skip(1)
+        .find(|it| !list_templates(checkout, it).is_empty())
+}
+
+/// Returns the templates of a chart that make such objects, with their texts.
+fn list_templates<'a>(checkout: &'a Checkout, chart: &Path) -> Vec<(&'a Path, String)> {
+    let directory = chart.join("templates");
+    let all = checkout
+        .files_in(&directory)
+        .filter_map(|it| Some((it.as_path(), checkout.read(it)?)));
+    all.filter(|it| matches(INSTALLER, &it.1)).collect()
 }

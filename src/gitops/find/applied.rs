@@ -8,7 +8,7 @@ use itertools::Itertools;
 use super::checkout::{Checkout, files_generated_by};
 use super::document::{Document, fits_wildcards, normalize};
 use super::location::list_sources;
-use crate::gitops::text::value::{items_of, walk};
+use crate::gitops::text::value::{items_of, texts_of, walk};
 use crate::gitops::text::yaml::get;
 
 /// The names of kustomize's own file.
@@ -52,10 +52,53 @@ pub fn list_direct(checkout: &Checkout, document: &Document) -> BTreeSet<PathBuf
         let named = items.filter_map(|it| it.as_str().or(it["path"].as_str()));
         paths.extend(named.map(|it| normalize(&document.directory().join(it))));
     }
-    let files = paths.iter().flat_map(|it| list_entries(checkout, it));
-    files
+    let list = |it: &PathBuf| {
+        list_of_chart(checkout, document, it).unwrap_or_else(|| list_entries(checkout, it))
+    };
+    paths
+        .iter()
+        .flat_map(list)
         .chain(files_generated_by(document).map(|it| it.file))
         .collect()
+}
+
+/// Returns the files of a chart that an Application installs, without the values that it does not name.
+///
+/// `None` if the directory has no chart, or if the Application's values are not known.
+fn list_of_chart(checkout: &Checkout, by: &Document, directory: &Path) -> Option<Vec<PathBuf>> {
+    const OF_CHART: [&str; 6] = [
+        "Chart.yaml",
+        "requirements.yaml",
+        "values.yaml",
+        "templates",
+        "charts",
+        "crds",
+    ];
+    let mut files = list_entries(checkout, directory);
+    files
+        .contains(&directory.join("Chart.yaml"))
+        .then_some(())?;
+    let sources = list_sources(by).into_iter().map(|it| get(&by.value, &it));
+    let source = sources
+        .filter(|it| it["path"].is_string())
+        .exactly_one()
+        .ok()?;
+    // A template can read any file of its chart.
+    let reads_files = files
+        .iter()
+        .filter_map(|it| checkout.read(it))
+        .any(|it| it.contains(".Files"));
+    let is_plain = by.kind() == "Application" && !by.is_masked && source["plugin"].is_null();
+    (is_plain && !reads_files).then_some(())?;
+    files.retain(|file| {
+        OF_CHART
+            .iter()
+            .any(|it| file.starts_with(directory.join(it)))
+    });
+    for name in texts_of(&source["helm"]["valueFiles"]) {
+        files.push(checkout.find_file(name, directory)?);
+    }
+    Some(files)
 }
 
 /// Returns the files that are applied with a path, without those below a kustomization.

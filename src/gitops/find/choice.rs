@@ -133,7 +133,7 @@ pub fn list_installers<'a>(checkout: &'a Checkout, release: &Release) -> Vec<Ins
     if !all.iter().any(|it| {
         it.rank.is_sure() && (it.chart.name == Chart::upstream().name || it.installs(release))
     }) {
-        all.extend(app_of_apps::find_all(checkout));
+        all.extend(app_of_apps::find_all(checkout, release));
     }
     if !all
         .iter()

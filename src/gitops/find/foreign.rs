@@ -35,10 +35,22 @@ pub(in crate::gitops) fn without_advice(why: &str) -> &str {
 
 /// Refuses a repository without values of the release.
 pub fn refuse_empty(checkout: &Checkout, release: &Release) -> Error {
+    let skipped = match checkout
+        .clusters
+        .others
+        .iter()
+        .map(|it| it.display())
+        .join(", ")
+    {
+        names if names.is_empty() => names,
+        names => format!(
+            " It did not read what it takes for other clusters ({names}): check --cluster-dir."
+        ),
+    };
     if let Some(place) = AppList::find_all(checkout).iter().find_map(AppList::place) {
         return Error::Refused(format!(
             "{place} names OpenBao in a list of applications, but baoctl finds no configuration of its server for this \
-             cluster. If another repository has it, name that one with --repo. {BY_HAND} otherwise, and set the new values \
+             cluster.{skipped} If another repository has the values, name that one with --repo. {BY_HAND} otherwise, and set the new values \
              in that entry before it is applied again: `baoctl docs gitops` lists them"
         ));
     }

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use itertools::Itertools;
 
+use super::app_list::AppList;
 use super::chart::{Chart, is_values_of_chart};
 use super::checkout::Checkout;
 use super::document::{INSTALLER, find_syntax_error};
@@ -71,6 +72,13 @@ fn read_program<'a>(checkout: &'a Checkout, file: &Path, pattern: &str) -> Optio
         _ if matches("(?m)^kind: ", &text) && !matches(PROGRAM, &name) => None,
         // The program, or the templates of that chart, make such an object.
         _ if matches(INSTALLER, &text) || is_values_of_chart(checkout, file) => None,
+        _ if AppList::find_all(checkout)
+            .iter()
+            .flat_map(AppList::files)
+            .any(|it| it.file == file) =>
+        {
+            None
+        }
         _ => Some(Tool::Other),
     };
     found.unread.push(match find_hcl_error(file, &text) {

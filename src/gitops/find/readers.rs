@@ -194,7 +194,7 @@ impl<'a> Readers<'a> {
         }
         let entry = &found.installer.file;
         let is_own_entry = found.is_set_by_hand()
-            && found.checkout.clusters.is_own(entry)
+            && self.is_applied(entry)
             && found.alternatives.iter().any(|it| Path::new(it) == entry);
         if all.len() == 1 && !found.is_overlay() && !is_own_entry && !found.alternatives.is_empty()
         {
@@ -227,9 +227,7 @@ impl<'a> Readers<'a> {
             .overlays
             .iter()
             .any(|it| it.is(&found.location));
-        let is_own = found.checkout.clusters.is_own(file)
-            || found.applied.as_ref().is_some_and(|it| it.contains(file));
-        (is_chosen && !is_own && all.len() > 1).then(|| format!(
+        (is_chosen && !self.is_applied(file) && all.len() > 1).then(|| format!(
             "{} is for one of several environments ({}), and baoctl cannot tell that it is this one: name its directory or file with --cluster-dir",
             file.display(),
             all.join(", ")
@@ -252,6 +250,16 @@ impl<'a> Readers<'a> {
         let is_known = all.iter().filter(|it| self.is_own(it)).count() == 1;
         all.retain(|it| !is_known || !self.is_own(it));
         Some((join(&all), is_known))
+    }
+
+    /// True for a file that the release's cluster is known to read.
+    fn is_applied(&self, file: &Path) -> bool {
+        self.found.checkout.clusters.is_own(file)
+            || self
+                .found
+                .applied
+                .as_ref()
+                .is_some_and(|it| it.contains(file))
     }
 
     fn is_own(&self, reader: &Reader) -> bool {

@@ -264,3 +264,170 @@ fn other_files_of_the_chart_are_no_environments() {
         );
     }
 }
+
+/// A list in a chart, which the Applications of two clusters install with their own values.
+fn with_roots(base: &str, east: &str, west: &str) -> Repository {
+    let repository = Repository::of(&[
+        TEMPLATE,
+        WRAPPER,
+        ("bao/values.yaml", &nest("openbao:", VALUES)),
+        ("root/Chart.yaml", "name: root\n"),
+        ("root/values.yaml", base),
+        ("root/east.yaml", east),
+        ("root/west.yaml", west),
+    ]);
+    for it in ["east", "west"] {
+        let root = super::application(
+            it,
+            &format!("{{path: root, helm: {{valueFiles: [{it}.yaml]}}}}"),
+        );
+        repository.add(
+            &format!("clusters/{it}/root.yaml"),
+            &root.replace("openbao", "root"),
+        );
+    }
+    repository
+}
+
+#[test]
+fn application_of_the_cluster_chooses_the_file_of_the_list() {
+    let entry = nest(ENTRY, VALUES);
+    let repository = with_roots(&entry, &entry, OTHER);
+    assert_result(
+        &repository,
+        Some("clusters/east"),
+        &["+++ b/root/east.yaml", "!is for"],
+    );
+    for own in ["clusters/west", "root/values.yaml"] {
+        assert_result(
+            &repository,
+            Some(own),
+            &["+++ b/root/values.yaml", "!b/root/east", "empty server"],
+        );
+    }
+}
+
+#[test]
+fn files_that_an_entry_names_override_its_chart() {
+    let entry = |file| {
+        format!(
+            "apps:\n- name: openbao\n  path: bao\n  helm: {{valueFiles: [../config/{file}.yaml]}}\n"
+        )
+    };
+    for (east, shared) in [("a", "!is for"), ("b", "config/b.yaml is for")] {
+        let repository = with_roots(OTHER, &entry(east), &entry("b"));
+        for file in ["config/a.yaml", "config/b.yaml"] {
+            repository.add(file, &nest("openbao:", VALUES));
+        }
+        for own in ["clusters/west", "root/west.yaml"] {
+            assert_result(
+                &repository,
+                Some(own),
+                &["+++ b/config/b.yaml", "!b/bao/", shared],
+            );
+        }
+    }
+}
+
+#[test]
+fn parameter_of_an_entry_that_would_undo_the_change_is_refused() {
+    let entry = "apps:\n  openbao:\n    path: bao\n    parameters: [{name: openbao.server.ha.enabled, value: \"false\"}]\n";
+    let repository = with_roots(BARE, entry, OTHER);
+    assert_result(
+        &repository,
+        Some("clusters/east"),
+        &["refused", "root/east.yaml:4"],
+    );
+    assert_result(
+        &repository,
+        Some("clusters/west"),
+        &["+++ b/bao/values.yaml"],
+    );
+}
+
+#[test]
+fn entry_that_is_replaced_or_switched_off_is_not_changed() {
+    let listed = nest("apps:\n  - name: openbao\n    values:", VALUES);
+    let off = listed.replace("    values:", "    enabled: false\n    values:");
+    let bare = "apps:\n  - {name: openbao, path: bao}\n";
+    let words = ["+++ b/bao/values.yaml", "!b/root/"];
+    assert_result(
+        &with_roots(&listed, OTHER, bare),
+        Some("clusters/west"),
+        &words,
+    );
+    assert_result(&with_roots(OTHER, &off, bare), None, &words);
+}
+
+#[test]
+fn namespace_chooses_between_two_entries_of_one_file() {
+    let entry = |to: &str| {
+        nest(
+            &format!("  - chart: openbao\n    namespace: {to}\n    values:"),
+            VALUES,
+        )
+    };
+    let other = entry("test").replace("path = \"", "path = \"/test");
+    assert_ne!(other, entry("test"));
+    for (first, words) in [
+        ("vault", [MOVED, "!/test"]),
+        ("prod", ["refused", "several places"]),
+    ] {
+        assert_files(
+            &[
+                TEMPLATE,
+                (
+                    "root/values.yaml",
+                    &format!("apps:\n{}{other}", entry(first)),
+                ),
+            ],
+            &words,
+        );
+    }
+}
+
+#[test]
+fn template_that_repeats_each_entry_is_a_hazard() {
+    let template = [
+        "{{- range $to := .Values.clusters }}\n",
+        TEMPLATE.1,
+        "{{- end }}\n",
+    ]
+    .concat();
+    for list in [&nest(ENTRY, VALUES), BARE] {
+        assert_files(
+            &[
+                (TEMPLATE.0, &template),
+                WRAPPER,
+                ("bao/values.yaml", &nest("openbao:", VALUES)),
+                ("root/values.yaml", list),
+            ],
+            &[
+                "each destination of the template root/templates/all.yaml",
+                "empty server",
+            ],
+        );
+    }
+}
+
+#[test]
+fn refusal_names_the_directories_that_were_taken_for_other_clusters() {
+    assert_result(
+        &with_roots(BARE, OTHER, OTHER),
+        Some("root"),
+        &["refused", "other clusters (bao)"],
+    );
+}
+
+#[test]
+fn list_below_its_chart_is_not_taken_for_a_program() {
+    let list = "apps:\n  - name: openbao\n    chart_name: openbao\n    values: {}\n";
+    assert_files(
+        &[TEMPLATE, ("root/team/stage/values.yaml", list)],
+        &[
+            "refused: root/team/stage/values.yaml:3",
+            "Under Argo CD",
+            "!with a program",
+        ],
+    );
+}
