@@ -6,7 +6,7 @@ use super::find::chart::is_values_of_chart;
 use super::find::checkout::Checkout;
 use super::find::installer::Rank;
 use super::find::values::{ConfigOrigin, Values};
-use super::find::{choice, foreign, programs};
+use super::find::{app_of_apps, choice, foreign, programs};
 use super::render::helm;
 use super::text::shell::{find_match, matches};
 use super::{Part, Result, ensure};
@@ -32,7 +32,8 @@ pub(super) fn verify(
         )
     };
     let (mut doubts, mut advice) = (Part::default(), Part::default().into_advice());
-    let unread = installer.unread.iter().unique().join(", ");
+    let listed = app_of_apps::list_unread(before.checkout, before.release, installer);
+    let unread = installer.unread.iter().chain(&listed).unique().join(", ");
     if !unread.is_empty() {
         doubts.notes.push(describe(format!(
             "it also has values that baoctl cannot read: {unread}"

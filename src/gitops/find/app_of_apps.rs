@@ -45,6 +45,30 @@ pub fn find_all<'a>(checkout: &'a Checkout, release: &Release) -> Vec<Installer<
     found
 }
 
+/// Lists the values that entries give the installer's chart, and that are missing, encrypted or computed.
+pub fn list_unread(
+    checkout: &Checkout,
+    release: &Release,
+    installer: &Installer<'_>,
+) -> Vec<String> {
+    let mut unread = Vec::new();
+    if installer.rank.is_sure() && installer.rank != Rank::Templated {
+        return unread;
+    }
+    for list in &AppList::find_all(checkout) {
+        let entries = Entries {
+            checkout,
+            release,
+            list,
+            chart: installer.chart.clone(),
+        };
+        let own = list.find_own(checkout);
+        let (base, others) = entries.read_list(own.as_deref());
+        unread.extend(base.into_iter().chain(others).flat_map(|it| it.unread));
+    }
+    unread
+}
+
 /// Finds the chart of the repository that an entry names, and that depends on the server's.
 fn find_wrapper(checkout: &Checkout, list: &AppList<'_>) -> Option<Chart> {
     let (mut paths, name) = (Vec::new(), Chart::upstream().name);
@@ -87,16 +111,9 @@ impl<'a> Entries<'a, '_> {
     fn join(&self) -> Option<Installer<'a>> {
         let (list, own) = (self.list, self.list.find_own(self.checkout));
         let files = own.as_ref().unwrap_or(&list.environments);
-        let above = own.iter().flatten().copied().exactly_one().ok();
-        let mut sure = list
-            .base
-            .iter()
-            .flat_map(|it| self.read_file(it, above))
-            .collect_vec();
-        let mut possible = files
-            .iter()
-            .flat_map(|it| self.read_file(it, None))
-            .collect_vec();
+        let (mut sure, mut possible) = self.read_list(own.as_deref());
+        sure.retain(has_values);
+        possible.retain(has_values);
         if sure.iter().filter(|it| sets_mode(it)).count() > 1 {
             possible.append(&mut sure);
         }
@@ -146,6 +163,7 @@ impl<'a> Entries<'a, '_> {
             .list
             .files()
             .flat_map(|it| self.read_file(it, None))
+            .filter(has_values)
             .collect_vec();
         let find_deciding = |reader: &str| {
             let (own, others): (Vec<_>, Vec<_>) =
@@ -169,7 +187,22 @@ impl<'a> Entries<'a, '_> {
             .collect()
     }
 
-    /// Reads the entries of a file that give the server values. The file `above` is laid over it.
+    /// Reads the entries of the base, and those of the release's files or else of each environment.
+    fn read_list(&self, own: Option<&[&'a Document]>) -> (Vec<Installer<'a>>, Vec<Installer<'a>>) {
+        let above = own.into_iter().flatten().copied().exactly_one().ok();
+        let (base, files) = (self.list.base, own.unwrap_or(&self.list.environments));
+        (
+            base.iter()
+                .flat_map(|it| self.read_file(it, above))
+                .collect(),
+            files
+                .iter()
+                .flat_map(|it| self.read_file(it, None))
+                .collect(),
+        )
+    }
+
+    /// Reads the entries of a file. The file `above` is laid over it.
     fn read_file(&self, file: &'a Document, above: Option<&Document>) -> Vec<Installer<'a>> {
         let mut paths = list_entries(file);
         // An environment can switch an entry of the base on.
@@ -182,8 +215,9 @@ impl<'a> Entries<'a, '_> {
                 .iter()
                 .any(|it| it["namespace"] == self.release.namespace)
         });
-        let all = paths.into_iter().map(|it| self.read(file, it, above));
-        all.filter(|it| it.locations().next().is_some() || it.has_parameter("server."))
+        paths
+            .into_iter()
+            .map(|it| self.read(file, it, above))
             .collect()
     }
 
@@ -243,6 +277,11 @@ impl<'a> Entries<'a, '_> {
         }
         found
     }
+}
+
+/// True if an entry gives the server values that baoctl can read.
+fn has_values(entry: &Installer<'_>) -> bool {
+    entry.locations().next().is_some() || entry.has_parameter("server.")
 }
 
 fn sets_mode(entry: &Installer<'_>) -> bool {

@@ -2,7 +2,7 @@
 
 pub mod ansible;
 pub mod app_list;
-mod app_of_apps;
+pub mod app_of_apps;
 pub mod applied;
 pub mod chart;
 pub mod checkout;

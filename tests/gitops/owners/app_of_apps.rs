@@ -330,6 +330,34 @@ fn files_that_an_entry_names_override_its_chart() {
 }
 
 #[test]
+fn file_of_an_entry_that_cannot_be_read_is_named() {
+    let entry = "apps:\n  openbao:\n    path: bao\n    valueFiles: [../config/hidden.yaml]\n";
+    let encrypted = "openbao: ENC[AES256_GCM,data:a]\nsops: {mac: a, version: 3.13.1}\n";
+    let inline = nest(ENTRY, &nest("openbao:", VALUES)) + "    path: bao\n";
+    for (base, changed) in [
+        (BARE, "+++ b/bao/values.yaml"),
+        (&inline, "+++ b/root/values.yaml"),
+    ] {
+        let repository = with_roots(base, OTHER, entry);
+        for text in [None, Some(encrypted)] {
+            if let Some(text) = text {
+                repository.add("config/hidden.yaml", text);
+            }
+            for cluster in [None, Some("clusters/west")] {
+                assert_result(
+                    &repository,
+                    cluster,
+                    &[changed, "cannot read", "config/hidden.yaml"],
+                );
+            }
+            assert_result(&repository, Some("clusters/east"), &[changed, "!hidden"]);
+        }
+        repository.add("config/hidden.yaml", "other: {a: 1}\n");
+        assert_result(&repository, Some("clusters/west"), &[changed, "!hidden"]);
+    }
+}
+
+#[test]
 fn parameter_of_an_entry_that_would_undo_the_change_is_refused() {
     let entry = "apps:\n  openbao:\n    path: bao\n    parameters: [{name: openbao.server.ha.enabled, value: \"false\"}]\n";
     let repository = with_roots(BARE, entry, OTHER);
