@@ -181,3 +181,46 @@ fn clients_stay_where_servers_on_raft_do_not_label_their_leader() {
     repository.change(VALUES, "service_registration \"kubernetes\" {}", "");
     assert_eq!(repository.preview(&[], 0, &[]), "");
 }
+
+#[test]
+fn helm_release_that_flux_does_not_apply_is_named() {
+    let named = "applies the HelmRelease in vault/release.yaml, so the merge may not reach";
+    let repository = Repository::case("certificate-has-the-names");
+    let (list, entry) = ("vault/kustomization.yaml", "  - release.yaml");
+    repository.change(list, entry, "  # - release.yaml");
+    assert_hazards(&repository, &[named]);
+    repository.expect(&["--dry-run"], 0, &[named]);
+    repository.change(list, "  # - release.yaml", entry);
+    assert_hazards(&repository, &[]);
+
+    // Its own kustomization has it, but that of the cluster leads elsewhere.
+    let overlay = "prod/kustomization.yaml";
+    let other = "apiVersion: v1\nkind: Namespace\nmetadata: {name: mail}\n";
+    repository.add("prod/mail.yaml", other);
+    repository.add(overlay, "resources: [mail.yaml]\n");
+    repository.change("clusters/prod/vault.yaml", "./vault", "./prod");
+    assert_hazards(&repository, &[named]);
+    repository.expect(&["--dry-run"], 0, &[named, "name yours with --cluster-dir"]);
+    repository.add(overlay, "resources: [mail.yaml, ../vault]\n");
+    assert_hazards(&repository, &[]);
+}
+
+#[test]
+fn application_that_its_parent_leaves_out_is_named() {
+    let repository = Repository::case("hook-initialises");
+    let known = ["initialises", "do not unseal the others"];
+    let application = |name: &str, path: &str| {
+        format!(
+            "apiVersion: argoproj.io/v1alpha1\nkind: Application\nmetadata: {{name: {name}}}\n\
+             spec: {{source: {{repoURL: \"https://git.example.org/own\", path: {path}}}}}\n"
+        )
+    };
+    // Without a parent, a person applies both.
+    repository.add("argocd/mail.yaml", &application("mail", "mail"));
+    assert_hazards(&repository, &known);
+    repository.add("root.yaml", &application("root", "argocd"));
+    assert_hazards(&repository, &known);
+    repository.add("argocd/kustomization.yaml", "resources: [mail.yaml]\n");
+    let named = "applies the Application in argocd/openbao.yaml";
+    assert_hazards(&repository, &[named, known[0], known[1]]);
+}

@@ -79,7 +79,8 @@ impl Comparison {
             return Ok(Vec::new());
         }
         let whole = open_whole(found)?;
-        let readers = Readers::new(found, whole.as_ref().unwrap_or(found.checkout));
+        let whole = whole.as_ref().unwrap_or(found.checkout);
+        let readers = Readers::new(found, whole);
         let by_file = readers.name_others(effects.keys().copied());
         let (own, clusters) = (&found.location.document.file, &found.checkout.clusters);
         let mut notes: BTreeMap<_, Vec<_>> = BTreeMap::new();
@@ -127,6 +128,12 @@ impl Comparison {
         };
         let mut notes: Vec<String> = notes.into_iter().map(describe).collect();
         notes.extend(readers.doubt_choice().filter(|_| effects.contains_key(own)));
+        // Rendering follows paths that the files alone do not show.
+        let maker = self.maker.as_ref();
+        let is_rendered = self.shows_raft || maker.is_some_and(|it| it.kind() == "HelmRelease");
+        if effects.contains_key(own) && !is_rendered {
+            notes.extend(readers.doubt_installer(whole));
+        }
         Ok(notes)
     }
 }
