@@ -303,6 +303,8 @@ fn repository_that_cannot_be_changed_safely_is_refused_with_file_and_line() {
         &format!("{patch}:9"),
     ];
     repository.expect(&["--dry-run"], 2, &both);
+    let named = ["--dry-run", "--cluster-dir", "providers/cloud"];
+    repository.expect(&named, 2, &["one of them, and repeat the command"]);
 
     let repository = Repository::new();
     std::fs::write(repository.root().join(release), "half: done").unwrap();

@@ -224,3 +224,97 @@ fn application_that_its_parent_leaves_out_is_named() {
     let named = "applies the Application in argocd/openbao.yaml";
     assert_hazards(&repository, &[named, known[0], known[1]]);
 }
+
+fn flux(name: &str, path: &str) -> String {
+    format!(
+        "apiVersion: kustomize.toolkit.fluxcd.io/v1\nkind: Kustomization\nmetadata: {{name: {name}}}\n\
+         spec: {{path: ./{path}, sourceRef: {{kind: GitRepository, name: own}}}}\n"
+    )
+}
+
+#[test]
+fn flux_kustomization_that_is_switched_off_is_named() {
+    let repository = Repository::case("certificate-has-the-names");
+    // Nothing applies the first object, as with the Flux Operator.
+    repository.add("clusters/prod/vault.yaml", &flux("apps", "apps"));
+    repository.add("apps/mail.yaml", &flux("mail", "mail"));
+    let list = "apps/kustomization.yaml";
+    repository.add(list, "resources: [mail.yaml, vault.yaml]\n");
+    repository.add("apps/vault.yaml", &flux("vault", "vault"));
+    assert_hazards(&repository, &[]);
+    repository.add(list, "resources: [mail.yaml]\n");
+    let named = "applies apps/vault.yaml:1, which leads to the HelmRelease in vault/release.yaml";
+    assert_hazards(&repository, &[named]);
+
+    // Outside of each applied directory, only a comment tells it from a first object.
+    repository.git(&["mv", "apps/vault.yaml", "vault.yaml"]);
+    repository.add(list, "resources:\n- mail.yaml\n");
+    let by_hand = "resources:\n#\n- ../vault.yaml\n";
+    repository.add("bootstrap/kustomization.yaml", by_hand);
+    assert_hazards(&repository, &[]);
+    repository.add(list, "resources:\n- mail.yaml\n# - ../vault.yaml\n");
+    assert_hazards(&repository, &["applies vault.yaml:1, which leads to"]);
+}
+
+#[test]
+fn first_object_whose_children_apply_its_directory_is_not_switched_off() {
+    let repository = Repository::case("certificate-has-the-names");
+    repository.add("clusters/prod/vault.yaml", &flux("apps", "apps"));
+    repository.add("apps/vault.yaml", &flux("vault", "vault"));
+    repository.add("apps/flux.yaml", &flux("flux", "clusters/prod"));
+    assert_hazards(&repository, &[]);
+    repository.add("clusters/prod/kustomization.yaml", "resources: []\n");
+    assert_hazards(&repository, &[]);
+}
+
+#[test]
+fn application_applies_subdirectories_only_with_recurse() {
+    let repository = Repository::case("hook-initialises");
+    let known = ["initialises", "do not unseal the others"];
+    let application = |name: &str, source: &str| {
+        format!("kind: Application\nmetadata: {{name: {name}}}\nspec: {{source: {{{source}}}}}\n")
+    };
+    repository.add("argocd/off/README.md", "");
+    repository.git(&["mv", "argocd/openbao.yaml", "argocd/off"]);
+    repository.add("argocd/mail.yaml", &application("mail", "path: mail"));
+    let named = "applies the Application in argocd/off/openbao.yaml";
+    for (options, is_applied) in [
+        ("", false),
+        ("directory: {recurse: false}", false),
+        ("directory: {include: '*.yaml'}", false),
+        ("directory: {recurse: true}", true),
+        ("plugin: {name: own}", true),
+    ] {
+        let source = format!("path: argocd, {options}");
+        repository.add("root.yaml", &application("root", &source));
+        let all = [named, known[0], known[1]];
+        assert_hazards(&repository, &all[usize::from(is_applied)..]);
+    }
+}
+
+#[test]
+fn job_initialises_only_by_the_scripts_that_it_runs() {
+    let job = "apiVersion: batch/v1\nkind: CronJob\nmetadata: {name: save, namespace: vault}\nspec:\n  jobTemplate:\n    spec:\n      template:\n        spec:\n          \
+               containers: [{name: a, command: [sh, /own/save.sh]}]\n          volumes: [{name: own, configMap: {name: scripts}}]\n";
+    for (save, hazards) in [
+        ("bao kv list secret", &[][..]),
+        ("# After setup.sh", &[]),
+        (". /own/setup.sh", &["CronJob save initialises"]),
+    ] {
+        for is_generated in [true, false] {
+            let repository = Repository::case("certificate-has-the-names");
+            repository.add("jobs/save.yaml", job);
+            if is_generated {
+                repository.add("jobs/setup.sh", "bao operator init\n");
+                repository.add("jobs/save.sh", save);
+                let list = "configMapGenerator: [{name: scripts, files: [setup.sh, save.sh]}]\n";
+                repository.add("jobs/kustomization.yaml", list);
+            } else {
+                let data = format!("{{setup.sh: bao operator init, save.sh: '{save}'}}");
+                let map = format!("kind: ConfigMap\nmetadata: {{name: scripts}}\ndata: {data}\n");
+                repository.add("jobs/scripts.yaml", &map);
+            }
+            assert_hazards(&repository, hazards);
+        }
+    }
+}

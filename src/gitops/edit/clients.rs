@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use itertools::Itertools;
 use serde_json::Value;
 
 use super::identities::is_identity;
@@ -10,7 +11,6 @@ use super::members::gets_peers;
 use super::routes::{change_routes, name_other_servers};
 use crate::gitops::find::checkout::Checkout;
 use crate::gitops::find::document::{Document, Edit};
-use crate::gitops::find::prefer;
 use crate::gitops::find::values::Values;
 use crate::gitops::text::shell::{compile, matches};
 use crate::gitops::text::value::fields_of;
@@ -270,15 +270,35 @@ pub fn use_of_part(checkout: &Checkout, document: &Document, part: &str) -> Use 
     if has_files && matches!(document.kind(), "Job" | "CronJob") {
         let mounts = |name: &str| names(document, name);
         for map in checkout.objects("ConfigMap").filter(|it| mounts(it.name())) {
-            // The scripts that the command names, or else all.
-            let mut scripts: Vec<_> = fields_of(&map.value["data"]).collect();
-            prefer(&mut scripts, |(name, _)| part.contains(*name));
-            text.extend(scripts.iter().filter_map(|it| it.1.as_str()));
+            let data = fields_of(&map.value["data"]);
+            let scripts = data.filter_map(|(key, it)| Some((key.clone(), it.as_str()?.to_owned())));
+            text.push_str(&join_scripts(part, scripts.collect()));
         }
         let generated = checkout.generated_files().filter(|it| mounts(it.map));
-        text.extend(generated.filter_map(|it| checkout.read(&it.file)));
+        for (_, files) in &generated.chunk_by(|it| it.map) {
+            let scripts = files.filter_map(|it| Some((it.key, checkout.read(&it.file)?)));
+            text.push_str(&join_scripts(part, scripts.collect()));
+        }
     }
     Use::of(&text)
+}
+
+/// Joins the scripts of a `ConfigMap` that a command names, with those that they name; or else all.
+fn join_scripts(command: &str, all: Vec<(String, String)>) -> String {
+    let (mut named, mut others): (Vec<_>, Vec<_>) =
+        all.into_iter().partition(|it| command.contains(&it.0));
+    if named.is_empty() {
+        named.append(&mut others);
+    }
+    let mut text = String::new();
+    while let Some((_, script)) = named.pop() {
+        let code = script
+            .lines()
+            .filter(|it| !it.trim_start().starts_with('#'));
+        named.extend(others.extract_if(.., |it| code.clone().any(|line| line.contains(&it.0))));
+        text.extend(["\n", &script]);
+    }
+    text
 }
 
 /// Replaces the Service in each address: `openbao.vault.svc:8200`, or `http://openbao:8200` in the

@@ -56,9 +56,13 @@ pub fn list_direct(checkout: &Checkout, document: &Document) -> BTreeSet<PathBuf
         paths.extend(named.map(|it| normalize(&document.directory().join(it))));
     }
     let list = |it: &PathBuf| {
-        list_of_chart(checkout, document, it)
+        let mut files = list_of_chart(checkout, document, it)
             .or_else(|| list_selected(checkout, document, it))
-            .unwrap_or_else(|| list_entries(checkout, it))
+            .unwrap_or_else(|| list_entries(checkout, it));
+        if is_flat(checkout, document, it) {
+            files.retain(|file| file.parent() == Some(it));
+        }
+        files
     };
     paths
         .iter()
@@ -75,6 +79,26 @@ fn find_only_source(application: &Document) -> Option<&Value> {
         .filter(|it| it["path"].is_string())
         .exactly_one()
         .ok()
+}
+
+/// True if an Application applies the plain manifests of a directory, without those below it.
+fn is_flat(checkout: &Checkout, by: &Document, directory: &Path) -> bool {
+    const TOOLS: [&str; 3] = ["helm", "kustomize", "plugin"];
+    let is_plain = |source: &Value| {
+        let recurse = &source["directory"]["recurse"];
+        (recurse.is_null() || *recurse == false) && TOOLS.iter().all(|it| source[it].is_null())
+    };
+    let own = || {
+        let files = checkout.files_in(directory);
+        files.filter(|it| it.parent() == Some(directory))
+    };
+    // A plugin may recognise a directory by itself. Such a one seldom has manifests.
+    let has_object = |file: &PathBuf| checkout.documents_of(file).any(|it| !it.kind().is_empty());
+    by.kind() == "Application"
+        && !by.is_masked
+        && find_only_source(by).is_some_and(is_plain)
+        && own().any(has_object)
+        && !own().any(|it| it.ends_with("Chart.yaml") || it.ends_with("Kustomization"))
 }
 
 /// Returns the files that an Application selects by `include` and `exclude`.

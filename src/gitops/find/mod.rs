@@ -22,6 +22,7 @@ pub mod readers;
 pub mod scripted;
 pub mod terraform;
 pub mod tool;
+pub mod unapplied;
 pub mod values;
 pub mod variables;
 

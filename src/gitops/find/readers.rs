@@ -1,12 +1,12 @@
 //! The clusters and environments that read a file, as far as the repository shows them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use itertools::Itertools;
 use serde_json::Value;
 
-use super::applied::{find_directories, is_kustomization, list_direct};
+use super::applied::{is_kustomization, list_direct};
 use super::checkout::Checkout;
 use super::choice::list_installers;
 use super::cluster::find_environment;
@@ -69,7 +69,7 @@ impl Reader {
 /// The objects that apply each file, in all clusters.
 pub struct Readers<'a> {
     found: &'a Values<'a>,
-    appliers: BTreeMap<PathBuf, Vec<&'a Document>>,
+    pub(super) appliers: BTreeMap<PathBuf, Vec<&'a Document>>,
     installers: Vec<Installer<'a>>,
 }
 
@@ -232,42 +232,6 @@ impl<'a> Readers<'a> {
             file.display(),
             all.join(", ")
         ))
-    }
-
-    /// Names the release's object if nothing leads to it, in a repository that applies others of its kind.
-    pub fn doubt_installer(&self, checkout: &Checkout) -> Option<String> {
-        let installer = &self.found.installer;
-        let is_installer = |it: &&Document| ["HelmRelease", "Application"].contains(&it.kind());
-        let kind = checkout
-            .documents_of(&installer.file)
-            .find(is_installer)?
-            .kind();
-        let is_deployed = |file: &Path| self.is_deployed(file, &mut BTreeSet::new());
-        // Without such others, a person or another repository applies them all.
-        let is_example = |it: &Document| match kind {
-            "HelmRelease" => !find_directories(checkout, it).is_empty(),
-            _ => it.kind() == kind && is_deployed(&it.file),
-        };
-        let mut applied = self.found.applied.iter();
-        let is_left_out = !applied.any(|it| it.contains(&installer.file))
-            && !is_deployed(&installer.file)
-            && checkout.documents.iter().any(is_example);
-        let way = match self.found.checkout.clusters.own {
-            Some(_) => "",
-            None => ". If each cluster has its own directory, name yours with --cluster-dir",
-        };
-        is_left_out.then(|| format!(
-            "baoctl found no Flux Kustomization or Application that applies the {kind} in {}, so the merge may not reach the \
-             release. Find out what installs it. If that has other values, change those{way}",
-            installer.file.display()
-        ))
-    }
-
-    /// True if an object of Flux or Argo CD applies a file, also through kustomizations.
-    fn is_deployed(&self, file: &Path, seen: &mut BTreeSet<PathBuf>) -> bool {
-        let mut appliers = self.appliers.get(file).into_iter().flatten();
-        seen.insert(file.to_owned())
-            && appliers.any(|it| !is_kustomization(it) || self.is_deployed(&it.file, seen))
     }
 
     fn describe(&self, mut all: Vec<Reader>, of_release: &[Reader]) -> Option<(String, bool)> {

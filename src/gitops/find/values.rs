@@ -256,9 +256,15 @@ impl<'a> Values<'a> {
 
     /// Refuses a second place that sets the values which change.
     fn check_patches(&self) -> Result<()> {
+        let way = match self.checkout.clusters.own {
+            Some(_) => ", and repeat the command",
+            None => {
+                ". If each environment has a file of its own, name this one's with --cluster-dir"
+            }
+        };
         let refuse = |key: &str, place: String| {
             Err(Error::Refused(format!(
-                "server.{key} is set in two places: {} and {place}. Move it to one of them. If each environment has a file of its own, name this one's with --cluster-dir",
+                "server.{key} is set in two places: {} and {place}. Move it to one of them{way}",
                 self.location.place()
             )))
         };

@@ -14,6 +14,7 @@ use crate::gitops::find::checkout::Checkout;
 use crate::gitops::find::choice::find_in;
 use crate::gitops::find::document::{Document, split};
 use crate::gitops::find::readers::{Readers, open_whole};
+use crate::gitops::find::unapplied::doubt_installer;
 use crate::gitops::find::values::Values;
 use crate::gitops::program::git;
 use crate::gitops::text::shell::{find_match, replace_matches};
@@ -128,11 +129,10 @@ impl Comparison {
         };
         let mut notes: Vec<String> = notes.into_iter().map(describe).collect();
         notes.extend(readers.doubt_choice().filter(|_| effects.contains_key(own)));
-        // Rendering follows paths that the files alone do not show.
         let maker = self.maker.as_ref();
         let is_rendered = self.shows_raft || maker.is_some_and(|it| it.kind() == "HelmRelease");
-        if effects.contains_key(own) && !is_rendered {
-            notes.extend(readers.doubt_installer(whole));
+        if effects.contains_key(own) {
+            notes.extend(doubt_installer(found, &readers, whole, is_rendered));
         }
         Ok(notes)
     }

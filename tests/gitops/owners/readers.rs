@@ -253,6 +253,25 @@ fn application_reads_only_the_files_that_its_patterns_select() {
 }
 
 #[test]
+fn parent_without_recurse_does_not_read_the_directory_of_its_child() {
+    let declare = |name, source: &str| application(name, source).replace("openbao", name);
+    for (options, word) in [("", "!is for"), ("directory: {recurse: true}", "is for")] {
+        assert_files(
+            &[
+                ("r.yaml", RELEASE),
+                ("apps/shop/store.yaml", STORE),
+                ("apps/a.yaml", &declare("a", "{path: apps/shop}")),
+                (
+                    "b.yaml",
+                    &declare("b", &format!("{{path: apps, {options}}}")),
+                ),
+            ],
+            &["//openbao-active.", word],
+        );
+    }
+}
+
+#[test]
 fn second_object_for_the_same_destination_is_a_hazard_if_a_file_was_chosen() {
     let source =
         "\n    chart: openbao\n    helm:\n      valuesObject:\n        ui: {enabled: true}";
