@@ -205,20 +205,21 @@ fn helm_release_that_flux_does_not_apply_is_named() {
     assert_hazards(&repository, &[]);
 }
 
+fn application(name: &str, source: &str) -> String {
+    format!(
+        "apiVersion: argoproj.io/v1alpha1\nkind: Application\nmetadata: {{name: {name}}}\n\
+         spec: {{source: {{repoURL: \"https://git.example.org/own\", {source}}}}}\n"
+    )
+}
+
 #[test]
 fn application_that_its_parent_leaves_out_is_named() {
     let repository = Repository::case("hook-initialises");
     let known = ["initialises", "do not unseal the others"];
-    let application = |name: &str, path: &str| {
-        format!(
-            "apiVersion: argoproj.io/v1alpha1\nkind: Application\nmetadata: {{name: {name}}}\n\
-             spec: {{source: {{repoURL: \"https://git.example.org/own\", path: {path}}}}}\n"
-        )
-    };
     // Without a parent, a person applies both.
-    repository.add("argocd/mail.yaml", &application("mail", "mail"));
+    repository.add("argocd/mail.yaml", &application("mail", "path: mail"));
     assert_hazards(&repository, &known);
-    repository.add("root.yaml", &application("root", "argocd"));
+    repository.add("root.yaml", &application("root", "path: argocd"));
     assert_hazards(&repository, &known);
     repository.add("argocd/kustomization.yaml", "resources: [mail.yaml]\n");
     let named = "applies the Application in argocd/openbao.yaml";
@@ -271,9 +272,6 @@ fn first_object_whose_children_apply_its_directory_is_not_switched_off() {
 fn application_applies_subdirectories_only_with_recurse() {
     let repository = Repository::case("hook-initialises");
     let known = ["initialises", "do not unseal the others"];
-    let application = |name: &str, source: &str| {
-        format!("kind: Application\nmetadata: {{name: {name}}}\nspec: {{source: {{{source}}}}}\n")
-    };
     repository.add("argocd/off/README.md", "");
     repository.git(&["mv", "argocd/openbao.yaml", "argocd/off"]);
     repository.add("argocd/mail.yaml", &application("mail", "path: mail"));
