@@ -9,6 +9,7 @@ use super::find::values::{ConfigOrigin, Values};
 use super::find::{app_of_apps, choice, foreign, programs};
 use super::render::helm;
 use super::text::shell::{find_match, matches};
+use super::text::value::filled_text;
 use super::{Part, Result, ensure};
 use crate::platform::kubernetes::change::find_config;
 
@@ -41,11 +42,10 @@ pub(super) fn verify(
     } else if !is_rendered || chart.is_some() {
         let why = helm::check_chart(before, &after, chart)?;
         if is_rendered || installer.rank.is_sure() {
-            advice.notes.extend(why.map(|it| {
-                describe(format!(
-                    "{it}. `baoctl land --render-chart CHART` renders it"
-                ))
-            }));
+            let way = chart.map_or(". `baoctl land --render-chart CHART` renders it", |_| "");
+            advice
+                .notes
+                .extend(why.map(|it| describe(format!("{it}{way}"))));
         } else {
             doubts.notes.push(describe(format!(
                 "it cannot tell what installs these values{}",
@@ -62,6 +62,7 @@ pub(super) fn verify(
         doubts.notes.extend(name_rivals(before));
         doubts.notes.extend(name_lost_settings(before, &after));
         doubts.notes.extend(name_defaults(before));
+        advice.notes.extend(name_assumed_release(before));
     }
     Ok([doubts, advice])
 }
@@ -104,6 +105,17 @@ pub(super) fn name_rivals(found: &Values<'_>) -> impl Iterator<Item = String> {
     })
 }
 
+/// Says that the members' addresses have a name which neither the repository nor the cluster confirms.
+fn name_assumed_release(found: &Values<'_>) -> Option<String> {
+    let is_assumed = found.installer.name.is_none()
+        && found.checkout.live.is_none()
+        && filled_text(&found.merged["fullnameOverride"]).is_none();
+    is_assumed.then(|| format!(
+        "baoctl sees no name of the release, and assumes {} in the members' addresses. If it has another, repeat the command with --release",
+        found.release.name
+    ))
+}
+
 /// Names guessed values that are the defaults in a copy of the chart.
 fn name_defaults(found: &Values<'_>) -> Option<String> {
     let file = &found.location.document.file;
@@ -143,6 +155,7 @@ fn name_lost_settings(before: &Values<'_>, after: &Values<'_>) -> Option<String>
 
 /// Names another file that may install guessed values, as a further sentence.
 fn name_mention(found: &Values<'_>) -> String {
-    let other = programs::find_mention(found.checkout).filter(|it| it.file != found.installer.file);
+    let other = programs::find_mention(found.checkout)
+        .filter(|it| ![&found.installer.file, &found.location.document.file].contains(&&it.file));
     other.map_or_else(String::new, |it| format!(". {} names the chart", it.place))
 }

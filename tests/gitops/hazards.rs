@@ -316,3 +316,26 @@ fn job_initialises_only_by_the_scripts_that_it_runs() {
         }
     }
 }
+
+#[test]
+fn network_policy_of_the_chart_is_a_hazard_only_with_rules_of_the_operator() {
+    let with = |rules: &str| {
+        let text = format!(
+            "kind: HelmRelease\nmetadata: {{name: openbao}}\nspec:\n  chart: {{spec: {{chart: openbao}}}}\n  values:\n    \
+             server:\n      networkPolicy:\n        enabled: true\n        {rules}\n"
+        );
+        Repository::of(&[(VALUES, &text)])
+    };
+    assert_hazards(&with(""), &[]);
+    assert_hazards(&with("egress: []"), &[]);
+    for rules in [
+        "ingress: []",
+        "ingress: [{ports: [{port: 8200}]}]",
+        "egress: [{ports: [{port: 53}]}]",
+    ] {
+        assert_hazards(
+            &with(rules),
+            &["vault/release.yaml:9 has server.networkPolicy"],
+        );
+    }
+}

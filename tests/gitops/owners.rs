@@ -6,6 +6,10 @@ mod addresses;
 mod app_of_apps;
 #[path = "owners/charts.rs"]
 mod charts;
+#[path = "owners/generators.rs"]
+mod generators;
+#[path = "owners/namespaces.rs"]
+mod namespaces;
 #[path = "owners/on_raft.rs"]
 mod on_raft;
 #[path = "owners/readers.rs"]

@@ -226,8 +226,7 @@ pub fn open_policies(found: &Values<'_>) -> Result<Part> {
             format!("{place} restricts the members: allow ports {api} and {raft} between them")
         }));
     }
-    if found.has_own_policy() {
-        let place = found.location.place();
+    if let Some(place) = found.find_own_rules() {
         part.notes.push(format!(
             "{place} has server.networkPolicy: allow ports {api} and {raft} between the members"
         ));

@@ -1,6 +1,6 @@
 //! The files that Flux, Argo CD and kustomize apply, starting at a directory.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
@@ -8,10 +8,11 @@ use itertools::Itertools;
 use serde_json::Value;
 
 use super::checkout::{Checkout, files_generated_by};
-use super::document::{Document, fits_wildcards, normalize};
+use super::document::{Document, normalize};
+use super::generators::list_generated;
 use super::location::list_sources;
 use crate::gitops::text::shell::compile;
-use crate::gitops::text::value::{filled_text, items_of, texts_of, walk};
+use crate::gitops::text::value::{filled_text, items_of, texts_of};
 use crate::gitops::text::yaml::get;
 
 /// The names of kustomize's own file.
@@ -40,6 +41,20 @@ pub fn find_applied(checkout: &Checkout, start: &Path) -> BTreeSet<PathBuf> {
         }
     }
     files
+}
+
+/// The documents that apply each file themselves.
+pub type Appliers<'a> = BTreeMap<PathBuf, Vec<&'a Document>>;
+
+/// Follows each kustomization, Kustomization and Application.
+pub fn map_appliers(checkout: &Checkout) -> Appliers<'_> {
+    let mut appliers = Appliers::new();
+    for document in checkout.documents.iter().chain(&checkout.templates) {
+        for file in list_direct(checkout, document) {
+            appliers.entry(file).or_default().push(document);
+        }
+    }
+    appliers
 }
 
 /// True for kustomize's own file.
@@ -72,7 +87,7 @@ pub fn list_direct(checkout: &Checkout, document: &Document) -> BTreeSet<PathBuf
 }
 
 /// Returns an Application's source with a directory, unless it has several.
-fn find_only_source(application: &Document) -> Option<&Value> {
+pub fn find_only_source(application: &Document) -> Option<&Value> {
     let all = list_sources(application).into_iter();
     let sources = all.map(|it| get(&application.value, &it));
     sources
@@ -199,27 +214,6 @@ fn list_entries(checkout: &Checkout, path: &Path) -> Vec<PathBuf> {
             .unwrap_or_else(|| file.clone())
     };
     checkout.files_in(path).map(entry).collect()
-}
-
-/// Returns the directories that the Git generators of an `ApplicationSet` find.
-fn list_generated(checkout: &Checkout, set: &Document) -> Vec<PathBuf> {
-    let mut patterns = Vec::new();
-    walk(
-        &set.value["spec"]["generators"],
-        &mut Vec::new(),
-        &mut |_, it| {
-            let included = items_of(&it["directories"]).filter(|it| it["exclude"] != true);
-            patterns.extend(included.filter_map(|it| it["path"].as_str().map(str::to_owned)));
-        },
-    );
-    let all = checkout
-        .texts()
-        .filter(|_| !patterns.is_empty())
-        .filter_map(|it| it.0.parent())
-        .dedup();
-    all.filter(|it| patterns.iter().any(|name| fits_wildcards(name, it)))
-        .map(Path::to_owned)
-        .collect()
 }
 
 /// Returns the directories of this repository that a Kustomization of Flux or an Application applies.

@@ -12,7 +12,7 @@ use similar::TextDiff;
 use super::cluster::Clusters;
 use super::document::{Document, Edit, normalize, split};
 use super::live::LiveRelease;
-use super::namespaces::add_namespaces;
+use super::namespaces::find_namespaces;
 use super::tool::{NO_VALUES, is_included};
 use super::variables::Variables;
 use crate::files::{self, file_error};
@@ -33,6 +33,8 @@ const MAX_FILE_BYTES: u64 = 16 << 20;
 #[derive(Clone, Default)]
 pub struct Checkout {
     root: PathBuf,
+    /// The namespace of the release.
+    namespace: String,
     files: BTreeMap<PathBuf, String>,
     /// The names of all tracked files, also of those of other clusters.
     names: BTreeSet<PathBuf>,
@@ -86,6 +88,7 @@ impl Checkout {
         let tracked: Vec<&Path> = all.map(Path::new).collect();
         let mut checkout = Self {
             root: root.to_owned(),
+            namespace: release.namespace.clone(),
             names: tracked.iter().map(PathBuf::from).collect(),
             clusters: Clusters::find(root, &tracked, release)?,
             ..Self::default()
@@ -142,11 +145,15 @@ impl Checkout {
         for document in &mut documents {
             self.variables.resolve_all(&mut document.value, Into::into);
         }
-        add_namespaces(&mut documents);
         let masked = documents.iter().filter_map(Document::mask_template);
         self.templates = masked.collect();
         let is_encrypted = |it: &Document| it.value["sops"].is_object();
         (self.encrypted, self.documents) = documents.into_iter().partition(is_encrypted);
+        let namespaces = find_namespaces(self, &self.namespace);
+        let all = self.documents.iter_mut().chain(&mut self.encrypted);
+        for (document, namespace) in all.zip(namespaces) {
+            document.namespace = namespace;
+        }
     }
 
     /// Keeps a document that no YAML file has. Equal ones are kept once.

@@ -9,6 +9,7 @@ use super::applied::{find_applied, find_directories};
 use super::chart::{Chart, is_upstream};
 use super::checkout::Checkout;
 use super::document::{Document, INSTALLER, normalize};
+use super::generators::{Element, list_elements, name_generated};
 use super::installer::{Installer, Rank};
 use super::location::{Location, application, list_sources};
 use super::tool::Tool;
@@ -16,7 +17,7 @@ use super::{app_of_apps, fleet, helmfile};
 use crate::gitops::text::shell::{matches, replace_matches};
 use crate::gitops::text::template::COMPUTED;
 use crate::gitops::text::value::{
-    fields_of, items_of, list_paths, str_of, texts_of, to_text, walk,
+    fields_of, filled_text, items_of, list_paths, str_of, texts_of, to_text,
 };
 use crate::gitops::text::yaml::{Key, below, get, keys};
 use crate::platform::kubernetes::change::find_config;
@@ -30,7 +31,12 @@ pub fn find_all(checkout: &Checkout) -> Vec<Installer<'_>> {
         match document.kind() {
             "HelmRelease" => found.extend(of.helm_release()),
             "Application" | "ApplicationSet" => {
-                found.extend(list_sources(document).iter().filter_map(|it| of.source(it)));
+                let elements = list_elements(checkout, document);
+                found.extend(
+                    list_sources(document)
+                        .iter()
+                        .flat_map(|it| of.generated(it, &elements)),
+                );
             }
             "HelmChart" => found.extend(of.helm_chart()),
             "" if document.file.ends_with("Chart.yaml") => found.extend(of.chart()),
@@ -47,38 +53,6 @@ pub fn find_all(checkout: &Checkout) -> Vec<Installer<'_>> {
         }
     }
     found
-}
-
-/// Names the clusters or environments to which an `ApplicationSet` gives the same files.
-pub fn name_generated(set: &Document) -> Option<String> {
-    let spec = &set.value["spec"];
-    let to = &spec["template"]["spec"]["destination"];
-    let is_filled = |key| matches(r"\{\{|\$\{", str_of(&to[key]));
-    let (mut elements, mut is_open) = (Vec::new(), false);
-    walk(&spec["generators"], &mut Vec::new(), &mut |_, it| {
-        elements.extend(items_of(&it["elements"]));
-        is_open |= it.get("clusters").or(it.get("files")).is_some();
-    });
-    let is_one_chart = !is_open && !spec["template"].to_string().contains("path");
-    let differs =
-        is_filled("server") || is_filled("name") || is_filled("namespace") && is_one_chart;
-    let names = elements.iter().filter_map(|it| {
-        ["cluster", "env", "environment", "name"]
-            .iter()
-            .find_map(|key| it[key].as_str())
-    });
-    let names = names.unique().join(", ");
-    let names = if names.is_empty() {
-        names
-    } else {
-        format!(" ({names})")
-    };
-    (differs && (is_open || elements.len() != 1)).then(|| {
-        format!(
-            "the destinations of the ApplicationSet in {}{names}",
-            set.place_of(&keys("spec.generators"))
-        )
-    })
 }
 
 #[derive(Clone, Copy)]
@@ -247,11 +221,40 @@ impl<'a> Declaration<'a> {
         maps.chain(files).dedup().exactly_one().ok()
     }
 
+    /// Reads one source for each Application that the document makes.
+    fn generated(self, path: &[Key<'static>], elements: &[Element]) -> Vec<Installer<'a>> {
+        let read = |it| Some((self.source(path, it)?, it));
+        let all = elements.iter().filter_map(read).collect_vec();
+        let files_of = |it: &Installer<'_>| {
+            let files = it
+                .layers
+                .iter()
+                .map(|it| it.document.file.display().to_string());
+            files.unique().collect_vec()
+        };
+        let counts = all.iter().flat_map(|it| files_of(&it.0)).counts();
+        let own = counts.into_iter().filter(|it| it.1 < all.len());
+        let own = own.map(|it| it.0).sorted().collect_vec();
+        let (are_several, name) = (all.len() > 1, keys("spec.template.metadata.name"));
+        let tell_apart = |((mut found, element), number): ((Installer<'a>, &Element), u32)| {
+            let name = element.fill(get(&self.document.value, &name));
+            let name = filled_text(&name).filter(|it| !it.contains('{'));
+            let name = name.map_or_else(|| format!("Application {number}"), str::to_owned);
+            if are_several {
+                found.place = format!("{} ({name})", found.place);
+            }
+            found.alternatives.clone_from(&own);
+            found
+        };
+        all.into_iter().zip(1..).map(tell_apart).collect()
+    }
+
     /// Reads one source of an Application.
-    fn source(self, path: &[Key<'static>]) -> Option<Installer<'a>> {
+    fn source(self, path: &[Key<'static>], element: &Element) -> Option<Installer<'a>> {
         let (document, checkout) = (self.document, self.checkout);
         let (_, spec) = &application(document)?;
-        let source = get(&document.value, path);
+        let read = |path: &[Key<'_>]| element.fill(get(&document.value, path));
+        let source = &read(path);
         let (helm, directory) = (&source["helm"], source["path"].as_str().unwrap_or_default());
         let url = source["repoURL"].as_str().unwrap_or_default();
         let local = checkout.find_file(&format!("{directory}/Chart.yaml"), Path::new(""));
@@ -276,12 +279,12 @@ impl<'a> Declaration<'a> {
             }
             (None, file) => Chart::read(checkout, file?.parent()?),
         }?;
-        let own = get(&document.value, &spec[..spec.len() - 1])["metadata"]["name"].as_str();
-        let destination = &get(&document.value, spec)["destination"];
+        let own = read(&below(&spec[..spec.len() - 1], "metadata.name"));
+        let destination = &read(&below(spec, "destination"));
         let namespace = destination["namespace"].as_str();
         let inside = chart.directory.clone();
         let found = self.install(chart, path);
-        let mut found = found.named(helm["releaseName"].as_str().or(own), namespace);
+        let mut found = found.named(helm["releaseName"].as_str().or(own.as_str()), namespace);
         for file in texts_of(&helm["valueFiles"]) {
             match (file.split_once('/'), &inside) {
                 // The root of another source, or of this one.
@@ -303,7 +306,7 @@ impl<'a> Declaration<'a> {
         for list in ["helm.parameters", "helm.fileParameters"] {
             found.add_parameters(checkout, document, &below(path, list), inside.as_deref());
         }
-        found.environments = name_generated(document);
+        found.environments = name_generated(document).filter(|_| !element.is_known);
         let cluster = destination["name"].as_str();
         found.context = cluster
             .or(destination["server"].as_str())

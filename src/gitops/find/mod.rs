@@ -12,6 +12,7 @@ pub mod declared;
 pub mod document;
 pub mod fleet;
 pub mod foreign;
+pub mod generators;
 pub mod helmfile;
 pub mod installer;
 pub mod live;

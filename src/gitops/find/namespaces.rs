@@ -1,46 +1,88 @@
-//! The namespaces of objects, as kustomizations and Flux set them.
+//! The namespaces of objects, as kustomizations, Flux and Argo CD set them.
 
-use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
-use super::document::{Document, normalize};
-use crate::gitops::text::value::texts_of;
+use super::applied::{Appliers, find_only_source, is_kustomization, map_appliers};
+use super::checkout::Checkout;
+use super::document::Document;
+use crate::gitops::text::value::filled_text;
 
-/// Finds the namespace of each object: its own, or that of a kustomization which includes it. The
-/// nearest one above it counts first.
-pub fn add_namespaces(documents: &mut [Document]) {
-    let of_kustomize = |it: &&Document| {
-        it.kind() == "Kustomization" && it.api_version().starts_with("kustomize.config.k8s.io")
-            || it.file.file_stem().is_some_and(|it| it == "kustomization")
+/// The namespace on each way by which a file is applied; `None` for a way that sets none.
+type Ways<'a> = BTreeSet<Option<&'a str>>;
+
+/// Finds the namespace of each document, and then of each encrypted one.
+///
+/// A namespace that kustomize is given replaces those below it, also an object's own. Of several
+/// namespaces to which a file is applied, that of the release counts.
+pub fn find_namespaces(checkout: &Checkout, of_release: &str) -> Vec<Option<String>> {
+    let mut search = Search {
+        appliers: map_appliers(checkout),
+        known: BTreeMap::new(),
+        of_release,
     };
-    let mut resources: BTreeMap<PathBuf, Vec<PathBuf>> = BTreeMap::new();
-    let mut named: BTreeMap<PathBuf, String> = BTreeMap::new();
-    for it in documents.iter().filter(of_kustomize) {
-        let directory = it.directory();
-        let own = texts_of(&it.value["resources"]).map(|it| normalize(&directory.join(it)));
-        resources.insert(directory.to_owned(), own.collect());
-        if let Some(namespace) = it.value["namespace"].as_str() {
-            named.insert(directory.to_owned(), namespace.to_owned());
-        }
-    }
-    let of_flux = documents.iter().filter_map(|it| {
-        let namespace = it.value["spec"]["targetNamespace"].as_str()?;
-        let path = it.value["spec"]["path"].as_str()?.trim_start_matches("./");
-        (it.kind() == "Kustomization").then(|| (normalize(Path::new(path)), namespace.to_owned()))
-    });
-    let mut open: Vec<(PathBuf, String)> = of_flux.collect();
-    open.extend(named.clone());
-    while let Some((path, namespace)) = open.pop() {
-        for resource in resources.get(&path).into_iter().flatten() {
-            if !named.contains_key(resource) {
-                open.push((resource.clone(), namespace.clone()));
-            }
-        }
-        named.entry(path).or_insert(namespace);
-    }
-    for document in documents {
+    let kustomizations = checkout.documents.iter().filter(|it| is_kustomization(it));
+    let directories: BTreeMap<&Path, &str> = kustomizations
+        .filter_map(|it| Some((it.directory(), search.choose(&it.file, get_given(it))?)))
+        .collect();
+    let all = checkout.documents.iter().chain(&checkout.encrypted);
+    all.map(|document| {
+        let own = document.written["metadata"]["namespace"].as_str();
         let mut above = document.file.ancestors();
-        let own = document.namespace.take();
-        document.namespace = own.or_else(|| above.find_map(|it| named.get(it)).cloned());
+        let own = own.or_else(|| above.find_map(|it| directories.get(it).copied()));
+        search.choose(&document.file, own).map(str::to_owned)
+    })
+    .collect()
+}
+
+/// Returns the namespace that a document gives to all that it applies.
+fn get_given(by: &Document) -> Option<&str> {
+    filled_text(match by.kind() {
+        _ if is_kustomization(by) => &by.value["namespace"],
+        "Kustomization" => &by.value["spec"]["targetNamespace"],
+        _ => &find_only_source(by)?["kustomize"]["namespace"],
+    })
+}
+
+struct Search<'a> {
+    appliers: Appliers<'a>,
+    known: BTreeMap<&'a Path, Ways<'a>>,
+    of_release: &'a str,
+}
+
+impl<'a> Search<'a> {
+    /// Returns the namespace of an object in a file, which has `own` unless that is replaced.
+    fn choose(&mut self, file: &'a Path, own: Option<&'a str>) -> Option<&'a str> {
+        let ways = self.list_ways(file);
+        let mut possible = ways.iter().map(|it| it.or(own));
+        possible
+            .find(|it| *it == Some(self.of_release))
+            .flatten()
+            .or_else(|| ways.iter().find_map(|it| *it))
+            .or(own)
+    }
+
+    fn list_ways(&mut self, file: &'a Path) -> Ways<'a> {
+        if let Some(known) = self.known.get(file) {
+            return known.clone();
+        }
+        // Kustomizations may include each other by mistake.
+        self.known.insert(file, Ways::new());
+        let mut ways = Ways::new();
+        for by in self.appliers.get(file).cloned().unwrap_or_default() {
+            let given = get_given(by);
+            if !is_kustomization(by) {
+                ways.insert(given);
+                continue;
+            }
+            let above = self.list_ways(&by.file);
+            // Nothing shows that this overlay is used, so its base may be applied without it.
+            if above.is_empty() {
+                ways.extend([given, None]);
+            }
+            ways.extend(above.into_iter().map(|it| it.or(given)));
+        }
+        self.known.insert(file, ways.clone());
+        ways
     }
 }

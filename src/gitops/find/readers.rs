@@ -6,12 +6,12 @@ use std::path::{Path, PathBuf};
 use itertools::Itertools;
 use serde_json::Value;
 
-use super::applied::{is_kustomization, list_direct};
+use super::applied::{Appliers, is_kustomization, map_appliers};
 use super::checkout::Checkout;
 use super::choice::list_installers;
 use super::cluster::find_environment;
-use super::declared::name_generated;
 use super::document::Document;
+use super::generators::name_generated;
 use super::installer::Installer;
 use super::values::Values;
 use crate::gitops::{Release, Result};
@@ -69,7 +69,7 @@ impl Reader {
 /// The objects that apply each file, in all clusters.
 pub struct Readers<'a> {
     found: &'a Values<'a>,
-    pub(super) appliers: BTreeMap<PathBuf, Vec<&'a Document>>,
+    pub(super) appliers: Appliers<'a>,
     installers: Vec<Installer<'a>>,
 }
 
@@ -89,15 +89,9 @@ pub fn open_whole(found: &Values<'_>) -> Result<Option<Checkout>> {
 impl<'a> Readers<'a> {
     /// Follows each kustomization, Kustomization and Application of the whole repository.
     pub fn new(found: &'a Values<'a>, checkout: &'a Checkout) -> Self {
-        let mut appliers: BTreeMap<PathBuf, Vec<&Document>> = BTreeMap::new();
-        for document in checkout.documents.iter().chain(&checkout.templates) {
-            for file in list_direct(checkout, document) {
-                appliers.entry(file).or_default().push(document);
-            }
-        }
         Self {
             found,
-            appliers,
+            appliers: map_appliers(checkout),
             installers: list_installers(checkout, found.release),
         }
     }

@@ -5,7 +5,7 @@ mod origin;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::checkout::Checkout;
 use super::document::Document;
@@ -243,9 +243,13 @@ impl<'a> Values<'a> {
             .is_some_and(|it| it < self.release.replicas)
     }
 
-    /// True if the chart makes a network policy.
-    pub fn has_own_policy(&self) -> bool {
-        is_on(&self.server()["networkPolicy"]["enabled"])
+    /// Returns the place of the operator's rules for the chart's network policy. The chart's own allow both ports.
+    pub fn find_own_rules(&self) -> Option<String> {
+        let policy = &self.server()["networkPolicy"];
+        let is_open = |it: &str| policy[it].is_null() || it == "egress" && policy[it] == json!([]);
+        let rules = ["ingress", "egress"].into_iter().find(|it| !is_open(it))?;
+        is_on(&policy["enabled"])
+            .then(|| self.place_of(&["server", "networkPolicy", rules].map(Key::from)))
     }
 
     /// Returns other places with values of the release: patches of kustomize, `ConfigMap`s and files.
