@@ -16,6 +16,7 @@ pub mod generators;
 pub mod helmfile;
 pub mod installer;
 pub mod live;
+mod load;
 pub mod location;
 pub mod namespaces;
 pub mod programs;
