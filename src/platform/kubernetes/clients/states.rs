@@ -59,15 +59,19 @@ fn syncs_again(spec: &Value) -> bool {
     interval.contains(|it| matches!(it, '1'..='9')) && policy == "Periodic" && !is_fixed
 }
 
+/// True if a time is in the second of `since` or later: Kubernetes drops the fraction.
+fn is_from(at: Option<&Time>, since: Timestamp) -> bool {
+    at.is_some_and(|it| it.0.as_second() >= since.as_second())
+}
+
 /// Counts the failures of a series of events since a time.
 ///
 /// One that began earlier counts as one: its count includes the earlier ones.
 pub(super) fn count_failures(event: &Event, since: Timestamp) -> u64 {
-    let is_since = |at: Option<&Time>| at.is_some_and(|it| it.0.as_second() >= since.as_second());
-    if is_since(event.first_timestamp.as_ref()) {
+    if is_from(event.first_timestamp.as_ref(), since) {
         event.count.unwrap_or(1).max(1).unsigned_abs().into()
     } else {
-        is_since(event.last_timestamp.as_ref()).into()
+        is_from(event.last_timestamp.as_ref(), since).into()
     }
 }
 
@@ -171,8 +175,8 @@ fn describe_pod(pod: &DynamicObject, since: Option<Timestamp>) -> PodState {
     let ends = containers().flat_map(|it| [&it["state"], &it["lastState"]]);
     let failures = ends.map(|it| &it["terminated"]).filter(has_failed);
     let is_since = |ended: &&Value| {
-        let at: Option<Timestamp> = ended["finishedAt"].as_str().and_then(|it| it.parse().ok());
-        at.zip(since).is_some_and(|(at, since)| at >= since)
+        let at = ended["finishedAt"].as_str().and_then(|it| it.parse().ok());
+        since.is_some_and(|since| is_from(at.map(Time).as_ref(), since))
     };
     let restarts = containers().filter_map(|it| it["restartCount"].as_u64());
     PodState {
@@ -330,6 +334,14 @@ mod tests {
         ] {
             assert!(!syncs_again(&spec), "{spec}");
         }
+    }
+
+    #[test]
+    fn pod_that_fails_in_the_first_second_of_the_outage_is_counted() {
+        let status = running(1, &json!({"running": {}}), true);
+        let pods = [pod(("ReplicaSet", "api-5d8c7"), "10:00:00", &status)];
+        assert_eq!(clients(&pods, "10:05:00.3")[0].failures, 1);
+        assert_eq!(clients(&pods, "10:05:01")[0].failures, 0);
     }
 
     #[test]
