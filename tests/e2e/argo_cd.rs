@@ -661,7 +661,12 @@ pub fn full_argo_cd_application_of_another_cluster_is_left_alone() -> Figures {
 
     let migrated = platform.run(release, &["migrate-raft"], |_| {});
     let outage = migrated.expect_parity();
-    assert!(!migrated.text.contains(&other), "{}", migrated.text);
+    // Only the notes on the repository name it, as a reader of the same values.
+    let reader = format!("apps/openbao.yaml:1 ({other})");
+    let is_left_alone = |text: &str| !text.replace(&reader, "").contains(&other);
+    let hazard = format!("{reader}. Each but the migrated one would start an empty server");
+    assert!(migrated.text.contains(&hazard), "{}", migrated.text);
+    assert!(is_left_alone(&migrated.text), "{}", migrated.text);
     assert_eq!(automated_sync(&own), Value::Null);
     assert_eq!(automated_sync(&other), self_heal());
 
@@ -673,7 +678,7 @@ pub fn full_argo_cd_application_of_another_cluster_is_left_alone() -> Figures {
     refresh(&other);
     platform.await_status(&other, "OutOfSync");
     let returned = platform.land(release, || sync(&own));
-    assert!(!returned.contains(&other), "{returned}");
+    assert!(is_left_alone(&returned), "{returned}");
     assert_eq!(automated_sync(&own), self_heal());
     assert_eq!(
         get_application(&other)["status"]["sync"]["status"],
