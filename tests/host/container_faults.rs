@@ -5,7 +5,7 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
 use std::process::{Command, Stdio};
 
 use crate::container::{CONFIG, Files, USER};
-use crate::machine::{Container, NEWER_BAO, Process, assert_ends, image, run, unique};
+use crate::machine::{Container, NEWER_BAO, Process, assert_ends, attempt, image, run, unique};
 
 /// Starts a server with a secret, with more lines in its configuration and more options.
 fn start(files: &Files, name: &str, lines: &str, options: &[&str]) -> Container {
@@ -281,13 +281,53 @@ fn supervise(server: &Container) -> String {
 #[test]
 fn full_container_that_an_unknown_supervisor_starts_again_is_rolled_back_at_once() {
     let files = Files::new();
+    // The server ends when it finds the lock, so the container has to last without it.
+    let [volume, entrypoint] = add_start_script(&files, "sleep 2");
+    let server = start(&files, "started", "", &[&volume, &entrypoint]);
+    // The start comes at a fixed point: before the first call of Podman after the lock is written.
+    let (lock, started) = (files.path("data/core/_migration"), files.path("started"));
+    let (own, name) = (files.path("bin"), &server.0);
+    let podman = format!(
+        r#"#!/bin/sh
+PATH=${{PATH#*:}}
+[ -e {lock} ] && mkdir {started} 2>/dev/null && podman start {name} >/dev/null
+exec podman "$@"
+"#
+    );
+    fs::create_dir(&own).unwrap();
+    fs::write(files.path("bin/podman"), podman).unwrap();
+    fs::set_permissions(files.path("bin/podman"), PermissionsExt::from_mode(0o755)).unwrap();
+    let path = format!("PATH={own}:{}", std::env::var("PATH").unwrap());
+    let migrate = files.command(&server, &["migrate-raft"]);
+    assert_ends(
+        &[vec!["env".to_owned(), path], migrate].concat(),
+        1,
+        &["was restarted after it was sealed", "rolled back"],
+    );
+    assert_eq!(files.read(&server), "kept\nfile\n");
+    assert_eq!(read_config(&files), CONFIG);
+}
+
+#[test]
+fn full_container_keeps_its_data_whenever_an_unknown_supervisor_starts_it() {
+    let files = Files::new();
     let server = start(&files, "supervised", "", &[]);
     let mut script = Command::new("sh");
     script.args(["-c", &supervise(&server)]);
     let _supervisor = Process(script.stdout(Stdio::null()).spawn().unwrap());
-    files.assert_ends(&server, &["migrate-raft"], 1, &["rolled back"]);
-    assert_eq!(files.read(&server), "kept\nfile\n");
-    assert_eq!(read_config(&files), CONFIG);
+    let migrate = files.command(&server, &["migrate-raft"]);
+    let migrate: Vec<&str> = migrate.iter().map(String::as_str).collect();
+    let (code, output, errors) = attempt(&migrate, "");
+    let said = output + &errors;
+    // A small store can be copied and switched before the supervisor has started the server.
+    if code == 0 {
+        assert!(said.contains("0 missing, 0 unexplained"), "{said}");
+        assert_eq!(files.read(&server), "kept\nraft\n");
+    } else {
+        assert!(code == 1 && said.contains("rolled back"), "{code}: {said}");
+        assert_eq!(files.read(&server), "kept\nfile\n");
+        assert_eq!(read_config(&files), CONFIG);
+    }
 }
 
 #[test]

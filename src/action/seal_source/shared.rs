@@ -25,6 +25,8 @@ const TEST_SEAL: &str =
 
 pub(super) async fn evidence(ctx: &Context, summary: String) -> Result<Evidence> {
     let instance = ctx.platform.instance(&ctx.first()?).await?;
+    // Where the seal ends with a stop, a server that runs was started by others.
+    let instance = instance.filter(|_| !ctx.platform.stops_sealed_source());
     Ok(Evidence::new(summary).with(&SealedSource { instance }))
 }
 
