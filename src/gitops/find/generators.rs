@@ -9,9 +9,10 @@ use serde_json::Value;
 
 use super::checkout::Checkout;
 use super::document::{Document, fits_wildcards};
+use super::location::list_sources;
 use crate::gitops::text::shell::{matches, replace_matches};
 use crate::gitops::text::value::{fields_of, items_of, str_of, to_text, walk};
-use crate::gitops::text::yaml::keys;
+use crate::gitops::text::yaml::{get, keys};
 
 /// What the generators give to the template for one Application.
 #[derive(Clone, Default)]
@@ -165,7 +166,8 @@ pub fn name_generated(set: &Document) -> Option<String> {
         elements.extend(items_of(&it["elements"]));
         is_open |= it.get("clusters").or(it.get("files")).is_some();
     });
-    let is_one_chart = !is_open && !spec["template"].to_string().contains("path");
+    let has_path = |source: &Vec<_>| get(&set.value, source).get("path").is_some();
+    let is_one_chart = !is_open && !list_sources(set).iter().any(has_path);
     let differs =
         is_filled("server") || is_filled("name") || is_filled("namespace") && is_one_chart;
     let names = elements.iter().filter_map(|it| {

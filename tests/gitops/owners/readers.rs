@@ -114,6 +114,17 @@ fn environments_of_each_tool_are_named() {
 }
 
 #[test]
+fn namespaces_of_a_set_share_its_chart_whatever_its_files_are_called() {
+    let set = "kind: ApplicationSet\nspec:\n  generators: [{scmProvider: {}}]\n  template:\n    spec:\n      \
+               destination: {namespace: '{{branch}}'}\n      \
+               source: {chart: openbao, helm: {valueFiles: [$r/path/v.yaml]}}\n";
+    assert_files(
+        &[("path/v.yaml", VALUES), ("set.yaml", set)],
+        &["the destinations of the ApplicationSet in set.yaml:3"],
+    );
+}
+
+#[test]
 fn values_of_one_environment_are_a_hazard_until_the_operator_names_them() {
     let helmfile = format!("{HELMFILE}    values:\n      - env-{{{{ .Environment.Name }}}}.yaml\n");
     let repository = Repository::of(&[
