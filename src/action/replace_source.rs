@@ -7,7 +7,9 @@ use super::support::cluster::{
 };
 use super::support::new_cluster::is_serving;
 use super::support::release::{check_switch_holds, start_dependents};
-use super::support::source::{check_source_is_unchanged, take_source_off_raft};
+use super::support::source::{
+    check_replaced_source, check_source_is_unchanged, check_store_is_newest, take_source_off_raft,
+};
 
 /// See [`super::ActionSpec::ReplaceSource`].
 pub struct ReplaceSource;
@@ -62,7 +64,12 @@ impl Action for ReplaceSource {
         }
         // Raft storage beside a data directory is empty, unless this run migrated into it.
         Ok(if status.initialized == has_migrated_data(ctx) {
-            Observation::Done(evidence(ctx, &first).await?)
+            let mut evidence = evidence(ctx, &first).await?;
+            let is_sealed = status.sealed || !status.initialized;
+            if let Some(task) = check_replaced_source(ctx, is_sealed).await? {
+                evidence.summary = task;
+            }
+            Observation::Done(evidence)
         } else if status.initialized {
             Observation::Conflict(format!(
                 "{first} is already initialised on Raft, and not by this run: find out whose data \
@@ -82,9 +89,9 @@ impl Action for ReplaceSource {
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
         let first = ctx.first()?;
         check_switch_holds(ctx).await?;
-        // A migration made this check before it started. What changes the data directory afterwards
-        // does not get into the Raft storage.
-        if !has_migrated_data(ctx) {
+        if has_migrated_data(ctx) {
+            check_store_is_newest(ctx).await?;
+        } else {
             check_source_is_unchanged(ctx).await?;
         }
         if !self.serves_clients_in(ctx) {

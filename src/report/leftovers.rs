@@ -170,11 +170,15 @@ fn list_migration_leftovers(state: &State, platform: &str) -> Vec<String> {
     let steps = runbook.iter().flat_map(|it| &it.runbook.steps);
     let manual = steps.filter(is_after_outage).flat_map(|it| &it.manual);
     let committed = find_commit(state);
-    let mut leftovers: Vec<String> = manual
+    let manual = manual
         .filter(|it| **it != ManualStep::UpdateGit || committed.is_none())
         .filter_map(|step| step.instruction(platform))
-        .map(|instruction| format!("to do: {instruction}"))
-        .collect();
+        .map(|instruction| format!("to do: {instruction}"));
+    // Writes that the new cluster lacks come first.
+    let replaced = state.results_of("replace-source");
+    let missed = replaced.map(|it| it.summary.clone());
+    let missed = missed.filter(|it| it.starts_with(TASK));
+    let mut leftovers: Vec<String> = missed.chain(manual).collect();
     let has_landed = state.results_of(RETURN_TO_SOURCE).next().is_some();
     let branch = committed.filter(|it| *it != IN_REPOSITORY && !has_landed);
     leftovers.extend(branch.map(|it| format!("{TASK}the change in Git: {it}")));

@@ -64,6 +64,7 @@ pub const SHARED: &[Case] = cases![
     automation::full_backup_job_of_the_platform_is_run_and_verified,
     direct::full_direct_route_is_rolled_back_then_killed_in_each_step,
     direct::full_direct_route_keeps_each_acknowledged_write,
+    direct::full_write_to_a_source_that_others_unsealed_survives,
     monitoring::full_each_member_is_scraped_and_alerts_follow_its_state,
     drivers::full_release_changed_by_hand,
     drivers::full_release_managed_by_argo_cd,

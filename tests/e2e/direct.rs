@@ -3,7 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use serde_json::json;
+
 use crate::client::Client;
+use crate::cluster::wait_for;
 use crate::figures::Figures;
 use crate::migration::{RESUME, verify_migration};
 use crate::operator::{in_action, in_step};
@@ -64,6 +67,50 @@ pub fn full_direct_route_is_rolled_back_then_killed_in_each_step() -> Figures {
     kill_everywhere(&Release::install("direct-killed", PLAIN), &DIRECT)
 }
 
+/// The source runs sealed beside its written store, and a program outside the cluster has the key.
+pub fn full_write_to_a_source_that_others_unsealed_survives() -> Figures {
+    let release = Release::install("direct-unsealed", PLAIN);
+    let (source, path) = (release.member(0), "secret/late");
+    let template = r#"--template={{index .data "unseal-key" | base64decode}}"#;
+    let share = release.kubectl(&["get", "secret/openbao-unseal", template]);
+    let direct = include_str!("../../runbooks/migrate-raft-direct.yaml");
+    let (action, step) = (
+        "      - replace-source: {}\n",
+        "  - id: start\n    title: Start on the store\n    rollback: possible\n    actions:\n",
+    );
+    assert_eq!(direct.matches(action).count(), 1);
+    let book = release.directory.path().join("own.yaml");
+    std::fs::write(&book, direct.replace(action, &format!("{step}{action}"))).unwrap();
+    let own = ["migrate-raft", "--runbook", book.to_str().unwrap()];
+    let pause = release.with_consent(&[&own[..], &["--until=migrate"]].concat());
+
+    for (restarts, why) in [
+        (false, "was unsealed during the run"),
+        (true, "changed after it was copied"),
+    ] {
+        release.run(&pause).expect(9);
+        let api = release.api(&source);
+        api.put("sys/unseal", &json!({"key": share.trim()}));
+        wait_for("the source to serve", || api.get("sys/health").0 == 200);
+        let written = json!({"why": why});
+        api.put(path, &written);
+        if restarts {
+            release.kubectl(&["delete", "pod", &source]);
+            wait_for("a sealed server on Raft", || {
+                release.health_status(&source) == Some(503)
+            });
+        }
+        let refused = release.run(&release.with_consent(&RESUME)).expect(1);
+        assert!(refused.text.contains(why), "{}", refused.text);
+        release.run(&release.with_consent(&["rollback"])).expect(0);
+        expect_rolled_back(&release);
+        assert_eq!(release.api(&source).get(path).1["data"], written);
+    }
+    let output = release.run(&release.with_consent(&DIRECT)).expect(0);
+    assert_eq!(release.api(&source).get(path).0, 200);
+    verify_migration(&release, &output)
+}
+
 /// A client writes throughout. The source's pod is deleted after the switch, and starts empty.
 pub fn kill_everywhere(release: &Release, mut command: &[&str]) -> Figures {
     let client = Client::start(release);
@@ -101,7 +148,7 @@ pub fn kill_everywhere(release: &Release, mut command: &[&str]) -> Figures {
         assert_eq!(killed.code, -1, "{step}: {}", killed.text);
         if step == "migrate" {
             release.kubectl(&["delete", "pod", &release.member(0)]);
-            crate::cluster::wait_for("an empty server", || {
+            wait_for("an empty server", || {
                 release.health_status(&release.member(0)) == Some(501)
             });
         }
@@ -116,7 +163,7 @@ impl Release {
     /// Deletes the source's pod, and waits until its hook has unsealed the new one.
     fn restart_and_unseal(&self) {
         self.kubectl(&["delete", "pod", &self.member(0)]);
-        crate::cluster::wait_for("the server", || {
+        wait_for("the server", || {
             self.health_status(&self.member(0)) == Some(200)
         });
     }

@@ -3,8 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::rollback::is_rolled_back;
 use crate::scenario::{ONE, RESTORING, Scenario, run_to_end};
 use crate::scripted::{Fault, Faults, KeySet, Lab, Mishap, ProcessEnd, data_dir, in_virtual_time};
+use baoctl::engine::RollbackOptions;
 use baoctl::journal::Record;
 use baoctl::model::StorageKind;
 
@@ -129,6 +131,83 @@ fn source_written_after_copy_is_not_migrated() {
     assert!(world.member("openbao-0").raft.is_none());
     let source = world.server("openbao-0").unwrap();
     assert_eq!(source.storage, StorageKind::File);
+}
+
+/// Unseals the source as another program could, and writes to it.
+fn write_to_unsealed_source(lab: &Lab) {
+    let mut world = lab.world();
+    world.tick();
+    world.unseal("openbao-0", "b2xkeHh4eHh4eHg=").unwrap();
+    world.write_to_source("logical/late");
+}
+
+/// The source runs sealed while its store is written, so others can still unseal it.
+#[test]
+fn source_written_after_its_store_is_not_replaced_and_a_rollback_keeps_the_write() {
+    for (is_sealed_again, why) in [
+        (false, "was unsealed during the run"),
+        (true, "changed after it was copied"),
+    ] {
+        let scenario = Scenario::of("migrate-raft-direct", ONE);
+        let refuse = || {
+            let (mut lab, output) =
+                change_while_stopped(scenario, "started: replace-source", |lab| {
+                    write_to_unsealed_source(lab);
+                    if is_sealed_again {
+                        lab.world().server_mut("openbao-0").unwrap().open = None;
+                    }
+                });
+            assert!(output.contains(why), "{output}");
+            let storage = lab.world().server("openbao-0").unwrap().storage;
+            assert_eq!(storage, StorageKind::File);
+            lab.rollback = Some(RollbackOptions::default());
+            lab
+        };
+        let roll_back = |lab: &Lab, faults: &Arc<Faults>| {
+            let ended = in_virtual_time(lab.process(faults));
+            assert!(is_rolled_back(&ended), "{}", ended.message());
+            lab.check_rolled_back();
+        };
+        let undisturbed = Arc::new(Faults::none());
+        roll_back(&refuse(), &undisturbed);
+        let points = undisturbed.points();
+        let stop = points.iter().position(|it| it.contains("after stop"));
+        let lab = refuse();
+        in_virtual_time(lab.process(&Arc::new(Faults::at(stop.unwrap(), Fault::Crash))));
+        roll_back(&lab, &Arc::new(Faults::none()));
+    }
+}
+
+/// After the switch, a source that restarts by itself comes up on Raft.
+#[test]
+fn source_that_wrote_before_it_restarted_on_raft_is_named() {
+    for runbook in ["migrate-raft", "migrate-raft-fast", "migrate-raft-direct"] {
+        let scenario = Scenario::of(runbook, ONE);
+        let (lab, output) = change_while_stopped(scenario, "started: replace-source", |lab| {
+            write_to_unsealed_source(lab);
+            lab.world().stop("openbao-0");
+            lab.world().start("openbao-0").unwrap();
+        });
+        assert!(output.contains("changed after it was copied"), "{output}");
+        assert_eq!(lab.world().server("openbao-0").unwrap().open, None);
+    }
+}
+
+#[test]
+fn writes_to_the_source_are_a_task_if_the_new_store_serves_already() {
+    let scenario = Scenario::of("migrate-raft-direct", ONE);
+    let (lab, output) = change_while_stopped(scenario, "started: replace-source", |lab| {
+        write_to_unsealed_source(lab);
+        let mut world = lab.world();
+        world.stop("openbao-0");
+        world.start("openbao-0").unwrap();
+        world.tick();
+        world.unseal("openbao-0", "b2xkeHh4eHh4eHg=").unwrap();
+    });
+    assert_eq!(output, "Finished");
+    let report = baoctl::report::format_report(&lab.journal_path()).unwrap();
+    let task = "\n- to do: the new cluster lacks what openbao-0 wrote";
+    assert!(report.contains(task), "{report}");
 }
 
 /// A store without data is neither opened nor initialised.

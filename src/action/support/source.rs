@@ -3,6 +3,7 @@
 use super::cluster::clear_raft_files;
 use super::source_cluster::{check_source_is_stopped, list_source_entries};
 use crate::action::prelude::*;
+use crate::event::TASK;
 use crate::storage::{DigestList, SourceState};
 
 /// Returns why the source is not in the state that the preflight checks found.
@@ -105,12 +106,91 @@ pub async fn check_copy_is_newest(ctx: &Context) -> Result<()> {
 /// Refuses to continue if the source was unsealed, or its data changed after the copy.
 pub async fn check_source_is_unchanged(ctx: &Context) -> Result<()> {
     check_source_is_sealed(ctx).await?;
+    check_data_is_as_copied(ctx).await?;
+    // To read the data takes a while.
+    check_sealed_process(ctx).await
+}
+
+async fn check_data_is_as_copied(ctx: &Context) -> Result<()> {
     ensure!(
         is_data_as_copied(ctx).await?,
         Remedy::RollBack,
         "the data directory of {} changed after it was copied: find out what writes to it",
         ctx.of_source().first()?
     );
+    Ok(())
+}
+
+/// Returns true if the process that this run sealed still runs: its key would open it again.
+async fn is_sealed_process_running(ctx: &Context) -> Result<bool> {
+    let sealed = ctx.find::<SealedSource>().and_then(|it| it.instance);
+    Ok(ctx.origin() == DataOrigin::Server
+        && sealed.is_some()
+        && ctx.platform.instance(&ctx.first()?).await? == sealed)
+}
+
+/// Refuses that process if it is unsealed. A later one cannot start on the locked data.
+async fn check_sealed_process(ctx: &Context) -> Result<()> {
+    if is_sealed_process_running(ctx).await? {
+        check_source_is_sealed(ctx).await?;
+    }
+    Ok(())
+}
+
+/// Returns true if the sealed process may have served and been sealed or ended again, while no
+/// process of the run watched.
+fn may_have_served_unseen(ctx: &Context) -> bool {
+    let had_process = ctx.find::<SealedSource>().and_then(|it| it.instance);
+    ctx.origin() == DataOrigin::Server
+        && had_process.is_some()
+        && !ctx.has_external_storage()
+        && ctx.state.was_done_earlier("copy-sealed-data")
+        && !ctx.state.was_done_earlier("replace-source")
+}
+
+/// Refuses to end a source that has served since its Raft store was written.
+///
+/// Clients wait, so the data is read again only after a pause of the run.
+pub async fn check_store_is_newest(ctx: &Context) -> Result<()> {
+    check_sealed_process(ctx).await?;
+    if may_have_served_unseen(ctx) && ctx.state.was_done_earlier("write-store") {
+        check_data_is_as_copied(ctx).await?;
+        check_sealed_process(ctx).await?;
+    }
+    Ok(())
+}
+
+/// Checks the old data of a member that runs on Raft, perhaps after a restart by others.
+///
+/// If the data changed, a sealed member is refused. An unsealed one may have writes of its own, so
+/// no rollback helps: the result is then a task for the operator.
+pub async fn check_replaced_source(ctx: &Context, is_sealed: bool) -> Result<Option<String>> {
+    if !may_have_served_unseen(ctx) {
+        return Ok(None);
+    }
+    if is_sealed {
+        return check_data_is_as_copied(ctx).await.map(|()| None);
+    }
+    let first = ctx.first()?;
+    Ok((!is_data_as_copied(ctx).await?).then(|| {
+        format!(
+            "{TASK}the new cluster lacks what {first} wrote to its old storage while the run was \
+             paused. Copy that data directory before `baoctl cleanup`, and write the changes again"
+        )
+    }))
+}
+
+/// Records that others have unsealed the source, so that a rollback starts it with its writes.
+async fn record_unseen_service(ctx: &Context) -> Result<()> {
+    if !ctx.state.is_rolling_back() || !is_sealed_process_running(ctx).await? {
+        return Ok(());
+    }
+    let has_served = ctx.reports(&ctx.first()?, |it| !it.sealed).await?
+        || !ctx.has_external_storage() && is_data_as_copied(ctx).await.is_ok_and(|same| !same);
+    if has_served {
+        ctx.mark(Mark::OutageFoundEnded).await?;
+        ctx.mark(Mark::OutageStarted).await?;
+    }
     Ok(())
 }
 
@@ -124,6 +204,7 @@ pub async fn take_source_off_raft(ctx: &Context, armed: &Armed) -> Result<()> {
     // If a later change of the release was undone, every member is off Raft already.
     let on_raft = ctx.platform.release().await?.storage == StorageKind::Raft && !is_source;
     if on_raft || ctx.platform.volume(&first).await?.raft_files {
+        record_unseen_service(ctx).await?;
         clear_raft_files(ctx, armed).await?;
     }
     Ok(())
