@@ -125,7 +125,10 @@ impl Error {
 
     /// True for the answer of an unsealed member whose seal is not that of the data: in a seal migration.
     pub(crate) fn is_other_seal(&self) -> bool {
-        self.status() == Some(500) && self.to_string().contains("does not match loaded type")
+        // The first is what an auto-unseal says, the second what `shamir` says.
+        let texts = ["does not match loaded type", "does not match expected type"];
+        let answer = self.to_string();
+        self.status() == Some(500) && texts.iter().any(|it| answer.contains(it))
     }
 
     /// True for the answer to shares of a member that has joined, and waits for the leader's data.
@@ -163,5 +166,22 @@ mod tests {
         assert!(answer(500, no_leader).is_transient());
         assert!(!answer(500, "internal error").is_transient());
         assert!(!answer(403, "permission denied").is_transient());
+    }
+
+    #[test]
+    fn member_with_another_seal_is_known_in_both_directions() {
+        let answer = |error: &str| Error::Status {
+            node: "openbao-1".to_owned(),
+            call: "GET sys/seal-status".to_owned(),
+            status: 500,
+            errors: vec![error.to_owned()],
+        };
+        for error in [
+            r#"barrier seal type of "shamir" does not match loaded type of "static""#,
+            r#"barrier seal type of "static" does not match expected type of "shamir""#,
+        ] {
+            assert!(answer(error).is_other_seal(), "{error}");
+        }
+        assert!(!answer("internal error").is_other_seal());
     }
 }
