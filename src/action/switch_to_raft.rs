@@ -12,6 +12,7 @@ use super::support::release::{
     apply_switch, is_switched, keep_reconcilers_suspended, list_switches, note_manual_steps,
     raft_switch, tidy_up_release,
 };
+use super::support::source::check_sealed_process;
 use crate::model::counted;
 use crate::platform::{PreviousRelease, ReleaseChange};
 
@@ -201,7 +202,10 @@ impl Action for SwitchToRaft {
                 }
             }
         }
-        check_old_key_is_stashed(ctx).await?;
+        // The switch would take the clients from a source that others have unsealed.
+        let (sealed, stashed) =
+            tokio::join!(check_sealed_process(ctx), check_old_key_is_stashed(ctx));
+        sealed.and(stashed)?;
         keep_reconcilers_suspended(ctx, &armed).await?;
         let switch = raft_switch(ctx, self.replicas);
         note_manual_steps(ctx, ReleaseChange::SwitchToRaft(&switch)).await?;

@@ -10,8 +10,8 @@ use super::target::TargetArgs;
 use crate::action::STOP_OTHER_CLUSTER;
 use crate::attach::find_open_question;
 use crate::context::{
-    Diagnosis, NO_FILE_STORAGE, SealedSource, Source, Survey, VolumeStores, check_facts, diagnose,
-    is_set_back, lacks_file_storage,
+    Diagnosis, NO_FILE_STORAGE, Remedy, SealedSource, Source, Survey, VolumeStores, check_facts,
+    diagnose, is_set_back, lacks_file_storage,
 };
 use crate::engine::{ExecutionPlan, fact};
 use crate::journal::{self, State};
@@ -21,8 +21,8 @@ use crate::platform::{FoundStore, kubernetes};
 use crate::runbook::Loaded;
 use crate::session::{
     Chain, Exit, KEEP, MemberStatus, OpenTarget, Result, RunOptions, STOPPED, blocks_new_run,
-    describe_max_outage, describe_service, find_leader, find_serving, has_leader_elsewhere,
-    observe_members,
+    describe_cut_off, describe_max_outage, describe_service, find_leader, find_serving,
+    has_leader_elsewhere, observe_closed_services, observe_members,
 };
 use crate::ui;
 
@@ -54,6 +54,8 @@ struct Status {
     /// The process that holds the lock.
     locked_by: Option<String>,
     members: Vec<MemberStatus>,
+    /// The Services that lead to no member while the cluster is temporary.
+    closed_services: Vec<String>,
     /// True if the first member ended because its version has no file storage.
     lacks_file_storage: bool,
     /// Stores on the first volume that no server uses.
@@ -109,6 +111,7 @@ async fn judge_source(
     target: &OpenTarget,
     run: Option<&State>,
     members: &[MemberStatus],
+    closed_services: &[String],
 ) -> (bool, String) {
     let others = match &target.source {
         Some(source) => observe_members(source.as_ref()).await,
@@ -117,10 +120,14 @@ async fn judge_source(
     // A temporary cluster is active too.
     let moving = run.filter(|it| it.ended_at().is_none() && fact::<Source>(it).is_some());
     let moving = moving.filter(|it| !it.has_started_undo_of(STOP_OTHER_CLUSTER));
-    let serving = match moving {
-        Some(state) => find_serving(state, members).or_else(|| find_serving(state, &others)),
+    let own = match moving {
+        Some(state) => find_serving(state, members),
         None => members.iter().find(|it| it.is_active()),
     };
+    if let Some(verdict) = own.and_then(|it| describe_cut_off(it, closed_services)) {
+        return (false, verdict);
+    }
+    let serving = own.or_else(|| find_serving(moving?, &others));
     match (serving, members.first()) {
         (Some(it), _) => {
             let storage = it.seal_status.as_ref().map_or("its", |it| &it.storage_type);
@@ -165,7 +172,8 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
     }
     let observe = async {
         let platform = target.platform.as_ref();
-        let members = observe_members(platform).await;
+        let (members, closed_services) =
+            tokio::join!(observe_members(platform), observe_closed_services(platform));
         let first = members.first().filter(|it| it.process == STOPPED);
         let lacks_file_storage = match first {
             Some(first) => lacks_file_storage(platform, &first.member).await,
@@ -181,7 +189,7 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
         };
         let (is_served, verdict) = match situation {
             Some(situation) => (situation.is_served, situation.verdict),
-            None => judge_source(&target, state.as_ref(), &members).await,
+            None => judge_source(&target, state.as_ref(), &members, &closed_services).await,
         };
         let repair = chain.selected().and_then(|it| chain.find_repair_in(it));
         Status {
@@ -195,6 +203,7 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
             journal_error,
             locked_by: find_lock_holder(&target).await,
             members,
+            closed_services,
             lacks_file_storage,
         }
     };
@@ -244,12 +253,14 @@ async fn show_long_work<T>(title: &str, work: impl Future<Output = T>) -> T {
 /// Returns the seconds of the outage, up to now while it lasts.
 ///
 /// If its end was not observed, the second value is the least number.
-fn measure_outage(state: &State, members: &[MemberStatus]) -> Option<(f64, Option<f64>)> {
+fn measure_outage(state: &State, status: &Status) -> Option<(f64, Option<f64>)> {
     let least = state.outage_at_least();
     let Some(lasted) = state.ongoing_outage() else {
         return Some((state.outage_seconds()?, least));
     };
-    let least = least.filter(|_| find_serving(state, members).is_some());
+    let least = least.filter(|_| {
+        find_serving(state, &status.members).is_some() && status.closed_services.is_empty()
+    });
     Some((lasted.as_secs_f64(), least))
 }
 
@@ -274,7 +285,13 @@ fn describe_progress(target: &OpenTarget, status: &Status, state: &State) -> Vec
             "the rehearsal stopped its servers at its end; `{again}` repeats it and leaves them running"
         )]
     } else {
-        describe_service(&plan, state, members, status.has_leader_elsewhere)
+        describe_service(
+            &plan,
+            state,
+            members,
+            &status.closed_services,
+            status.has_leader_elsewhere,
+        )
     };
     if state.is_rolling_back() && state.ended_at().is_some() {
         return changes;
@@ -307,9 +324,16 @@ fn describe_phase(target: &OpenTarget, status: &Status, state: &State) -> String
         None if state.is_rolling_back() => (" during the rollback", "rollback"),
         None if state.is_refused() => (" by its checks, and blocks no other command", "resume"),
         None if is_source_unsealed(state, &status.members) => ("", "rollback"),
+        None if needs_rollback(state) => ("", "rollback"),
         None => ("", "resume"),
     };
     format!("stopped{during}; next: `{}`", target.command(next))
+}
+
+/// True if the run stopped in its outage for a reason that `resume` would meet again.
+fn needs_rollback(state: &State) -> bool {
+    let error = state.last_error().filter(|_| state.is_in_outage());
+    error.is_some_and(|it| Remedy::RollBack.is_named_in(it))
 }
 
 /// True if something else has unsealed the source that the run sealed: the run cannot continue.
@@ -337,7 +361,7 @@ fn print_text(target: &OpenTarget, status: &Status) {
             ui::print_line(&format!("run {run} of {runbook}: {phase}"));
             let mut lines = describe_progress(target, status, state);
             lines.extend(describe_max_outage(state));
-            if let Some((most, least)) = measure_outage(state, &status.members) {
+            if let Some((most, least)) = measure_outage(state, status) {
                 let lasts = state.is_in_outage() && least.is_none();
                 let so_far = if lasts { " so far" } else { "" };
                 lines.push(format!("outage {}{so_far}", ui::format_outage(most, least)));
@@ -402,7 +426,7 @@ fn print_text(target: &OpenTarget, status: &Status) {
 async fn print_json(target: &OpenTarget, status: &Status) {
     let run = status.state.as_ref().and_then(|state| {
         let header = state.header()?;
-        let outage = measure_outage(state, &status.members);
+        let outage = measure_outage(state, status);
         Some(json!({
             "run": header.run,
             "runbook": header.runbook.name,

@@ -93,7 +93,7 @@ impl Operation for SourceOperation {
                     "clients are not served; the old data directory is unchanged, and so is what the stopped cluster held"
                 }
                 _ => {
-                    "clients are not served; the data of the source and the old keys are unchanged, with a copy of each"
+                    "clients are not served; the run has left the data of the source and the old keys unchanged"
                 }
             },
         }

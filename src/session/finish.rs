@@ -8,7 +8,8 @@ use jiff::Timestamp;
 use super::failure::describe_failure;
 use super::last_keys;
 use super::members::{
-    MemberStatus, contradict_journal, describe_service, has_leader_elsewhere, observe_service,
+    MemberStatus, contradict_journal, describe_service, has_leader_elsewhere,
+    observe_closed_services, observe_service,
 };
 use super::next_command::continue_command;
 use super::rehearsal::finish_rehearsal;
@@ -257,7 +258,9 @@ impl RunSession {
         } else if !members.is_empty() {
             let plan = self.plan_of_run(engine);
             let follows = has_leader_elsewhere(&engine.ctx, &members).await;
-            let lines = self.read_state(|state| describe_service(&plan, state, &members, follows));
+            let closed = observe_closed_services(engine.ctx.platform.as_ref()).await;
+            let lines =
+                self.read_state(|state| describe_service(&plan, state, &members, &closed, follows));
             failure.changed = lines.join("; ");
         }
         let is_of_servers = matches!(

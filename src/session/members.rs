@@ -138,15 +138,34 @@ pub(crate) async fn has_leader_elsewhere(ctx: &Context, members: &[MemberStatus]
     }
 }
 
+/// Lists the Services that a run has closed. Empty without an answer in time.
+pub(crate) async fn observe_closed_services(platform: &dyn Platform) -> Vec<String> {
+    let closed = tokio::time::timeout(PATIENCE, platform.closed_services()).await;
+    closed.ok().and_then(Result::ok).unwrap_or_default()
+}
+
+/// Says that an active member gets no clients, if Services are closed.
+pub(crate) fn describe_cut_off(member: &MemberStatus, closed: &[String]) -> Option<String> {
+    let (member, names) = (&member.member, closed.join(", "));
+    (!closed.is_empty()).then(|| {
+        format!(
+            "clients are not served: {member} is active, but the run has closed these Services: {names}"
+        )
+    })
+}
+
 /// Describes the changes of a run and who serves clients. The members overrule the journal.
 pub(crate) fn describe_service(
     plan: &ExecutionPlan,
     state: &State,
     members: &[MemberStatus],
+    closed_services: &[String],
     has_leader_elsewhere: bool,
 ) -> Vec<String> {
     if let Some(service) = describe_unrecorded_service(plan, state, members) {
-        return vec![service];
+        let cut_off =
+            find_serving(state, members).and_then(|it| describe_cut_off(it, closed_services));
+        return vec![cut_off.unwrap_or(service)];
     }
     let mut lines = vec![describe_changes(plan, Some(state))];
     lines.extend(find_contradiction(

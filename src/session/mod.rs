@@ -39,7 +39,9 @@ pub(crate) use guard::{check_command, lock_run_dir};
 pub(crate) use inputs::find_request;
 pub use inputs::{CLUSTER_ID, VAULT};
 pub use members::{MemberStatus, STOPPED, contradict_journal, find_leader, observe_members};
-pub(crate) use members::{describe_service, find_serving, has_leader_elsewhere};
+pub(crate) use members::{
+    describe_cut_off, describe_service, find_serving, has_leader_elsewhere, observe_closed_services,
+};
 pub(crate) use next_command::keep_target_inputs;
 pub use next_command::keys_flag;
 pub use rehearsal::{KEEP, show_action};

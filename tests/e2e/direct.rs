@@ -3,8 +3,6 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use serde_json::json;
-
 use crate::client::Client;
 use crate::cluster::wait_for;
 use crate::figures::Figures;
@@ -13,7 +11,7 @@ use crate::operator::{in_action, in_step};
 use crate::release::{Kind, PLAIN, Release};
 use crate::rollback::expect_rolled_back;
 
-const DIRECT: [&str; 3] = ["migrate-raft", "--runbook", "migrate-raft-direct"];
+pub const DIRECT: [&str; 3] = ["migrate-raft", "--runbook", "migrate-raft-direct"];
 
 /// The hook unseals each restarted voter afterwards. `RUNS` repeats it, for `make bench-cluster`.
 pub fn full_direct_route_keeps_each_acknowledged_write() -> Figures {
@@ -65,50 +63,6 @@ fn migrate_after_restart(parts: &mut BTreeMap<String, Vec<f64>>) -> (f64, Figure
 
 pub fn full_direct_route_is_rolled_back_then_killed_in_each_step() -> Figures {
     kill_everywhere(&Release::install("direct-killed", PLAIN), &DIRECT)
-}
-
-/// The source runs sealed beside its written store, and a program outside the cluster has the key.
-pub fn full_write_to_a_source_that_others_unsealed_survives() -> Figures {
-    let release = Release::install("direct-unsealed", PLAIN);
-    let (source, path) = (release.member(0), "secret/late");
-    let template = r#"--template={{index .data "unseal-key" | base64decode}}"#;
-    let share = release.kubectl(&["get", "secret/openbao-unseal", template]);
-    let direct = include_str!("../../runbooks/migrate-raft-direct.yaml");
-    let (action, step) = (
-        "      - replace-source: {}\n",
-        "  - id: start\n    title: Start on the store\n    rollback: possible\n    actions:\n",
-    );
-    assert_eq!(direct.matches(action).count(), 1);
-    let book = release.directory.path().join("own.yaml");
-    std::fs::write(&book, direct.replace(action, &format!("{step}{action}"))).unwrap();
-    let own = ["migrate-raft", "--runbook", book.to_str().unwrap()];
-    let pause = release.with_consent(&[&own[..], &["--until=migrate"]].concat());
-
-    for (restarts, why) in [
-        (false, "was unsealed during the run"),
-        (true, "changed after it was copied"),
-    ] {
-        release.run(&pause).expect(9);
-        let api = release.api(&source);
-        api.put("sys/unseal", &json!({"key": share.trim()}));
-        wait_for("the source to serve", || api.get("sys/health").0 == 200);
-        let written = json!({"why": why});
-        api.put(path, &written);
-        if restarts {
-            release.kubectl(&["delete", "pod", &source]);
-            wait_for("a sealed server on Raft", || {
-                release.health_status(&source) == Some(503)
-            });
-        }
-        let refused = release.run(&release.with_consent(&RESUME)).expect(1);
-        assert!(refused.text.contains(why), "{}", refused.text);
-        release.run(&release.with_consent(&["rollback"])).expect(0);
-        expect_rolled_back(&release);
-        assert_eq!(release.api(&source).get(path).1["data"], written);
-    }
-    let output = release.run(&release.with_consent(&DIRECT)).expect(0);
-    assert_eq!(release.api(&source).get(path).0, 200);
-    verify_migration(&release, &output)
 }
 
 /// A client writes throughout. The source's pod is deleted after the switch, and starts empty.

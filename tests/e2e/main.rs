@@ -64,6 +64,7 @@ mod shapes;
 mod terminal;
 mod token_client;
 mod trial;
+mod unsealed_source;
 mod vault;
 mod velero;
 mod whole_way;

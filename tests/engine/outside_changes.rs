@@ -141,6 +141,30 @@ fn write_to_unsealed_source(lab: &Lab) {
     world.write_to_source("logical/late");
 }
 
+#[test]
+fn release_is_not_switched_under_a_source_that_others_unsealed() {
+    for runbook in [
+        "migrate-raft",
+        "migrate-raft-fast",
+        "migrate-raft-direct",
+        "operator-migrate",
+    ] {
+        let scenario = Scenario::of(runbook, ONE);
+        let (mut lab, output) = change_while_stopped(
+            scenario,
+            "started: switch-to-raft",
+            write_to_unsealed_source,
+        );
+        let why = "switch-to-raft: openbao-0 was unsealed during the run";
+        assert!(output.contains(why), "{runbook}: {output}");
+        assert!(lab.world().server("openbao-0").unwrap().open.is_some());
+        lab.rollback = Some(RollbackOptions::default());
+        let ended = in_virtual_time(lab.process(&Arc::new(Faults::none())));
+        assert!(is_rolled_back(&ended), "{runbook}: {}", ended.message());
+        lab.check_rolled_back();
+    }
+}
+
 /// The source runs sealed while its store is written, so others can still unseal it.
 #[test]
 fn source_written_after_its_store_is_not_replaced_and_a_rollback_keeps_the_write() {

@@ -130,7 +130,7 @@ async fn is_sealed_process_running(ctx: &Context) -> Result<bool> {
 }
 
 /// Refuses that process if it is unsealed. A later one cannot start on the locked data.
-async fn check_sealed_process(ctx: &Context) -> Result<()> {
+pub async fn check_sealed_process(ctx: &Context) -> Result<()> {
     if is_sealed_process_running(ctx).await? {
         check_source_is_sealed(ctx).await?;
     }

@@ -10,7 +10,7 @@ use super::{ActionResult, ActionState, Fact, Span, State};
 use crate::journal::record::{
     ActionId, CLEANUP, KEEP_SNAPSHOT, Mark, RETURN_TO_SOURCE, Record, RunbookText,
 };
-use crate::model::ActionStatus;
+use crate::model::{ActionStatus, Failure};
 
 /// The exit codes for missing rights and for failed checks.
 const REFUSALS: [u8; 2] = [4, 5];
@@ -118,6 +118,7 @@ impl State {
     pub(in crate::journal) fn add(&mut self, seq: u64, time: Timestamp, record: &Record) {
         self.records = seq;
         self.refused = false;
+        self.last_error = None;
         let before = self.last_at.replace(time);
         match record {
             Record::Started(header) => {
@@ -199,7 +200,7 @@ impl State {
                 self.lost_writes.clone_from(lost_writes);
             }
             Record::Undoing { action, .. } => self.started_undos.push(action.kind.clone()),
-            Record::Stopped(failure) => self.stop(failure.exit_code),
+            Record::Stopped(failure) => self.stop(failure),
             Record::Undone { action, summary } => {
                 self.undo_summaries
                     .push((action.kind.clone(), summary.clone()));
@@ -220,9 +221,10 @@ impl State {
         }
     }
 
-    fn stop(&mut self, exit_code: u8) {
+    fn stop(&mut self, failure: &Failure) {
+        self.last_error = Some(failure.message.clone());
         let has_acted = |it: &ActionState| it.intents > 0 || it.result.is_some();
-        self.refused = REFUSALS.contains(&exit_code)
+        self.refused = REFUSALS.contains(&failure.exit_code)
             && !self.rolling_back
             && !self.actions.values().any(has_acted);
     }

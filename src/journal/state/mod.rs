@@ -71,6 +71,7 @@ pub struct State {
     cleaning_up: bool,
     removal_started: bool,
     refused: bool,
+    last_error: Option<String>,
 }
 
 /// The state of one action.
@@ -264,6 +265,11 @@ impl State {
     pub(crate) fn can_cancel_cleanup(&self) -> bool {
         let has_failed = |it: &ActionState| it.kind == KEEP_SNAPSHOT && it.result.is_none();
         !self.removal_started && self.actions.values().any(has_failed)
+    }
+
+    /// The error that its last process ended with.
+    pub(crate) fn last_error(&self) -> Option<&str> {
+        self.last_error.as_deref()
     }
 
     /// True if its last process was refused before any action.
