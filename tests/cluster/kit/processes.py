@@ -49,7 +49,14 @@ def save(**changes):
 def pid(name: str) -> int | None:
     """Returns the id of a process of the cluster; None if it does not run."""
     number = record().get("pids", {}).get(name)
-    return number if number and mark_of(number) == name else None
+    # A process shows no environment for a moment whenever it starts another program, as `env` does.
+    for _ in range(20):
+        if not number or not Path(f"/proc/{number}").exists():
+            break
+        if mark := mark_of(number):
+            return number if mark == name else None
+        time.sleep(0.01)
+    return None
 
 
 def start(name: str, *command):
