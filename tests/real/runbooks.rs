@@ -46,7 +46,10 @@ fn full_each_runbook_migrates_with_one_share_and_with_three_of_five() {
                 assert!(summary["entries"].as_u64() >= Some(500));
                 let status = target.run(&["status"]);
                 status.expect_words(&["the rehearsal stopped its servers at its end"]);
-                assert!(!status.out.contains("not served"), "{}", status.out);
+                // The first line is about the servers. Those about the run see no fault in it.
+                let (verdict, run) = status.out.split_once('\n').unwrap();
+                assert!(verdict.starts_with("clients are not served"), "{verdict}");
+                assert!(!run.contains("not served"), "{run}");
                 let outage = summary["outage_seconds"].as_f64().unwrap();
                 (book, shares, threshold, outage)
             })
