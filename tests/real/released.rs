@@ -3,6 +3,7 @@
 mod chains;
 #[path = "../released/mod.rs"]
 pub mod fixtures;
+mod operations;
 mod rolling;
 
 use std::fs::{self, File};
@@ -46,7 +47,8 @@ impl ReleasedRun {
             target,
             _ports: ports,
         };
-        let is_newer = run.name == "rescue-stopped" || (run.name, state) == ("upgrade", "finished");
+        let is_newer = ["rescue-stopped", "rescue"].contains(&run.name)
+            || (run.name, state) == ("upgrade", "finished");
         let bao = if is_newer { pebbledb::bao } else { work::bao };
         run.configure("bao", json!(bao()));
         run

@@ -32,6 +32,12 @@ pub const SCHEDULES: &str = concat!(
     "/tests/released/a1a95bef-schedules.tar.xz"
 );
 
+/// The archive with a run of each operation, on each platform: `62831938/…`.
+pub const OPERATIONS: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/tests/released/62831938.tar.xz"
+);
+
 /// Returns the files of a run as a tar; `name` is for example `scale.midway`.
 pub fn read(name: &str) -> Vec<u8> {
     read_file(&format!("{name}.tar"))
@@ -44,6 +50,7 @@ pub fn read_file(name: &str) -> Vec<u8> {
         Some(("7e6908ac", name)) => (ROLLING, name),
         Some(("a1a95bef", name)) => (CHAINS, name),
         Some(("a1a95bef-schedules", name)) => (SCHEDULES, name),
+        Some(("62831938", name)) => (OPERATIONS, name),
         _ => (ARCHIVE, name),
     };
     let output = Command::new("tar")

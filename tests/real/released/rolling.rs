@@ -45,8 +45,8 @@ const DONE: &str = "**Done.**";
 const ROLLED_BACK: &str = "**Rolled back:**";
 
 /// Starts the cluster as it was recorded: the old version leads, and the new one follows.
-fn start_upgrade_midway() -> ReleasedRun {
-    let run = ReleasedRun::start("7e6908ac/upgrade", "midway");
+pub(super) fn start_upgrade_midway(name: &'static str) -> ReleasedRun {
+    let run = ReleasedRun::start(name, "midway");
     run.configure("bao", json!(pebbledb::bao()));
     run.open(&run.followers());
     run
@@ -59,8 +59,8 @@ fn released_upgrade_resumes_rolls_back_and_cleans_up() {
         run.end(args, ROLLED_BACK);
         run.assert_each(|it| it.version == "2.6.2");
     };
-    roll_back(start_upgrade_midway(), &["rollback"]);
-    let run = start_upgrade_midway();
+    roll_back(start_upgrade_midway("7e6908ac/upgrade"), &["rollback"]);
+    let run = start_upgrade_midway("7e6908ac/upgrade");
     run.end(&["resume"], DONE);
     run.assert_each(|it| it.version == "2.7.2");
     run.remove_snapshots();
